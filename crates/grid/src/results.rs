@@ -28,7 +28,7 @@ pub struct Column {
     pub end: End,
     /// What can differ from run to run and break tests, such as the version of the suite.
     pub facts: BTreeMap<String, String>,
-    /// The directory of the run's results.
+    /// The directory of the run's results; empty if they are in a ledger.
     pub place: String,
 }
 

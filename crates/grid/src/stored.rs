@@ -48,6 +48,8 @@ pub struct Stored {
     pub results: Results,
     /// By path.
     places: BTreeMap<String, Place>,
+    /// The columns of runs in a ledger, by a key that changes with their results.
+    runs: BTreeMap<String, Range<usize>>,
 }
 
 // === impl Stored ===
@@ -73,6 +75,17 @@ impl Stored {
     pub fn find(&self, path: &str, files: &[FileMark]) -> Option<Range<usize>> {
         let place = self.places.get(path)?;
         (place.files == files).then(|| place.columns.clone())
+    }
+
+    /// The columns of a run in a ledger.
+    #[must_use]
+    pub fn find_run(&self, key: &str) -> Option<Range<usize>> {
+        self.runs.get(key).cloned()
+    }
+
+    /// Notes that the columns since `from` are those of a run in a ledger. Other results need another key.
+    pub fn add_run(&mut self, key: String, from: usize) {
+        self.runs.insert(key, from..self.results.len());
     }
 
     /// Notes that the columns since `from` were read from these files after `now`.

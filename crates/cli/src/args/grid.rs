@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_runfile::DEFAULT_RESULTS_DIR;
 
 use super::history::label;
+use super::location::RunLocation;
 
 /// `multibeam grid`
 #[derive(Args, Debug)]
@@ -21,14 +21,15 @@ Exit status with --gate:
 Examples:
   multibeam grid                                  # all targets in ./results
   multibeam grid --by cni --spec Services         # a line for each CNI, and only some tests
+  multibeam grid --endpoint https://host:7400     # all runs of a coordinator
   multibeam grid --gate --github --junit gate.xml")]
 pub struct GridArgs {
-    /// Directories with the results of runs. Default: the one that --results names.
+    /// Directories with the results of runs. Default: the runs at --endpoint, or else in --results.
     #[arg(value_name = "PATH")]
     pub paths: Vec<PathBuf>,
-    /// Directory with the results of runs.
-    #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS_DIR, env = "MULTIBEAM_RESULTS")]
-    pub results: PathBuf,
+    /// Where the runs are, without a PATH.
+    #[command(flatten)]
+    pub location: RunLocation,
     /// Show only this target. Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub target: Vec<String>,

@@ -9,9 +9,12 @@ use multibeam_grid::{Column, Digest, Grid, Notes, Results, Rules, Verdict, Wante
 use multibeam_results::layout::PAGE;
 
 use crate::args::{ColorChoice, GridArgs};
-use crate::error::{CliError, Exit};
+use crate::error::{CliError, Exit, OrFail as _};
 use crate::files::{unwritten, write_file};
 use crate::results::past;
+use crate::runtime::block_on;
+use crate::services::connect;
+use crate::services::served::Served;
 use crate::suites::cache;
 use crate::terminal::{columns, now, print, print_text, style};
 use crate::view::grid as view;
@@ -19,11 +22,7 @@ use crate::view::grid as view;
 /// Shows the history of tests, and what is new.
 pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let notes = args.notes.as_deref().map_or_else(|| Ok(Notes::default()), read_notes)?;
-    let paths: &[PathBuf] = match args.paths.as_slice() {
-        [] => std::slice::from_ref(&args.results),
-        paths => paths,
-    };
-    let results = past::read(paths, &cache::directory())?;
+    let results = read(args)?;
     let wanted = Wanted {
         targets: args.target.clone(),
         labels: args.label.iter().cloned().collect(),
@@ -42,7 +41,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     }
     let digest = Digest::of(&grid);
     if let Some(path) = &args.html {
-        let pages = Pages::of(&results, path);
+        let pages = Pages::of(&results, args.location.results(), path);
         let link = |column: &Column, test: Option<&str>| pages.link(column, test);
         write_file(path, show::html::page(&grid, &digest, &link).as_bytes())?;
     }
@@ -70,17 +69,39 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     })
 }
 
+/// The results in the paths. Without any, those of the coordinator or of the results directory.
+fn read(args: &GridArgs) -> Result<Results, CliError> {
+    let (location, cache) = (&args.location, cache::directory());
+    if !args.paths.is_empty() {
+        return past::read(&args.paths, &cache);
+    }
+    let Some(urls) = &location.endpoint else {
+        return past::read(&[location.results().to_owned()], &cache);
+    };
+    let reading = async {
+        let channel = connect::coordinators(urls, &location.tls).await?;
+        past::read_served(&Served::over(channel, String::new()), &cache).await
+    };
+    let results = block_on(reading).or_fail(Exit::ENVIRONMENT)??;
+    if results.is_empty() {
+        return Err(CliError::input("this coordinator has no run"));
+    }
+    Ok(results)
+}
+
 /// The pages of runs that exist, as the page of the grid links to them.
 struct Pages(BTreeMap<String, String>);
 
 impl Pages {
-    /// Looks for the page of each run; `page` is where the grid's own will be.
-    fn of(results: &Results, page: &Path) -> Self {
+    /// Looks for the page of each run; `page` is where the grid's own will be. Runs from a ledger have one if
+    /// their files were written to `fetched`.
+    fn of(results: &Results, fetched: &Path, page: &Path) -> Self {
         let from = page.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let from = fs::canonicalize(from).unwrap_or_default();
         let mut pages = BTreeMap::new();
-        for Column { place, .. } in results.columns() {
-            let page = Path::new(place).join(PAGE);
+        let fetched = fs::canonicalize(fetched).unwrap_or_else(|_| fetched.to_owned());
+        for place in results.columns().map(Self::place) {
+            let page = fetched.join(place).join(PAGE);
             if !pages.contains_key(place) && page.is_file() {
                 let address = show::html::address(&from.to_string_lossy(), &page.to_string_lossy());
                 pages.insert(place.clone(), address);
@@ -89,9 +110,14 @@ impl Pages {
         Self(pages)
     }
 
+    /// The absolute directory of a run, or its name in the results directory.
+    fn place(column: &Column) -> &String {
+        if column.place.is_empty() { &column.run } else { &column.place }
+    }
+
     /// The page of a run, where only the failure of this test is shown.
     fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
-        let page = self.0.get(&column.place)?;
+        let page = self.0.get(Self::place(column))?;
         let Some(test) = test else { return Some(page.clone()) };
         // A word after a minus sign would hide the test.
         let words: Vec<&str> = test.split_whitespace().filter(|it| !it.starts_with('-')).collect();

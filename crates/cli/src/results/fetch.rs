@@ -1,6 +1,7 @@
 //! Fetching a run's files from the program that serves the run.
 
 use std::fs;
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use multibeam_model::run::RunSpec;
@@ -10,6 +11,7 @@ use multibeam_results::layout::{MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, SPEC_JSO
 use multibeam_results::run_json::{RunJson, RunJsonError};
 use multibeam_rt::endpoints::Endpoints;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
 use crate::error::{CliError, Exit};
@@ -117,6 +119,51 @@ pub(crate) async fn submitted(
     Ok(serde_json::from_slice(&read(results, run, SPEC_JSON).await?)?)
 }
 
+/// Lets `parse` read a file of a target while it arrives, so that it is never in memory as a whole.
+///
+/// # Errors
+/// When it cannot be fetched.
+pub(crate) async fn parse<T: Send + 'static>(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+    target: u32,
+    file: &str,
+    parse: fn(BufReader<Arriving>) -> T,
+) -> Result<T, FetchError> {
+    let path = Path::new(file);
+    let mut incoming = Incoming::open(results, run, Some(target), file, path).await?;
+    let (sender, chunks) = mpsc::channel(2);
+    let arriving = Arriving { chunks, rest: Chunk::default() };
+    let parsed = tokio::task::spawn_blocking(move || parse(BufReader::new(arriving)));
+    while let Some(chunk) = incoming.next.take() {
+        // It stops reading at the first mistake.
+        if sender.send(chunk).await.is_ok() {
+            incoming.advance().await?;
+        }
+    }
+    drop(sender);
+    parsed.await.map_err(|error| unfetched(path, Status::internal(error.to_string())))
+}
+
+/// A file that is being received, for a thread that may block.
+#[derive(Debug)]
+pub(crate) struct Arriving {
+    chunks: mpsc::Receiver<Chunk>,
+    rest: Chunk,
+}
+
+impl Read for Arriving {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        while self.rest.data.is_empty() {
+            let Some(next) = self.chunks.blocking_recv() else { return Ok(0) };
+            self.rest = next;
+        }
+        let length = out.len().min(self.rest.data.len());
+        out[..length].copy_from_slice(&self.rest.data.split_to(length));
+        Ok(length)
+    }
+}
+
 async fn read(
     results: &ResultsClient<Endpoints>,
     run: &str,
@@ -193,9 +240,13 @@ impl<'a> Incoming<'a> {
             let written = out.write_all(&chunk.data).await;
             let path = self.path;
             written.map_err(|source| WriteError { path: path.to_owned(), source })?;
-            let next = self.chunks.message().await;
-            self.next = next.map_err(|status| unfetched(path, status))?;
+            self.advance().await?;
         }
+        Ok(())
+    }
+
+    async fn advance(&mut self) -> Result<(), FetchError> {
+        self.next = self.chunks.message().await.map_err(|status| unfetched(self.path, status))?;
         Ok(())
     }
 }

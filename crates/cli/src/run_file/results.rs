@@ -34,7 +34,7 @@ pub(crate) fn settle(command: &mut Command, color: ColorChoice) -> Result<(), Cl
         Command::Report(args) => settle_usual(&mut args.results),
         Command::Compare(args) => settle_usual(&mut args.results),
         Command::Coverage(args) => settle_usual(&mut args.results),
-        Command::Grid(args) => settle_usual(&mut args.results),
+        Command::Grid(args) => settle_one(&mut args.location),
         Command::Export(args) => settle_usual(&mut args.results),
         Command::Bundle(args) => settle_usual(&mut args.results),
         Command::Conformance(ConformanceArgs { command: ConformanceCommand::Stats(args) }) => {

@@ -91,7 +91,18 @@ fn failures_are_rerun_on_the_same_system() {
     let first = failures(&system.finish(&run, 1));
     assert!(scratch.runs().is_empty(), "the results are not where the next command looks for them");
 
+    let grid = |paths: &[&str]| {
+        let json = system.run(&[&["grid", "--json"], paths].concat()).expect(0).stdout;
+        serde_json::from_str::<serde_json::Value>(&json).unwrap()["targets"][0].take()
+    };
+    let before = grid(&[]);
+    assert_eq!(before["runs"][0]["run"], run.as_str(), "{before}");
+    assert_eq!(grid(&[]), before, "from the cache");
+
     let _ = system.run(&["run", "--plain", "--rerun-failed", &run]).expect(1);
+    let both = grid(&[]);
+    assert_eq!(both["runs"][1], before["runs"][0]);
+    assert_eq!(both["tests"], grid(&["."])["tests"], "the ledger has what the files have");
     let again = scratch.results();
     assert_eq!(again.summary()["rerunOf"], run.as_str());
     assert_eq!(again.target("t")["specs"]["selected"], first.len());

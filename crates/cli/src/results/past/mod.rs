@@ -1,22 +1,19 @@
 //! Reading the results of many runs, of any tool, for their history.
 
+mod cache;
 mod find;
 mod read;
+mod served;
 
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_grid::stored::Stored;
 use multibeam_grid::{Import, Results};
-use sha2::{Digest as _, Sha256};
+pub(crate) use served::read_served;
 
 use crate::error::CliError;
-use crate::files::write_whole;
 use crate::terminal::now;
-
-/// The version of the program. Another one may read files in another way.
-const PROGRAM: &str = env!("MULTIBEAM_VERSION");
 
 /// Reads everything in these directories. Results that were read before come from the cache directory, unless
 /// their files have changed.
@@ -35,9 +32,8 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
     }
     places.sort();
     places.dedup();
-    let stored = cache.join("grid").join(name_of(paths));
-    let old = fs::read(&stored).ok().and_then(|bytes| Stored::read(&bytes, PROGRAM));
-    let old = old.unwrap_or_default();
+    let stored = file_of(paths, cache);
+    let old = cache::load(&stored);
     let mut import = Import::new(&old.results);
     let mut new = Stored::default();
     let mut is_same = true;
@@ -60,20 +56,15 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
         }
     }
     if !is_same {
-        // Without it, the next call only takes longer.
-        let _ = write_whole(&stored, |out| Ok(out.write_all(&new.write(PROGRAM))?));
+        cache::keep(&stored, &new);
     }
     Ok(new.results)
 }
 
-/// The name of the stored results of these directories.
-fn name_of(paths: &[PathBuf]) -> String {
-    let mut digest = Sha256::new();
-    for path in paths {
-        digest.update(fs::canonicalize(path).unwrap_or_default().as_os_str().as_encoded_bytes());
-        digest.update([0]);
-    }
-    hex::encode(&digest.finalize()[..8])
+/// The file with the stored results of these directories.
+fn file_of(paths: &[PathBuf], cache: &Path) -> PathBuf {
+    let real = paths.iter().map(|path| fs::canonicalize(path).unwrap_or_default());
+    cache::file(cache, real.map(|path| path.into_os_string().into_encoded_bytes()))
 }
 
 #[cfg(test)]
@@ -96,7 +87,7 @@ mod tests {
         write("1", &["a"]);
         write("2", &["a"]);
         let paths = [results.clone()];
-        let stored = cache.join("grid").join(name_of(&paths));
+        let stored = file_of(&paths, &cache);
         let inode = || fs::metadata(&stored).unwrap().ino();
         let later = now().0 + 3_600_000_000_000;
         let first = read_at(&paths, &cache, later).unwrap();

@@ -39,11 +39,20 @@ pub(super) fn read(place: &Place) -> Result<Vec<(Column, Target)>, CliError> {
 
 fn run(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
     let found = RunResults::open(path, path.to_str())?;
-    let summary = &found.summary;
+    let read = found.summary.targets.iter().map(|target| read_target(&path.join(&target.dir)));
+    Ok(columns(&found.summary, read.collect(), &path.to_string_lossy()))
+}
+
+/// The columns of a run of Multibeam. `read` has the outcomes of each target, or why they cannot be read.
+pub(super) fn columns(
+    summary: &RunJson,
+    read: Vec<Result<Target, String>>,
+    place: &str,
+) -> Vec<(Column, Target)> {
     let mut ends = Vec::new();
     let mut outcomes = Vec::new();
-    for target in &summary.targets {
-        let (end, read) = match read_target(&path.join(&target.dir)) {
+    for (target, read) in summary.targets.iter().zip(read) {
+        let (end, read) = match read {
             Ok(read) => (end(summary, target), read),
             Err(error) => {
                 warn(format_args!("{}/{}: {error}", summary.run, target.name));
@@ -66,11 +75,11 @@ fn run(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
             seconds,
             end,
             facts: facts(summary, target),
-            place: path.to_string_lossy().into_owned(),
+            place: place.to_owned(),
         };
         (column, outcomes)
     });
-    Ok(columns.collect())
+    columns.collect()
 }
 
 /// The outcomes of a target. One that was never discovered has no files.
