@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `commands` | the commands, one file each |
 //! | `running` | starting a run, in this process or with services, and following it |
+//! | `web` | serving runs to browsers |
 //! | `report` | the page of a run |
 //! | `certification` | what a release requires, whether results pass the rules, submissions |
 //! | `history` | how long specs took in earlier runs |
@@ -38,6 +39,7 @@ mod services;
 mod suites;
 pub mod terminal;
 pub mod view;
+mod web;
 
 use args::Cli;
 use error::{CliError, Exit};

@@ -34,7 +34,7 @@ pub use card::{card, facts, more};
 pub use figures::{Figure, bar, figures, shares, sparkline};
 pub use filter::filter;
 pub use maud::{Markup, PreEscaped, Render, html};
-pub use page::Page;
+pub use page::{Page, with_menu};
 pub use state::{State, badge, verdict};
 pub use table::{Column, cell, table};
 pub use text::{short, visible};

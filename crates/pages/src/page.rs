@@ -38,6 +38,7 @@ pub struct Page {
     style: String,
     script: Option<&'static str>,
     is_wide: bool,
+    is_served: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -58,6 +59,7 @@ impl Page {
             style: palette::css() + STYLE,
             script: None,
             is_wide: false,
+            is_served: false,
         }
     }
 
@@ -88,6 +90,12 @@ impl Page {
         self
     }
 
+    /// Lets scripts and forms send requests to the server that the page comes from.
+    pub fn served(mut self) -> Self {
+        self.is_served = true;
+        self
+    }
+
     /// Adds to the style sheet what only this page needs. The colours are variables, such as `var(--muted)`.
     pub fn style(mut self, css: &'static str) -> Self {
         self.style.push_str(css);
@@ -111,7 +119,7 @@ impl Page {
             html lang="en" {
                 head {
                     meta charset="utf-8";
-                    meta http-equiv="Content-Security-Policy" content=(policy(&self.style, &scripts));
+                    meta http-equiv="Content-Security-Policy" content=(policy(&self.style, &scripts, self.is_served));
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="color-scheme" content="light dark";
                     meta name="referrer" content="no-referrer";
@@ -156,14 +164,27 @@ impl Page {
     }
 }
 
-/// Allows nothing but this style and these scripts.
-fn policy(style: &str, scripts: &[&str]) -> String {
+/// Adds links to other pages, by their names and addresses, to a finished page. It may be from a file.
+#[must_use]
+pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
+    let menu = html! {
+        nav.menu aria-label="Pages" {
+            ul { @for (name, address) in links { li { a href=(address) { (name) } } } }
+        }
+    };
+    page.replacen("<header>", &format!("<header>{}", menu.0), 1)
+}
+
+/// Allows nothing but this style and these scripts and, if it is served, requests to its server.
+fn policy(style: &str, scripts: &[&str], is_served: bool) -> String {
+    let requests =
+        if is_served { "connect-src 'self'; form-action 'self'" } else { "form-action 'none'" };
     let scripts = match scripts {
         [] => "'none'".to_owned(),
         all => all.iter().map(|script| digest(script)).collect::<Vec<_>>().join(" "),
     };
     format!(
-        "default-src 'none'; style-src {}; script-src {scripts}; base-uri 'none'; form-action 'none'",
+        "default-src 'none'; style-src {}; script-src {scripts}; base-uri 'none'; {requests}",
         digest(style)
     )
 }

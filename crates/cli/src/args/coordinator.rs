@@ -25,6 +25,13 @@ pub struct CoordinatorArgs {
     /// served.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
+    /// Address for web pages with the runs and their history. On a loopback address, browsers need a token; on
+    /// others, a user's certificate. Default: they are not served.
+    #[arg(long, value_name = "ADDR")]
+    pub web: Option<std::net::SocketAddr>,
+    /// With --web: file with notes about known failures, as for `multibeam grid`.
+    #[arg(long, value_name = "FILE", requires = "web")]
+    pub notes: Option<PathBuf>,
     /// Become the active coordinator at once, even if another one is active and healthy.
     #[arg(long)]
     pub take_over: bool,

@@ -22,6 +22,7 @@ mod run;
 mod runs;
 mod selection;
 mod shell;
+mod web;
 mod worker;
 
 use clap::error::{ContextKind, ContextValue};
@@ -60,6 +61,7 @@ pub use run::{ListArgs, PlanArgs, RunArgs};
 pub use runs::{AttachArgs, CancelArgs, LogsArgs, ResultsArgs, RunsArgs, StatusArgs, StopArgs};
 pub use selection::SelectionArgs;
 pub use shell::{CompletionsArgs, ManArgs};
+pub use web::WebArgs;
 pub use worker::WorkerArgs;
 
 /// Run a Ginkgo suite in parallel on several clusters, and get one report per target.
@@ -138,6 +140,8 @@ pub enum Command {
     Export(ExportArgs),
     /// Follow a run in the live view.
     Attach(AttachArgs),
+    /// Show runs and their history in a browser, also while they go on.
+    Web(WebArgs),
     /// Stop a run on this machine. `run --resume` continues it.
     ///
     /// Running specs are interrupted and can clean up in their cluster. They run again later.

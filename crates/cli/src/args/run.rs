@@ -8,6 +8,7 @@ use super::location::RunLocation;
 use super::mode::ModeArg;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, SelectionArgs};
+use super::web::ANY_PORT;
 
 /// `multibeam plan`
 #[derive(Args, Debug)]
@@ -111,6 +112,10 @@ pub struct RunArgs {
     /// Start the run and exit. It goes on in the background of this machine or, with --endpoint, there.
     #[arg(long)]
     pub detach: bool,
+
+    /// Also show the run in a browser while it goes on. ADDR is a loopback address. Default: any free port.
+    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = ANY_PORT)]
+    pub web: Option<std::net::SocketAddr>,
 
     /// Print events as JSON, one per line.
     #[arg(long, conflicts_with = "plain")]

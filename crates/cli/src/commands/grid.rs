@@ -5,7 +5,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use multibeam_grid::{Column, Digest, Grid, Notes, Results, Rules, Verdict, Wanted, show};
+use multibeam_grid::{Column, Digest, Grid, Results, Rules, Verdict, Wanted, show};
 use multibeam_results::layout::PAGE;
 
 use crate::args::{ColorChoice, GridArgs};
@@ -21,7 +21,7 @@ use crate::view::grid as view;
 
 /// Shows the history of tests, and what is new.
 pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let notes = args.notes.as_deref().map_or_else(|| Ok(Notes::default()), read_notes)?;
+    let notes = past::notes(args.notes.as_deref())?;
     let results = read(args)?;
     let wanted = Wanted {
         targets: args.target.clone(),
@@ -37,7 +37,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     };
     let grid = Grid::new(&results, &wanted, &notes, rules, now().0);
     if grid.series.is_empty() {
-        return Err(nothing(&results, &wanted));
+        return Err(past::nothing(&results, &wanted));
     }
     let digest = Digest::of(&grid);
     if let Some(path) = &args.html {
@@ -117,37 +117,8 @@ impl Pages {
 
     /// The page of a run, where only the failure of this test is shown.
     fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
-        let page = self.0.get(Self::place(column))?;
-        let Some(test) = test else { return Some(page.clone()) };
-        // A word after a minus sign would hide the test.
-        let words: Vec<&str> = test.split_whitespace().filter(|it| !it.starts_with('-')).collect();
-        Some(format!("{page}?find={}#failures", show::html::encoded(&words.join(" "))))
+        Some(past::link(self.0.get(Self::place(column))?, test))
     }
-}
-
-fn read_notes(path: &Path) -> Result<Notes, CliError> {
-    let text = fs::read_to_string(path)
-        .map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))?;
-    Notes::read(&text)
-        .map_err(|error| CliError::of(Exit::INPUT, &error).within(format!("in {}", path.display())))
-}
-
-/// The error when no target is wanted.
-fn nothing(results: &Results, wanted: &Wanted) -> CliError {
-    let list = |mut names: Vec<String>| {
-        names.sort_unstable();
-        names.dedup();
-        names.join(", ")
-    };
-    let label = |(key, value): (&String, &String)| format!("{key}={value}");
-    let targets = list(results.columns().map(|it| it.target.clone()).collect());
-    let labels = list(results.columns().flat_map(|it| it.labels.iter().map(label)).collect());
-    let labels = if labels.is_empty() { "there are no labels".to_owned() } else { labels };
-    let hint = match wanted.labels.is_empty() && wanted.by.is_none() {
-        true => format!("the targets are {targets}"),
-        false => format!("the targets are {targets}, their labels: {labels}"),
-    };
-    CliError::input("expected the name or the labels of a target that there is").hint(hint)
 }
 
 /// Adds text to the summary of the job. Outside of GitHub there is none.

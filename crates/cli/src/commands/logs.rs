@@ -13,6 +13,7 @@ use crate::results::fetch::summary;
 use crate::results::find::{Found, look};
 use crate::results::stored::Stored;
 use crate::terminal::{OutputError, clean, note, without_colours};
+use crate::view::log::{INDENT, state_of};
 
 /// Prints the log of a run up to now, or follows it.
 pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
@@ -74,14 +75,9 @@ async fn print(
     Ok(Exit::SUCCESS)
 }
 
-/// What a spec printed is indented, after a line with its target, state, and name.
-const INDENT: &str = "  ";
-
 /// Whether this is the first line of a failed spec of a target.
 fn has_failed(line: &str, target: &str) -> bool {
-    let rest = line.strip_prefix('[').and_then(|line| line.strip_prefix(target));
-    let state = rest.and_then(|rest| rest.strip_prefix("] ")?.split(' ').next());
-    state.and_then(SpecState::from_word).is_some_and(SpecState::is_failure)
+    state_of(line, target).is_some_and(SpecState::is_failure)
 }
 
 #[cfg(test)]

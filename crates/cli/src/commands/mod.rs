@@ -31,6 +31,7 @@ mod runs;
 mod status;
 mod stop;
 mod verify;
+mod web;
 mod worker;
 
 use crate::args::{Cli, Command};
@@ -78,6 +79,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Logs(args) => runtime::run(log, logs::run(args)),
         Command::Results(args) => runtime::run(log, results::run(args, color)),
         Command::Attach(args) => runtime::run(log, attach::run(args, color)),
+        Command::Web(args) => runtime::run(log, web::run(args)),
         Command::Stop(args) => runtime::run(log, stop::run(args)),
         Command::Cancel(args) => runtime::run(log, cancel::run(args)),
         Command::History(args) => runtime::run(log, history::run(args, color)),

@@ -1,6 +1,8 @@
 //! `multibeam run`
 
-use crate::args::{ColorChoice, RunArgs};
+use std::path::Path;
+
+use crate::args::{ColorChoice, RunArgs, RunLocation};
 use crate::error::{CliError, Exit};
 use crate::results::rerun::failures_of;
 use crate::run_file::disk::Extent;
@@ -10,19 +12,25 @@ use crate::running::resume::resume;
 use crate::suites::flags::{load_either, nothing_named};
 use crate::suites::releases::{fetch, leave_to_pods};
 use crate::view::Look;
+use crate::web::{Source, serve_during};
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
 pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliError> {
     refuse_stray_spec(&args)?;
+    if args.detach && args.web.is_some() {
+        return Err(CliError::input("with --detach, this command does not stay to serve pages")
+            .hint("leave out --web, and show the run with `multibeam web`"));
+    }
     let look = Look { json: args.json, plain: args.plain, color };
     if let Some(run) = &args.resume {
-        return resume(&args.location, run.as_deref(), args.force, args.detach, look).await;
+        let run = resume(&args.location, run.as_deref(), args.force, args.detach, look);
+        return with_pages(&args, args.location.results(), Box::pin(run)).await;
     }
     if let Some(run) = &args.rerun_failed {
         let (spec, first) = failures_of(&args.location, run, args.spec.as_deref()).await?;
         let results = args.location.results();
         let run = NewRun { spec, origin: Origin::EarlierRun, failures_of: Some(first), results };
-        return run.begin(&args, look).await;
+        return with_pages(&args, results, Box::pin(run.begin(&args, look))).await;
     }
     if args.file.is_none() && args.selection.is_empty() && args.mode.is_none() {
         return Err(nothing_named());
@@ -47,7 +55,18 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
         failures_of: None,
         results: loaded.results_at(&args.location),
     };
-    run.begin(&args, look).await
+    with_pages(&args, run.results, Box::pin(run.begin(&args, look))).await
+}
+
+/// Does a run, and serves its pages meanwhile if the user wants that.
+async fn with_pages(
+    args: &RunArgs,
+    results: &Path,
+    run: impl Future<Output = Result<Exit, CliError>>,
+) -> Result<Exit, CliError> {
+    let Some(address) = args.web else { return run.await };
+    let location = RunLocation { results: Some(results.to_owned()), ..args.location.clone() };
+    serve_during(address, Source::at(location).await?, None, run).await
 }
 
 /// Without this, all specs would run: clap does not ask for a flag that the others rule out.

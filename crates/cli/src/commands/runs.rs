@@ -24,7 +24,7 @@ fn write(out: &mut impl Write, rows: &[Row], json: bool) -> io::Result<()> {
     }
     let width = rows.iter().map(|row| row.run.len()).max().unwrap_or_default();
     for row in rows {
-        let verdict = row.verdict.as_deref().unwrap_or("-");
+        let verdict = row.verdict.map_or_else(|| "-".to_owned(), |verdict| verdict.to_string());
         let waits = row.waits_for.as_deref().map(|run| format!(" (waits for {run})"));
         let (name, waits) = (clean(&row.name), waits.unwrap_or_default());
         writeln!(out, "{:width$}  {:9}  {verdict:24}  {name}{waits}", row.run, row.state)?;

@@ -2,19 +2,17 @@
 
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
-use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_results::status::status_of;
 use serde::Serialize;
-use tonic::Code;
 
 use crate::args::{ColorChoice, StatusArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::results::fetch::summary;
 use crate::results::find::{Found, look};
 use crate::results::read::RunResults;
+use crate::results::status::current;
 use crate::results::stored::Stored;
 use crate::running::follow::{CtrlC, follow};
-use crate::services::served::Served;
 use crate::terminal::{columns, now, print_text, say, style};
 use crate::view::Look;
 use crate::view::layout::status_text;
@@ -35,8 +33,8 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
             let status = follow(&served, look, CtrlC::Leaves).await?;
             return Ok(exit_of(&status));
         }
-        Found::Served(mut served) => {
-            show(&ask(&mut served).await?, args.json, color)?;
+        Found::Served(served) => {
+            show(&current(&served).await?, args.json, color)?;
             return Ok(Exit::SUCCESS);
         }
         // The run was done by services, which have its ledger. Only the summary that was written is here.
@@ -63,21 +61,6 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
         }
     };
     Ok(if args.watch { exit_of(&status) } else { Exit::SUCCESS })
-}
-
-/// Asks the coordinator. It has only the newest runs in memory, so older ones are read from the ledger.
-async fn ask(served: &mut Served) -> Result<RunStatus, CliError> {
-    let request = StatusRequest { run: served.run.clone() };
-    match served.coordinator.status(request).await {
-        Ok(answer) => {
-            serde_json::from_slice(&answer.into_inner().status_json).or_fail(Exit::ENVIRONMENT)
-        }
-        Err(unknown) if unknown.code() == Code::NotFound => {
-            let summary = summary(&served.results, &served.run).await;
-            Ok(status_of(&summary.map_err(|_| unknown)?))
-        }
-        Err(error) => Err(error.into()),
-    }
 }
 
 /// The exit status of a run; success while it has not ended.

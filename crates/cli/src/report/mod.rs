@@ -62,6 +62,14 @@ pub(crate) fn written(directory: &Path) -> Option<PathBuf> {
     Some(directory.join(PAGE)).filter(|path| path.is_file())
 }
 
+/// The page of the run in a directory, without writing it.
+///
+/// # Errors
+/// When its results cannot be read.
+pub(crate) fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, CliError> {
+    Ok(page(&own::input(RunResults::in_directory(directory.to_owned())?, results, place)?))
+}
+
 /// The file beside other results. Nothing is written into directories of other tools.
 fn beside(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());

@@ -5,8 +5,9 @@ use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict as VerdictCode};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_results::layout::RunDirectory;
+use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::uds;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::find::{runs_in, summary};
 use crate::args::RunLocation;
@@ -19,10 +20,22 @@ pub(crate) struct Row {
     pub(crate) run: String,
     pub(crate) name: String,
     pub(crate) state: &'static str,
-    pub(crate) verdict: Option<String>,
+    #[serde(serialize_with = "in_words")]
+    pub(crate) verdict: Option<Verdict>,
     /// The run that it waits for.
     #[serde(rename = "waitsFor")]
     pub(crate) waits_for: Option<String>,
+}
+
+impl Row {
+    /// Whether a program works on it, or will.
+    pub(crate) fn is_under_way(&self) -> bool {
+        !matches!(self.state, "ended" | "left")
+    }
+}
+
+fn in_words<S: Serializer>(verdict: &Option<Verdict>, to: S) -> Result<S::Ok, S::Error> {
+    verdict.map(|verdict| verdict.to_string()).serialize(to)
 }
 
 /// All runs there, the oldest first.
@@ -37,7 +50,14 @@ pub(crate) async fn list(location: &RunLocation) -> Result<Vec<Row>, CliError> {
         }
         return Ok(rows);
     };
-    let channel = connect::coordinators(endpoint, &location.tls).await?;
+    list_served(connect::coordinators(endpoint, &location.tls).await?).await
+}
+
+/// All runs of a coordinator, the oldest first.
+///
+/// # Errors
+/// When it refuses.
+pub(crate) async fn list_served(channel: Endpoints) -> Result<Vec<Row>, CliError> {
     let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;
     Ok(runs.into_inner().runs.into_iter().map(there).collect())
 }
@@ -54,13 +74,7 @@ fn there(run: RunRow) -> Row {
         let code = VerdictCode::try_from(verdict).ok()?;
         Verdict::try_from(code).ok()
     });
-    Row {
-        run: run.run,
-        name: run.name,
-        state,
-        verdict: verdict.map(|verdict| verdict.to_string()),
-        waits_for: run.waits_for,
-    }
+    Row { run: run.run, name: run.name, state, verdict, waits_for: run.waits_for }
 }
 
 async fn here(directory: &RunDirectory) -> Row {
@@ -74,7 +88,7 @@ async fn here(directory: &RunDirectory) -> Row {
         run: directory.name(),
         name: summary.as_ref().map_or_else(|| title(directory), |it| it.name.clone()),
         state,
-        verdict: summary.and_then(|summary| summary.verdict).map(|verdict| verdict.to_string()),
+        verdict: summary.and_then(|summary| summary.verdict),
         waits_for: None,
     }
 }

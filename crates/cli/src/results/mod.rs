@@ -11,4 +11,5 @@ pub(crate) mod paste;
 pub(crate) mod read;
 pub(crate) mod reasons;
 pub(crate) mod rerun;
+pub(crate) mod status;
 pub(crate) mod stored;

@@ -32,6 +32,14 @@ impl RunResults {
             Some(path) => path.to_owned(),
             None => find(results, run)?.path().to_owned(),
         };
+        Self::in_directory(directory)
+    }
+
+    /// Opens the results in a directory.
+    ///
+    /// # Errors
+    /// When there are none, or they cannot be read.
+    pub(crate) fn in_directory(directory: PathBuf) -> Result<Self, CliError> {
         let path = directory.join(RUN_JSON);
         let failed = |what: &dyn std::fmt::Display, hint: &str| {
             CliError::input(format!("{}: {what}", path.display())).hint(hint)
@@ -44,8 +52,7 @@ impl RunResults {
 
     /// The results in a directory, if it has a valid run.json.
     pub(crate) fn of(directory: &Path) -> Option<Self> {
-        let summary = RunJson::read(&std::fs::read(directory.join(RUN_JSON)).ok()?).ok()?;
-        Some(Self { directory: directory.to_owned(), summary })
+        Self::in_directory(directory.to_owned()).ok()
     }
 
     /// A target's file and its length. A target that was never discovered has none.

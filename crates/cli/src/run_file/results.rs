@@ -25,6 +25,7 @@ pub(crate) fn settle(command: &mut Command, color: ColorChoice) -> Result<(), Cl
         Command::Logs(args) => settle_one(&mut args.location),
         Command::Results(args) => settle_one(&mut args.location),
         Command::Attach(args) => settle_one(&mut args.location),
+        Command::Web(args) => settle_one(&mut args.location),
         Command::Stop(args) => settle_one(&mut args.location),
         Command::Cancel(args) => settle_one(&mut args.location),
         Command::Runs(args) => settle_one(&mut args.location),

@@ -5,23 +5,30 @@ use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
 use multibeam_rt::admin::Readiness;
+use multibeam_rt::memory;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
-use multibeam_rt::tasks::TaskGroup;
+use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 
 use super::lifecycle::{
-    Cause, admin, announce, end, host_name, keep_fresh, listen, signals, spawn_server,
+    Cause, admin, announce, end, host_name, keep_fresh, listen, signals, spawn_server, url,
 };
+use super::served::Served;
 use super::{connect, roles};
 use crate::args::CoordinatorArgs;
 use crate::error::CliError;
 
 /// Runs a coordinator until it is asked to stop. While another coordinator is active, this one is a standby.
+/// `beside` starts what runs in the same process and acts as a user. It gets clients of the coordinator, and the URL
+/// that other users need.
 ///
 /// # Errors
 /// When it cannot start or has failed.
-pub(crate) async fn serve(args: CoordinatorArgs) -> Result<(), CliError> {
+pub(crate) async fn serve(
+    args: CoordinatorArgs,
+    beside: impl AsyncFnOnce(Served, String, &Security, &Spawner) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
@@ -60,6 +67,18 @@ pub(crate) async fn serve(args: CoordinatorArgs) -> Result<(), CliError> {
     let service = CoordinatorServer::new(CoordinatorService::new(hub, host))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let results = ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let (connector, within) = memory::duplex();
+    let router = memory::server()
+        .layer(roles::deadlines())
+        .layer(roles::coordinator())
+        .add_service(service.clone())
+        .add_service(results.clone());
+    let served = router.serve_with_incoming_shutdown(within, spawner.drain().requested());
+    spawn_server(&spawner, "coordinator", (), served);
+    let clients = Served::over(connector.channel().into(), String::new());
+    beside(clients, url(address, &security), &security, &spawner).await?;
     let plaintext = matches!(security, Security::Plaintext);
     let calls = metrics.register(CallMetrics::register);
     let router = security
@@ -68,10 +87,7 @@ pub(crate) async fn serve(args: CoordinatorArgs) -> Result<(), CliError> {
         .layer(roles::deadlines())
         .layer(roles::coordinator().accept_plaintext(plaintext))
         .add_service(service)
-        .add_service(
-            ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
-                .max_encoding_message_size(MAX_MESSAGE_BYTES),
-        );
+        .add_service(results);
     let cutter = incoming.cutter();
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(&spawner, "coordinator", cutter, served);

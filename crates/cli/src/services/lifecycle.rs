@@ -24,11 +24,20 @@ pub(crate) fn host_name() -> String {
         .map_or_else(|_| "localhost".to_owned(), |name| name.to_string_lossy().into_owned())
 }
 
+/// The URL of a server of this program, for people.
+pub(crate) fn url(address: SocketAddr, security: &Security) -> String {
+    let scheme = if security.credentials().is_some() { "https" } else { "http" };
+    match address.ip().is_unspecified() {
+        true => format!("{scheme}://{}:{}", host_name(), address.port()),
+        false => format!("{scheme}://{address}"),
+    }
+}
+
 /// Listens on an address, and gives the real one: the system picks a port for 0.
 ///
 /// # Errors
 /// When the address cannot be used, or only with TLS.
-pub(super) async fn listen(
+pub(crate) async fn listen(
     address: SocketAddr,
     security: &Security,
 ) -> Result<(Incoming, SocketAddr), CliError> {
@@ -42,7 +51,7 @@ pub(super) async fn listen(
 
 /// Runs a server to its end. `held` is dropped then, such as the cutter, which closes the connections that are
 /// left.
-pub(super) fn spawn_server(
+pub(crate) fn spawn_server(
     spawner: &Spawner,
     name: &'static str,
     held: impl Send + 'static,
@@ -95,7 +104,7 @@ pub(super) fn admin(
 ///
 /// # Errors
 /// When they cannot be caught.
-pub(super) fn signals() -> Result<Signals, CliError> {
+pub(crate) fn signals() -> Result<Signals, CliError> {
     Signals::new()
         .map_err(|error| CliError::environment(format!("cannot wait for signals: {error}")))
 }

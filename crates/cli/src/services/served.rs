@@ -82,6 +82,14 @@ impl Served {
     /// When the coordinator refuses, or does not answer.
     pub(crate) async fn cancel(&mut self, force: bool) -> Result<(), Status> {
         let by = std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned());
+        self.cancel_as(by, force).await
+    }
+
+    /// The same for somebody else, whom the results name.
+    ///
+    /// # Errors
+    /// When the coordinator refuses, or does not answer.
+    pub(crate) async fn cancel_as(&mut self, by: String, force: bool) -> Result<(), Status> {
         let request = CancelRequest { run: self.run.clone(), force, by };
         self.coordinator.cancel(request).await.map(drop)
     }

@@ -17,6 +17,7 @@ pub(crate) mod history;
 mod json;
 pub(crate) mod layout;
 mod live;
+pub(crate) mod log;
 mod look;
 pub(crate) mod members;
 mod narrator;
@@ -24,6 +25,7 @@ mod plain;
 pub(crate) mod plan;
 mod summary;
 mod watch;
+pub(crate) mod web;
 
 #[cfg(test)]
 mod fixture;

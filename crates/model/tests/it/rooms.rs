@@ -26,6 +26,7 @@ const ROOMS: &[(&str, &[&str])] = &[
     ("history", &["args", "error", "files", "results", "runtime", "services", "terminal"]),
     ("certification", &["args", "error", "files", "results", "run_file", "runtime", "terminal"]),
     ("report", &["certification", "error", "files", "results", "terminal"]),
+    ("web", &["args", "error", "report", "results", "services", "suites", "terminal", "view"]),
     (
         "running",
         &[
@@ -50,6 +51,7 @@ const ROOMS: &[(&str, &[&str])] = &[
             "suites",
             "terminal",
             "view",
+            "web",
         ],
     ),
 ];

@@ -4,6 +4,7 @@ mod cache;
 mod find;
 mod read;
 mod served;
+mod shown;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 use multibeam_grid::stored::Stored;
 use multibeam_grid::{Import, Results};
 pub(crate) use served::read_served;
+pub(crate) use shown::{link, notes, nothing};
 
 use crate::error::CliError;
 use crate::terminal::now;

@@ -1,7 +1,7 @@
 //! The live view as a pure function: from the status, the time, and the size of the terminal to lines.
 
-mod running;
-mod target;
+pub(super) mod running;
+pub(super) mod target;
 mod words;
 
 use multibeam_model::status::RunStatus;
@@ -135,7 +135,7 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
 }
 
 /// What the run waits for, and clusters that cannot be used at the moment.
-fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
+pub(super) fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(text) = queued(status) {
         lines.push(Line::of(Role::Warn, &format!("! {text}")));

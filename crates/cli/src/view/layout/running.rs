@@ -16,7 +16,7 @@ const AGE: usize = 6;
 const CLUSTER_FROM: usize = 56;
 
 /// What serial specs wait for: on each cluster, they start when all other specs have ended.
-fn held_up(status: &RunStatus) -> Option<String> {
+pub(crate) fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
     let holding = draining.filter(|session| !session.running.is_empty());
     let clusters: Vec<String> =
@@ -28,10 +28,10 @@ fn held_up(status: &RunStatus) -> Option<String> {
     }
 }
 
-pub(super) type Running<'a> = (ClusterId, &'a RunningSpec);
+pub(crate) type Running<'a> = (ClusterId, &'a RunningSpec);
 
 /// All specs that run, the oldest first.
-pub(super) fn all(status: &RunStatus) -> Vec<Running<'_>> {
+pub(crate) fn all(status: &RunStatus) -> Vec<Running<'_>> {
     let sessions = status.sessions.values();
     let mut all: Vec<Running<'_>> = sessions
         .flat_map(|session| session.running.iter().map(|spec| (session.cluster, spec)))

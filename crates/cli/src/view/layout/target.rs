@@ -221,7 +221,8 @@ fn grant(left: &mut usize, wish: usize) -> usize {
     wish
 }
 
-fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
+/// How long a target took, or still takes.
+pub(crate) fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
     let target = &status.targets[index];
     match target.ended {
         Some(_) if !target.prepared => String::new(),
@@ -244,7 +245,7 @@ fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionS
 }
 
 /// The state of a target, from the phases of its clusters.
-fn state(status: &RunStatus, index: usize) -> (Role, String) {
+pub(crate) fn state(status: &RunStatus, index: usize) -> (Role, String) {
     let target = &status.targets[index];
     if let Some(verdict) = target.verdict {
         let text = match verdict {
@@ -308,7 +309,13 @@ fn others(status: &RunStatus, index: usize) -> impl Iterator<Item = &TargetStatu
     others.map(|(_, target)| target).filter(|target| target.verdict.is_none())
 }
 
-fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Timestamp) -> Line {
+/// What a cluster does for a target.
+pub(crate) fn cluster_line(
+    status: &RunStatus,
+    target: usize,
+    id: ClusterId,
+    now: Timestamp,
+) -> Line {
     let mut line = Line::of(Role::Plain, "    ");
     line.push(Role::Accent, &cluster_name(status, id));
     line.push(Role::Plain, "  ");

@@ -1,0 +1,22 @@
+//! `multibeam web`
+
+use crate::args::WebArgs;
+use crate::error::{CliError, Exit};
+use crate::results::past;
+use crate::services::lifecycle::signals;
+use crate::terminal::say;
+use crate::web::{Source, serve_during};
+
+/// Serves the pages of runs until it is asked to stop.
+pub(super) async fn run(args: WebArgs) -> Result<Exit, CliError> {
+    // They are read again for each page. A mistake should show now.
+    past::notes(args.notes.as_deref())?;
+    let source = Source::at(args.location).await?;
+    let mut signals = signals()?;
+    let asked = async {
+        say("press Ctrl-C to stop; runs go on");
+        signals.asked().await;
+        Ok(Exit::SUCCESS)
+    };
+    serve_during(args.listen, source, args.notes, asked).await
+}

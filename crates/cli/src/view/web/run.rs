@@ -1,0 +1,224 @@
+//! One run: its targets, its failures, and the specs that run now.
+
+use std::collections::BTreeMap;
+
+use multibeam_model::status::{Failure, RunStatus, TargetStatus};
+use multibeam_model::time::Timestamp;
+use multibeam_pages::{Column, Markup, State, card, html, log, shares, table, verdict, visible};
+use multibeam_results::layout::{JUNIT, LOG};
+
+use super::addresses::Addresses;
+use super::document::Document;
+use super::states;
+use crate::terminal::{Style, between, count, fit, short};
+use crate::view::failures::cut_short;
+use crate::view::layout::{self, running, target};
+use crate::view::narrator::{cluster_name, since_resumed};
+use crate::view::{eta, summary};
+
+/// How many failures of each target are shown, and how many running specs.
+pub(super) const MOST_ROWS: usize = 100;
+
+/// How many columns of a spec's name are shown.
+pub(super) const NAME_WIDTH: usize = 400;
+
+/// How much of a failure's message is shown.
+const MESSAGE_BYTES: usize = 4 << 10;
+
+/// The page of a run. `is_under_way` is false when it has ended, or its program is gone.
+pub(crate) fn document(
+    status: &RunStatus,
+    is_under_way: bool,
+    now: Timestamp,
+    addresses: &Addresses,
+) -> Document {
+    let shown = Shown { status, is_under_way, now, addresses };
+    let sum = |of: fn(&TargetStatus) -> u32| status.targets.iter().map(of).sum::<u32>();
+    let targets =
+        html! { div.targets { @for index in 0..status.targets.len() { (shown.target(index)) } } };
+    Document {
+        heading: format!("{} {}", status.name, status.run).trim().to_owned(),
+        news: match status.verdict {
+            Some(verdict) => verdict.to_string(),
+            None => format!("{}/{}", sum(|it| it.done), sum(|it| it.selected)),
+        },
+        introduction: shown.introduction(),
+        sections: vec![
+            ("targets", "Targets", targets),
+            ("failures", "Failures", shown.failures()),
+            ("running", "Running now", shown.running()),
+        ],
+        is_settled: status.verdict.is_some(),
+    }
+}
+
+struct Shown<'a> {
+    status: &'a RunStatus,
+    is_under_way: bool,
+    now: Timestamp,
+    addresses: &'a Addresses,
+}
+
+impl Shown<'_> {
+    fn introduction(&self) -> Markup {
+        let (status, run) = (self.status, &self.status.run);
+        let mut notes = layout::trouble(status, self.now);
+        summary::causes(status, &mut notes);
+        summary::warnings(status, &mut notes);
+        let notes = notes.iter().map(|line| line.paint(Style::PLAIN));
+        html! {
+            (self.state())
+            div { @for note in notes.filter(|note| !note.is_empty()) { p.cut { (visible(&note)) } } }
+            p.actions.buttons data-under-way[self.is_under_way] {
+                a href=(self.addresses.report(run)) { "Causes and timeline" }
+                a href=(self.addresses.log(run)) { "Log" }
+                @if self.is_under_way {
+                    a.danger href=(self.addresses.cancel(run)) {
+                        @if status.cancelling { "Kill its specs…" } @else { "Cancel the run…" }
+                    }
+                }
+            }
+        }
+    }
+
+    fn state(&self) -> Markup {
+        let status = self.status;
+        let since = |end| short(between(status.started, end)) + since_resumed(status);
+        let (state, text) = match status.verdict {
+            Some(end) => {
+                (states::of_verdict(end), format!("Ended after {}: {end}", since(status.updated)))
+            }
+            None if !self.is_under_way => (
+                State::Interrupted,
+                format!("Not under way. To continue it: multibeam run --resume {}", status.run),
+            ),
+            None if status.cancelling => (State::Interrupted, "Cancelling".to_owned()),
+            None if status.queued.is_some() => {
+                (State::Running, format!("Queued for {}", since(self.now)))
+            }
+            None => {
+                let left = eta::of_run(status, self.now);
+                let left = left.map(|left| format!(", about {} left", short(left)));
+                (
+                    State::Running,
+                    format!("Running for {}{}", since(self.now), left.unwrap_or_default()),
+                )
+            }
+        };
+        verdict(state, &text)
+    }
+
+    fn target(&self, index: usize) -> Markup {
+        let (status, it) = (self.status, &self.status.targets[index]);
+        let mut parts =
+            BTreeMap::from([(State::Missing, it.selected.saturating_sub(it.done) as usize)]);
+        for (state, number) in &it.states {
+            *parts.entry(states::of_spec(*state)).or_default() += *number as usize;
+        }
+        let is_open = self.is_under_way && it.verdict.is_none();
+        let mut facts = Vec::new();
+        if is_open || it.verdict.is_some() {
+            facts.extend([
+                target::state(status, index).1,
+                target::time(status, index, self.now, true),
+            ]);
+        }
+        facts.extend(it.prepared.then(|| format!("{} of {} specs", it.done, it.selected)));
+        facts.extend(
+            (it.lost_attempts > 0).then(|| count(it.lost_attempts as usize, "lost attempt")),
+        );
+        facts.retain(|fact| !fact.is_empty());
+        let content = html! {
+            p { (facts.join(" · ")) }
+            (shares(&Vec::from_iter(parts)))
+            ul {
+                @for cluster in it.clusters.iter().filter(|_| is_open) {
+                    @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
+                    li { (visible(&line.trim().replacen("  ", ": ", 1))) }
+                }
+            }
+            p.actions {
+                @for name in [LOG, JUNIT].iter().filter(|_| it.prepared) {
+                    a href=(self.addresses.file(&status.run, index, name)) { (name) }
+                }
+            }
+        };
+        let state = it.verdict.map_or(State::Running, states::of_verdict);
+        card(&format!("target-{index}"), state, &it.name, &content)
+    }
+
+    fn failures(&self) -> Markup {
+        let status = self.status;
+        let all = html! {
+            @for (index, target) in status.targets.iter().enumerate() {
+                @let failures = Vec::from_iter(target.failures.iter().filter(|it| !cut_short(status, it)));
+                @for (number, failure) in failures.iter().enumerate().rev().take(MOST_ROWS) {
+                    (self.failure(index, number, failure))
+                }
+                @if failures.len() > MOST_ROWS {
+                    p {
+                        a href=(self.addresses.report(&status.run)) {
+                            (count(failures.len() - MOST_ROWS, "earlier failure")) " in " (visible(&target.name))
+                        }
+                    }
+                }
+            }
+        };
+        if all.0.is_empty() {
+            html! { p #no-failures.muted { "Nothing has failed." } }
+        } else {
+            all
+        }
+    }
+
+    fn failure(&self, target: usize, number: usize, failure: &Failure) -> Markup {
+        let status = self.status;
+        let (state, word) = match failure.lost {
+            true => (State::Lost, "lost"),
+            false => (states::of_spec(failure.state), failure.state.as_str()),
+        };
+        // Suite nodes are not in the log. The status of a run that has ended does not tell them from specs.
+        let is_spec = failure.attempt.is_some() || !self.is_under_way;
+        let content = html! {
+            p.actions {
+                span { (word) " in " (visible(&status.targets[target].name)) }
+                @if is_spec { a href=(self.addresses.log_of(&status.run, target, &failure.spec)) { "Its log" } }
+            }
+            @if !failure.message.is_empty() {
+                (log("Message", &failure.message, MESSAGE_BYTES, "all of it is in the log"))
+            }
+        };
+        card(
+            &format!("failure-{target}-{number}"),
+            state,
+            &fit(&failure.spec, NAME_WIDTH),
+            &content,
+        )
+    }
+
+    fn running(&self) -> Markup {
+        let specs = running::all(self.status);
+        if specs.is_empty() || !self.is_under_way {
+            return html! { p.muted { "No spec is running." } };
+        }
+        let rows = html! {
+            @for (cluster, spec) in specs.iter().take(MOST_ROWS) {
+                tr {
+                    th scope="row" { (visible(&fit(&spec.spec, NAME_WIDTH))) }
+                    td.number { (short(between(spec.since, self.now))) }
+                    td.whole { (visible(&cluster_name(self.status, *cluster))) }
+                }
+            }
+        };
+        let mut caption = match specs.len() {
+            all @ ..=MOST_ROWS => format!("{}, the oldest first", count(all, "spec")),
+            all => format!("The oldest {MOST_ROWS} of {all} specs"),
+        };
+        caption.extend(running::held_up(self.status).map(|waiting| format!("; {waiting}")));
+        table(
+            &caption,
+            &[Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")],
+            &rows,
+        )
+    }
+}

@@ -1,0 +1,54 @@
+use multibeam_model::outcome::SpecState;
+
+use super::log::{MOST_SPECS, Tail, Wanted};
+use super::{Addresses, run};
+use crate::view::fixture::{at, busy};
+
+#[test]
+fn a_run_shows_its_progress_and_the_oldest_spec_first() {
+    let parts = run::document(&busy().status(), true, at(240.0), &Addresses::default()).parts();
+    assert!(parts["title"].starts_with("413/1200"), "{}", parts["title"]);
+    assert!(parts["introduction"].contains("Running for 4m00s, about 11m02s left"));
+    assert!(parts["targets"].contains("160 of 402 specs"));
+    assert!(parts["failures"].contains("&lt;bool&gt;: false"));
+    let place = |text| parts["running"].find(text).unwrap();
+    assert!(place("StatefulSet") < place("3m00s") && place("3m00s") < place("DNS"));
+}
+
+#[test]
+fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
+    let parts = run::document(&busy().status(), false, at(240.0), &Addresses::default()).parts();
+    assert!(
+        parts["introduction"].contains("--resume") && !parts["introduction"].contains("/cancel")
+    );
+    assert!(!parts["running"].contains("StatefulSet") && !parts["targets"].contains("left"));
+}
+
+#[test]
+fn only_the_newest_failures_are_shown() {
+    let mut story = busy();
+    for number in 0..run::MOST_ROWS + 2 {
+        story.done(1, &format!("spec {number}."), SpecState::Failed, "no");
+    }
+    let parts = run::document(&story.status(), true, at(240.0), &Addresses::default()).parts();
+    assert!(parts["failures"].contains("spec 2.") && !parts["failures"].contains("spec 1."));
+    assert!(parts["failures"].contains("2 earlier failures in v1.36"));
+}
+
+#[test]
+fn a_log_keeps_its_end_however_its_lines_are_divided() {
+    let spec = |n| {
+        [format!("[t] failed spec {n}."), "  first".to_owned(), format!("  {}", "x".repeat(20_000))]
+    };
+    let lines: Vec<String> = (0..MOST_SPECS + 5).flat_map(spec).collect();
+    let shown = |size| {
+        let mut tail = Tail::new("r", vec!["t".to_owned()], Wanted::default());
+        lines.chunks(size).for_each(|part| tail.add(part.to_vec()));
+        tail.document(&Addresses::default()).parts().remove("specs").unwrap()
+    };
+    let page = shown(1);
+    assert_eq!(page, shown(lines.len()));
+    assert!(page.contains("spec 5.") && !page.contains("spec 4."));
+    assert_eq!(page.matches("card failed").count(), MOST_SPECS);
+    assert!(page.len() < MOST_SPECS * 10_000);
+}

@@ -1,0 +1,209 @@
+//! Where the pages get their runs from: a results directory, or a coordinator.
+
+use std::path::Path;
+
+use axum::body::Body;
+use futures::{StreamExt as _, TryStreamExt as _};
+use multibeam_model::status::RunStatus;
+use multibeam_proto::aggregator::v1::results_client::ResultsClient;
+use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
+use multibeam_results::layout::{PAGE, RunDirectory, TARGET_FILES, is_plain_name};
+use multibeam_results::status::status_of;
+use multibeam_rt::endpoints::Endpoints;
+use tokio_util::io::ReaderStream;
+use tonic::Streaming;
+
+use crate::args::RunLocation;
+use crate::error::{CliError, Exit, OrFail as _};
+use crate::report;
+use crate::results::fetch::{fetch_all, summary};
+use crate::results::find::{Found, look};
+use crate::results::list::{Row, list, list_served};
+use crate::results::paste::RunAt;
+use crate::results::read::RunResults;
+use crate::results::reasons::reasons;
+use crate::results::status::current;
+use crate::results::stored::Stored;
+use crate::services::connect;
+use crate::services::served::Served;
+use crate::suites::cache;
+use crate::view::web::log::{Tail, Wanted};
+
+/// Runs.
+#[derive(Clone, Debug)]
+pub(crate) struct Source {
+    /// Where commands find them.
+    pub(crate) location: RunLocation,
+    /// Their coordinator, unless they are in a directory.
+    pub(crate) coordinator: Option<Served>,
+}
+
+impl Source {
+    /// The runs that a command line names.
+    ///
+    /// # Errors
+    /// When their coordinator cannot be reached.
+    pub(crate) async fn at(location: RunLocation) -> Result<Self, CliError> {
+        let coordinator = match &location.endpoint {
+            Some(urls) => Some(connect::coordinators(urls, &location.tls).await?),
+            None => None,
+        };
+        Ok(Self { location, coordinator: coordinator.map(|it| Served::over(it, String::new())) })
+    }
+
+    pub(super) fn place(&self) -> RunAt<'_> {
+        match self.coordinator {
+            Some(_) => RunAt::There(&self.location),
+            None => RunAt::Here(self.location.results()),
+        }
+    }
+
+    pub(super) async fn list(&self) -> Result<Vec<Row>, CliError> {
+        match &self.coordinator {
+            Some(served) => list_served(served.endpoints.clone()).await,
+            None => list(&self.location).await,
+        }
+    }
+
+    pub(super) async fn find(&self, run: &str) -> Result<Found, CliError> {
+        match &self.coordinator {
+            Some(served) => {
+                Ok(Found::Served(Box::new(Served { run: run.to_owned(), ..served.clone() })))
+            }
+            None if is_plain_name(run) => look(&self.location, Some(run)).await,
+            None => Err(CliError::input(format!("{run:?} is not the id of a run"))),
+        }
+    }
+
+    /// The status of a run, and whether it is under way. No ledger is opened for this: a page that is left open
+    /// must not keep a run from being resumed.
+    pub(super) async fn status(&self, run: &str) -> Result<(RunStatus, bool), CliError> {
+        match self.find(run).await? {
+            Found::Served(served) => {
+                let status = match current(&served).await {
+                    // The program of a run answers a moment before it has stored the run.
+                    Err(error) if error.exit() == Exit::INPUT && self.coordinator.is_none() => {
+                        return Err(CliError::environment(format!("run {run} is starting")));
+                    }
+                    status => status?,
+                };
+                let is_under_way = status.verdict.is_none();
+                Ok((status, is_under_way))
+            }
+            Found::Left(directory) => match RunResults::of(directory.path()) {
+                Some(found) => Ok((status_of(&found.summary), false)),
+                None => Ok((RunStatus { run: directory.name(), ..RunStatus::default() }, false)),
+            },
+        }
+    }
+
+    /// Adds the messages of failures to the status of a run whose program is gone. They are in its reports.
+    pub(super) async fn with_messages(
+        &self,
+        run: &str,
+        mut status: RunStatus,
+    ) -> Result<RunStatus, CliError> {
+        let Found::Left(directory) = self.find(run).await? else { return Ok(status) };
+        let Some(found) = RunResults::of(directory.path()) else { return Ok(status) };
+        for (target, written) in status.targets.iter_mut().zip(&found.summary.targets) {
+            let reasons = tokio::task::block_in_place(|| reasons(directory.path(), written));
+            for failure in &mut target.failures {
+                if let Some(reason) = reasons.get(&failure.spec) {
+                    failure.message = reason.message();
+                }
+            }
+        }
+        Ok(status)
+    }
+
+    /// The log of a run up to now.
+    pub(super) async fn log(&self, run: &str, wanted: Wanted) -> Result<Tail, CliError> {
+        match self.find(run).await? {
+            Found::Served(served) => read_log(&served.results, &served.run, wanted).await,
+            Found::Left(directory) => {
+                // A run without results may be just starting, and needs its ledger.
+                written(&directory)?;
+                let stored = Stored::open(&directory).await?;
+                let tail = read_log(&stored.results, &stored.record.run.0, wanted).await;
+                stored.close().await;
+                tail
+            }
+        }
+    }
+
+    /// The page that a run writes at its end, with the results up to now.
+    pub(super) async fn report(&self, run: &str) -> Result<String, CliError> {
+        let page = |directory: &Path| {
+            let make = || report::text(directory, self.location.results(), self.place());
+            tokio::task::block_in_place(make)
+        };
+        match self.find(run).await? {
+            Found::Served(served) => {
+                // The files can be too large for a /tmp that is in memory.
+                let files = tempfile::tempdir_in(cache::directory()).or_fail(Exit::ENVIRONMENT)?;
+                fetch_all(&served.results, &served.run, files.path()).await?;
+                page(files.path())
+            }
+            Found::Left(directory) => {
+                match tokio::fs::read_to_string(directory.path().join(PAGE)).await {
+                    Ok(text) => Ok(text),
+                    Err(_) => page(directory.path()),
+                }
+            }
+        }
+    }
+
+    /// A file of a target.
+    pub(super) async fn file(&self, run: &str, target: u32, name: &str) -> Result<Body, CliError> {
+        let unknown = || CliError::input(format!("run {run} has no such file"));
+        if !TARGET_FILES.contains(&name) {
+            return Err(unknown());
+        }
+        match self.find(run).await? {
+            Found::Served(mut served) => {
+                let request =
+                    FetchRequest { run: served.run, target: Some(target), file: name.to_owned() };
+                let mut chunks = served.results.fetch(request).await?.into_inner();
+                // An error can only become a page before the answer has begun.
+                let first = futures::stream::iter(chunks.message().await?.map(Ok));
+                Ok(Body::from_stream(first.chain(chunks).map_ok(|chunk| chunk.data)))
+            }
+            Found::Left(directory) => {
+                let found = written(&directory)?;
+                let target = found.summary.targets.get(target as usize).ok_or_else(unknown)?;
+                let (file, _) = found.file(target, name)?;
+                Ok(Body::from_stream(ReaderStream::new(tokio::fs::File::from_std(file))))
+            }
+        }
+    }
+}
+
+fn written(directory: &RunDirectory) -> Result<RunResults, CliError> {
+    RunResults::in_directory(directory.path().to_owned())
+}
+
+/// An empty log, and its lines from the beginning.
+pub(super) async fn open_log(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+    wanted: Wanted,
+    until_now: bool,
+) -> Result<(Tail, Streaming<FollowResponse>), CliError> {
+    let targets = summary(results, run).await?.targets.into_iter().map(|target| target.name);
+    let Wanted { target, spec } = wanted.clone();
+    let request = FollowRequest { run: run.to_owned(), target, spec, until_now };
+    let lines = results.clone().follow(request).await?.into_inner();
+    Ok((Tail::new(run, targets.collect(), wanted), lines))
+}
+
+async fn read_log(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+    wanted: Wanted,
+) -> Result<Tail, CliError> {
+    let (mut tail, mut lines) = open_log(results, run, wanted, true).await?;
+    while let Some(part) = lines.message().await? {
+        tail.add(part.lines);
+    }
+    Ok(tail)
+}
