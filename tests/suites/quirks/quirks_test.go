@@ -5,6 +5,7 @@ package quirks
 import (
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -129,6 +130,27 @@ var _ = Describe("[sig-quirks] Specs", func() {
 		It("has to pass twice", MustPassRepeatedly(2), func() {})
 	}
 	It("runs alone", Serial, func() { ranAlone = true })
+})
+
+// hostile is text that a web page must not obey.
+const hostile = "<script>document.title='obeyed'</script><img src=x onerror=\"document.title='obeyed'\"> \u202eשלום & ?#%"
+
+// Each of these specs fails as soon as there is a file with its number in QUIRK_GATES.
+var _ = Describe("[sig-quirks] Gates", func() {
+	if quirk != "gates" {
+		return
+	}
+	for number := 1; number <= 3; number++ {
+		It(fmt.Sprintf("gate %d %s", number, hostile), func(ctx SpecContext) {
+			for ctx.Err() == nil {
+				if _, err := os.Stat(fmt.Sprint(os.Getenv("QUIRK_GATES"), "/", number)); err == nil {
+					GinkgoWriter.Printf("%s\n%s\n\nevent: stopped\ndata: x\n\nlast line\n", hostile, strings.Repeat("x", 1<<20))
+					Fail(fmt.Sprintf("message %d %s", number, hostile))
+				}
+				time.Sleep(pause())
+			}
+		})
+	}
 })
 
 // Priorities change the order of specs.

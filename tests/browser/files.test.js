@@ -1,0 +1,69 @@
+// The pages that are written to files.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import test from 'node:test';
+import { HANDS, browse, examine, scratch, sees, tabTo } from './support.js';
+
+test('pages in files', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  here.fail(1, 2, 3);
+  await here.run('run -f run.yaml', 1);
+  await here.run('run -f run.yaml', 1);
+  await here.run('grid --html grid.html');
+  await here.run('plan -f run.yaml --html plan.html');
+  await here.run(`compare ${here.runs().join(' ')} --html compare.html`);
+  fs.writeFileSync(here.at('audit.log'), `${JSON.stringify({
+    kind: 'Event',
+    apiVersion: 'audit.k8s.io/v1',
+    auditID: 'a',
+    stage: 'ResponseComplete',
+    verb: 'list',
+    requestURI: '/api/v1/nodes',
+    userAgent: 'e2e.test/v1.36.2 (linux/amd64) kubernetes/0 -- <img src=x> \u202e [Conformance]',
+  })}\n`);
+  await here.run('coverage add audit.log');
+  await here.run('coverage html coverage.html');
+  fs.copyFileSync(here.at('results', here.runs()[1], 'index.html'), here.at('report.html'));
+  const open = (name) => page.goto(`file://${here.at(name)}.html`);
+
+  for (const name of ['report', 'grid', 'plan', 'compare', 'coverage']) {
+    await t.test(`${name} fits, is accessible, and its sections can be reached`, async () => {
+      await open(name);
+      await examine(page, name);
+      await HANDS.keyboard(page, page.locator('.skip'));
+      await page.locator('main:focus').waitFor();
+    });
+  }
+
+  for (const name of ['report', 'plan']) {
+    await t.test(`the timeline of the ${name} names its specs`, async () => {
+      await open(name);
+      await tabTo(page, page.locator('.timeline .scroll').first());
+      await page.keyboard.press('End');
+      await sees(page, '.timeline output', /from .* to /);
+      await open(name);
+      await page.locator('.timeline .rows .bars rect').first().hover({ force: true });
+      await sees(page, '.timeline output', /from .* to /);
+    });
+  }
+
+  await t.test('the filter and the order of the grid are in its address', async () => {
+    await open('grid');
+    await tabTo(page, page.getByRole('searchbox').first());
+    await page.keyboard.type('gate');
+    await page.locator('#order').selectOption('sig');
+    await page.reload();
+    assert.equal(await page.locator('tr.test:visible').count(), 3);
+    await sees(page, 'tr.part', 'quirks');
+  });
+
+  for (const [hand, use] of Object.entries(HANDS)) {
+    await t.test(`a cell of the grid leads to its failure by ${hand}`, async () => {
+      await open('grid');
+      await use(page, page.locator('tr.test').filter({ hasText: 'gate 2' }).locator('td.failed a').first());
+      await page.waitForURL(/index\.html/);
+      await sees(page, 'pre', 'message 2 <script>');
+      assert.deepEqual(page.mistakes, []);
+    });
+  }
+});

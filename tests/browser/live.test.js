@@ -1,0 +1,116 @@
+// The pages of `run --web` and `web` while a run goes on.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import test from 'node:test';
+import { HANDS, browse, examine, relay, scratch, sees, tabTo } from './support.js';
+
+const [FAILURES, RUNNING] = ['[data-part=failures]', '[data-part=running]'];
+const link = (page, name) => page.getByRole('link', { name, exact: true }).first();
+const firstRun = (page) => page.locator('[data-part=open] a');
+
+test('a run is followed to its end, through a reload and a dropped connection', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  const run = here.start('run -f run.yaml --web');
+  const way = await relay(t, await run.address());
+  await page.goto(way.address);
+  await firstRun(page).waitFor();
+  await examine(page, 'runs');
+  await firstRun(page).click();
+  for (const gate of [1, 2, 3]) await sees(page, RUNNING, `gate ${gate} <script>`);
+  await sees(page, `${RUNNING} td`, /[2-9]s$/);
+
+  here.fail(1);
+  await sees(page, FAILURES, 'message 1 <script>');
+  await page.reload();
+  await sees(page, '#connection', 'Live');
+  await examine(page, 'live');
+
+  await tabTo(page, link(page, 'Its log'));
+  way.cut();
+  await sees(page, '#connection', 'connection is lost');
+  here.fail(2);
+  const other = await browse(t);
+  await other.goto(page.url().replace(way.address, await run.address()));
+  await sees(other, FAILURES, 'message 2');
+  assert.equal(await page.locator(`${FAILURES} article`).count(), 1);
+  way.leadTo(await run.address());
+  await sees(page, FAILURES, 'message 2');
+  assert.equal(await page.locator(`${FAILURES} article`).count(), 2);
+  assert.match(await page.evaluate(() => document.activeElement.closest('article').textContent), /gate 1/);
+
+  here.fail(3);
+  assert.equal(await run.status, 1);
+  await sees(page, '#connection', 'multibeam web');
+  await sees(page, '.verdict', 'failed');
+  await sees(page, FAILURES, 'message 3');
+  assert.equal(await link(page, 'Cancel the run…').count(), 0);
+  await examine(page, 'ended');
+});
+
+for (const [hand, use] of Object.entries(HANDS)) {
+  test(`logs are read and a run is cancelled by ${hand}`, async (t) => {
+    const [here, page] = [scratch(t), await browse(t)];
+    const follow = (element) => Promise.all([page.waitForEvent('load'), use(page, element)]);
+    await page.goto(await here.start('web').address());
+    await sees(page, '#connection', 'Live');
+    const run = here.start('run -f run.yaml');
+    await follow(firstRun(page));
+    await sees(page, RUNNING, 'gate 1');
+
+    await follow(link(page, 'Log'));
+    here.fail(1);
+    await sees(page, 'pre', /left out[^]*last line/);
+    await use(page, page.locator('#pause'));
+    await sees(page, '#connection', 'Paused');
+    if (hand === 'pointer') await examine(page, 'log');
+    here.fail(2);
+    await use(page, page.locator('#pause'));
+    await sees(page, 'pre', 'message 2');
+    await page.getByLabel('Spec', { exact: true }).fill('gate 1');
+    await follow(page.getByRole('button', { name: 'Search' }));
+    assert.equal(await page.locator('article').count(), 1);
+
+    await follow(link(page, 'Back to the run'));
+    await sees(page, FAILURES, 'message 2');
+    await follow(link(page, 'Its log'));
+    await sees(page, 'pre', 'message 2');
+    await follow(link(page, 'Back to the run'));
+    await follow(link(page, 'Causes and timeline'));
+    await sees(page, 'main', 'gate 1');
+    await follow(link(page, 'This run'));
+
+    await follow(link(page, 'Cancel the run…'));
+    if (hand === 'pointer') await examine(page, 'cancel');
+    await follow(link(page, 'No, go back'));
+    await sees(page, '.verdict', 'Running');
+    await follow(link(page, 'Cancel the run…'));
+    await follow(page.getByRole('button', { name: 'Cancel this run' }));
+    await sees(page, '.verdict', 'incomplete');
+    assert.equal(await run.status, 2);
+    const summary = JSON.parse(fs.readFileSync(here.at('results', here.runs()[0], 'run.json')));
+    assert.equal(summary.cancelledBy, 'somebody in a browser');
+    await follow(link(page, 'Log'));
+    await sees(page, 'pre', 'message 1');
+    assert.deepEqual(page.mistakes, []);
+  });
+}
+
+test('an open page finds a run again that was killed and resumed', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  const token = { MULTIBEAM_WEB_TOKEN: 'the-same-after-a-restart' };
+  const first = here.start('run -f run.yaml --web', token);
+  const way = await relay(t, await first.address());
+  await page.goto(way.address);
+  await firstRun(page).click();
+  await sees(page, RUNNING, 'gate 1');
+  first.child.kill('SIGKILL');
+  await sees(page, '#connection', 'connection is lost');
+  await first.status;
+  way.leadTo(await here.start('run --resume --web', token).address());
+  here.fail(1);
+  await sees(page, FAILURES, 'message 1');
+
+  const plain = await browse(t, { javaScriptEnabled: false });
+  await plain.goto(page.url());
+  await sees(plain, FAILURES, 'message 1');
+});
