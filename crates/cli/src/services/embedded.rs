@@ -236,7 +236,13 @@ async fn begin(
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(connections, spawner.drain().requested());
-    spawn_server(spawner, "control socket", (), served);
+    let stopped = stopped(ledger.clone(), RunId(directory.name()), spawner.drain());
+    spawn_server(spawner, "control socket", (), async {
+        tokio::select! {
+            ended = served => ended,
+            () = stopped => Ok(()),
+        }
+    });
 
     let mut served = Served::over(channel.clone().into(), directory.name());
     let spec_json = serde_json::to_vec(&spec).or_fail(Exit::ENVIRONMENT)?;
@@ -302,6 +308,15 @@ fn start_workers(
         }
     }
     Ok(Workers::Here { asked: stop, tasks })
+}
+
+/// Waits until a moment after a run was stopped. Its log has no end then, so those who follow it are not waited for.
+async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
+    drain.requested().await;
+    match ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
+        true => std::future::pending().await,
+        false => tokio::time::sleep(Duration::from_secs(2)).await,
+    }
 }
 
 /// Ends all parts, the ledger last.
