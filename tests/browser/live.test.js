@@ -40,7 +40,7 @@ test('a run is followed to its end, through a reload and a dropped connection', 
 
   here.fail(3);
   assert.equal(await run.status, 1);
-  await sees(page, '#connection', 'multibeam web');
+  await sees(page, '#connection', /index\.html.*multibeam web/);
   await sees(page, '.verdict', 'failed');
   await sees(page, FAILURES, 'message 3');
   assert.equal(await link(page, 'Cancel the run…').count(), 0);
@@ -64,10 +64,16 @@ for (const [hand, use] of Object.entries(HANDS)) {
     await sees(page, '#connection', 'Paused');
     if (hand === 'pointer') await examine(page, 'log');
     here.fail(2);
+    const other = await browse(t);
+    await other.goto(page.url());
+    await sees(other, 'pre', 'message 2');
+    await other.close();
+    assert.doesNotMatch(await page.locator('main').textContent(), /message 2/);
     await use(page, page.locator('#pause'));
     await sees(page, 'pre', 'message 2');
     await page.getByLabel('Spec', { exact: true }).fill('gate 1');
     await follow(page.getByRole('button', { name: 'Search' }));
+    await sees(page, '#connection', 'Live');
     assert.equal(await page.locator('article').count(), 1);
 
     await follow(link(page, 'Back to the run'));

@@ -44,7 +44,7 @@ export function scratch(t) {
   });
   const start = (line, variables) => {
     const env = { PATH: process.env.PATH, XDG_CACHE_HOME: at('cache'), ...variables };
-    const child = spawn(process.env.MULTIBEAM_BIN, line.split(' '), { cwd: directory, env });
+    const child = spawn(process.env.MULTIBEAM_BIN, line.split(' '), { cwd: directory, env, timeout: 3 * LIMIT, killSignal: 'SIGKILL' });
     const program = { child, output: '', status: once(child, 'close').then(([status]) => status) };
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => { program.output += text; });
     program.address = () => waitFor('the address of the pages', () => {

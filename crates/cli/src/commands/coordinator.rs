@@ -1,24 +1,26 @@
 //! `multibeam coordinator`
 
-use multibeam_rt::tasks::Spawner;
-use multibeam_rt::tls::Security;
-
 use crate::args::{CoordinatorArgs, RunLocation, TlsArgs};
 use crate::error::{CliError, Exit};
+use crate::services::connect;
 use crate::services::coordinator::serve;
-use crate::services::served::Served;
-use crate::web::{self, Source};
+use crate::web::{Server, Source};
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
-    let (address, notes) = (args.web, args.notes.clone());
+    let security = connect::security(&args.tls)?;
+    // If this fails, no other coordinator has been replaced yet.
+    let pages = match args.web {
+        Some(address) => Some(Server::open(address, &security, args.notes.clone()).await?),
+        None => None,
+    };
     // The commands on the pages are for users, who have certificates of their own.
     let tls = TlsArgs { plaintext: args.tls.plaintext, ..TlsArgs::default() };
-    let pages = async |served: Served, url: String, security: &Security, spawner: &Spawner| {
-        let Some(address) = address else { return Ok(()) };
-        let location = RunLocation { results: None, endpoint: Some(vec![url]), tls };
-        let source = Source { location, coordinator: Some(served) };
-        web::serve(address, source, notes, security, spawner).await
-    };
-    serve(args, pages).await.map(|()| Exit::SUCCESS)
+    let served = serve(args, security, |served, url, spawner| {
+        if let Some(pages) = pages {
+            let location = RunLocation { results: None, endpoint: Some(vec![url]), tls };
+            pages.serve(Source { location, coordinator: Some(served) }, spawner);
+        }
+    });
+    served.await.map(|()| Exit::SUCCESS)
 }

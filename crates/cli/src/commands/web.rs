@@ -2,15 +2,12 @@
 
 use crate::args::WebArgs;
 use crate::error::{CliError, Exit};
-use crate::results::past;
 use crate::services::lifecycle::signals;
 use crate::terminal::say;
 use crate::web::{Source, serve_during};
 
 /// Serves the pages of runs until it is asked to stop.
 pub(super) async fn run(args: WebArgs) -> Result<Exit, CliError> {
-    // They are read again for each page. A mistake should show now.
-    past::notes(args.notes.as_deref())?;
     let source = Source::at(args.location).await?;
     let mut signals = signals()?;
     let asked = async {

@@ -18,7 +18,7 @@ use crate::terminal::say;
 ///
 /// # Errors
 /// When certificates are missing or cannot be used.
-pub(super) fn security(tls: &TlsArgs) -> Result<Security, CliError> {
+pub(crate) fn security(tls: &TlsArgs) -> Result<Security, CliError> {
     if tls.plaintext {
         return Ok(Security::Plaintext);
     }

@@ -27,13 +27,13 @@ use crate::error::CliError;
 /// When it cannot start or has failed.
 pub(crate) async fn serve(
     args: CoordinatorArgs,
-    beside: impl AsyncFnOnce(Served, String, &Security, &Spawner) -> Result<(), CliError>,
+    security: Security,
+    beside: impl FnOnce(Served, String, &Spawner),
 ) -> Result<(), CliError> {
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
     let admin = admin(args.admin, &readiness, &metrics)?;
-    let security = connect::security(&args.tls)?;
     let (mut incoming, address) = listen(args.listen, &security).await?;
     let aggregator = connect::endpoints_by(&args.aggregator, &security)?;
     let tasks = TaskGroup::new();
@@ -78,7 +78,7 @@ pub(crate) async fn serve(
     let served = router.serve_with_incoming_shutdown(within, spawner.drain().requested());
     spawn_server(&spawner, "coordinator", (), served);
     let clients = Served::over(connector.channel().into(), String::new());
-    beside(clients, url(address, &security), &security, &spawner).await?;
+    beside(clients, url(address, &security), &spawner);
     let plaintext = matches!(security, Security::Plaintext);
     let calls = metrics.register(CallMetrics::register);
     let router = security

@@ -6,11 +6,12 @@
 mod access;
 mod answer;
 mod grid;
+mod log;
 mod routes;
 mod server;
 mod site;
 mod source;
 mod updates;
 
-pub(crate) use server::{serve, serve_during};
+pub(crate) use server::{Server, serve_during};
 pub(crate) use source::Source;

@@ -108,6 +108,7 @@ async fn cancel(
     uri: Uri,
 ) -> Answer {
     if let Found::Served(mut served) = site.source.find(&of.run).await? {
+        site.expect_visit().await;
         served.cancel_as(by, uri.query() == Some("force")).await?;
     }
     Ok(Redirect::to(&site.addresses.run(&of.run)).into_response())

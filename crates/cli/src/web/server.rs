@@ -5,52 +5,72 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use multibeam_rt::tasks::{Spawner, TaskGroup};
-use multibeam_rt::tls::Security;
+use multibeam_rt::tls::{Incoming, Security};
 
 use super::access::Access;
 use super::routes::router;
 use super::site::Site;
 use super::source::Source;
 use crate::error::CliError;
+use crate::results::past;
 use crate::services::lifecycle::{listen, spawn_server, url};
 use crate::terminal::say;
 
 /// How long open pages may take to get their last update.
-const GRACE: Duration = Duration::from_secs(5);
+const GRACE: Duration = Duration::from_secs(20);
 
-/// Serves the pages until the tasks of `spawner` end, and prints their address. `security` is for an address that
-/// other hosts can reach.
-///
-/// # Errors
-/// When the address cannot be used, or only with certificates.
-pub(crate) async fn serve(
+/// A server that has its port, but does not answer yet.
+pub(crate) struct Server {
+    incoming: Incoming,
     address: SocketAddr,
-    source: Source,
+    security: Security,
+    access: Access,
     notes: Option<PathBuf>,
-    security: &Security,
-    spawner: &Spawner,
-) -> Result<(), CliError> {
-    let (security, access) = match security {
-        _ if address.ip().to_canonical().is_loopback() => {
-            (&Security::Plaintext, Access::by_token()?)
-        }
-        Security::MutualTls(_) => (security, Access::Certificate),
-        Security::Plaintext => {
-            let what = format!("{address} is not a loopback address, so the pages would need TLS");
-            return Err(CliError::input(what).hint(
-                "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
-            ));
-        }
-    };
-    let (mut incoming, address) = listen(address, security).await?;
-    let base = access.base();
-    say(format_args!("web pages: {}{base}/", url(address, security)));
-    let router = router(Site::new(source, base, notes, spawner.clone()), access);
-    let cutter = incoming.cutter();
-    let server = security.server().accept_http1(true);
-    let served = server.serve_with_incoming_shutdown(router, incoming, spawner.drain().requested());
-    spawn_server(spawner, "web site", cutter, served);
-    Ok(())
+}
+
+impl Server {
+    /// Opens the port. `security` is for an address that other hosts can reach. `notes` has known failures.
+    ///
+    /// # Errors
+    /// When the address cannot be used, or only with certificates, or the notes cannot be read.
+    pub(crate) async fn open(
+        address: SocketAddr,
+        security: &Security,
+        notes: Option<PathBuf>,
+    ) -> Result<Self, CliError> {
+        // They are read again for each page. A mistake should show now.
+        past::notes(notes.as_deref())?;
+        let (security, access) = match security {
+            _ if address.ip().to_canonical().is_loopback() => {
+                (Security::Plaintext, Access::by_token()?)
+            }
+            Security::MutualTls(_) => (security.clone(), Access::Certificate),
+            Security::Plaintext => {
+                let what =
+                    format!("{address} is not a loopback address, so the pages would need TLS");
+                return Err(CliError::input(what).hint(
+                    "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
+                ));
+            }
+        };
+        let (incoming, address) = listen(address, &security).await?;
+        Ok(Self { incoming, address, security, access, notes })
+    }
+
+    /// Prints the address of the pages, and serves them until the tasks of `spawner` end.
+    pub(crate) fn serve(self, source: Source, spawner: &Spawner) {
+        let Self { mut incoming, address, security, access, notes } = self;
+        say(format_args!("web pages: {}{}/", url(address, &security), access.base()));
+        let site = Site::new(source, access.base(), notes, spawner.drain());
+        let router = router(site.clone(), access);
+        spawn_server(spawner, "web site", incoming.cutter(), async move {
+            let server = security.server().accept_http1(true);
+            let served =
+                server.serve_with_incoming_shutdown(router, incoming, site.closing()).await;
+            site.idle().await;
+            served
+        });
+    }
 }
 
 /// Serves the pages on a loopback address while something else is done.
@@ -64,7 +84,7 @@ pub(crate) async fn serve_during<T>(
     work: impl Future<Output = Result<T, CliError>>,
 ) -> Result<T, CliError> {
     let tasks = TaskGroup::new();
-    serve(address, source, notes, &Security::Plaintext, &tasks.spawner()).await?;
+    Server::open(address, &Security::Plaintext, notes).await?.serve(source, &tasks.spawner());
     let done = work.await;
     if let Err(error) = tasks.shutdown(GRACE).await {
         tracing::warn!(%error, "the server of the pages has failed");

@@ -2,13 +2,18 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
-use multibeam_rt::tasks::Spawner;
-use tokio::sync::Semaphore;
+use multibeam_rt::tasks::{Drain, TaskGroup};
+use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio::time::Instant;
 
 use super::source::Source;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::view::web::Addresses;
+
+/// How long a browser may take to follow a redirection.
+const REDIRECTION: Duration = Duration::from_secs(2);
 
 /// The pages of one server.
 pub(super) struct Site {
@@ -16,8 +21,11 @@ pub(super) struct Site {
     pub(super) addresses: Addresses,
     /// The file with notes about known failures.
     pub(super) notes: Option<PathBuf>,
-    pub(super) spawner: Spawner,
+    pub(super) drain: Drain,
+    /// These are not tasks of the server. They can begin during its shutdown, and their panic ends no run.
+    work: TaskGroup,
     turn: Arc<Semaphore>,
+    open_until: Mutex<Instant>,
 }
 
 impl Site {
@@ -25,15 +33,22 @@ impl Site {
         source: Source,
         base: String,
         notes: Option<PathBuf>,
-        spawner: Spawner,
+        drain: Drain,
     ) -> Arc<Self> {
-        let turn = Arc::new(Semaphore::new(1));
-        Arc::new(Self { source, addresses: Addresses { base }, notes, spawner, turn })
+        Arc::new(Self {
+            source,
+            addresses: Addresses { base },
+            notes,
+            drain,
+            work: TaskGroup::new(),
+            turn: Arc::new(Semaphore::new(1)),
+            open_until: Mutex::new(Instant::now()),
+        })
     }
 
     /// Does work that reads whole runs. Only one visitor's is done at a time, so that visitors cannot take the
     /// memory and the processors from a run. It is finished even if the visitor leaves, because an open ledger has
-    /// to be closed. If it panics, the visitor gets an error, and runs go on.
+    /// to be closed.
     pub(super) async fn in_turn<T, F>(
         self: &Arc<Self>,
         work: impl FnOnce(Arc<Self>) -> F,
@@ -43,14 +58,29 @@ impl Site {
         F: Future<Output = Result<T, CliError>> + Send + 'static,
     {
         let turn = Arc::clone(&self.turn).acquire_owned().await.or_fail(Exit::ENVIRONMENT)?;
-        let work = std::panic::AssertUnwindSafe(work(Arc::clone(self)));
-        let (done, result) = tokio::sync::oneshot::channel();
-        self.spawner.spawn("web page", async move {
-            if let Ok(result) = futures::FutureExt::catch_unwind(work).await {
-                let _ = done.send(result);
-            }
+        let work = work(Arc::clone(self));
+        let (done, result) = oneshot::channel();
+        self.work.spawner().spawn("web page", async move {
+            let _ = done.send(work.await);
             drop(turn);
         });
         result.await.map_err(|_| CliError::environment("the page could not be made"))?
+    }
+
+    /// Waits until such work is done.
+    pub(super) async fn idle(&self) {
+        let _ = self.turn.acquire().await;
+    }
+
+    /// Keeps the server open for a browser that is redirected, even if its run ends now.
+    pub(super) async fn expect_visit(&self) {
+        *self.open_until.lock().await = Instant::now() + REDIRECTION;
+    }
+
+    /// Waits until no new connections are to be accepted.
+    pub(super) async fn closing(&self) {
+        self.drain.clone().requested().await;
+        let until = *self.open_until.lock().await;
+        tokio::time::sleep_until(until).await;
     }
 }

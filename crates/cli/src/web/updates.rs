@@ -11,28 +11,23 @@ use axum::response::sse::{Event, Sse};
 use futures::{StreamExt as _, stream};
 use http::HeaderMap;
 use multibeam_model::status::RunStatus;
-use multibeam_proto::aggregator::v1::FollowResponse;
+use multibeam_results::layout::PAGE;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
-use tonic::Streaming;
 
 use super::answer::{Answer, page, reason};
+use super::log::{Followed, whole_log};
 use super::site::Site;
-use super::source::open_log;
 use crate::error::CliError;
-use crate::results::find::Found;
 use crate::results::paste::command;
 use crate::terminal::now;
-use crate::view::web::log::{Tail, Wanted};
+use crate::view::web::log::Wanted;
 use crate::view::web::runs::Listed;
 use crate::view::web::{Document, run, runs};
 
 /// The time between two updates, and the same for a run that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
 const LONG_PAUSE: Duration = Duration::from_secs(5);
-
-/// A log from which nothing comes for this long has been read up to its end.
-const QUIET: Duration = Duration::from_millis(200);
 
 /// What a page is about.
 #[derive(Clone)]
@@ -48,7 +43,9 @@ pub(super) async fn answer(site: Arc<Site>, headers: &HeaderMap, subject: Subjec
         return Ok(page(document(&site, &subject).await?.page(&site.addresses)));
     }
     let again = command(&["web"], site.source.place());
-    let last = format!("Multibeam no longer serves this page. To see the runs again: {again}");
+    let last = format!(
+        "The server has stopped. Open {PAGE} in the results of a run, or start it again: {again}"
+    );
     let watcher = Watcher {
         site,
         subject,
@@ -60,8 +57,7 @@ pub(super) async fn answer(site: Arc<Site>, headers: &HeaderMap, subject: Subjec
     let events = stream::unfold(Some(watcher), |watcher| async {
         let mut watcher = watcher?;
         // One more update follows the shutdown, so that the page shows how a run has ended.
-        let goes_on =
-            timeout(watcher.pause, watcher.site.spawner.drain().requested()).await.is_err();
+        let goes_on = timeout(watcher.pause, watcher.site.drain.clone().requested()).await.is_err();
         Some((watcher.next().await, goes_on.then_some(watcher)))
     });
     let events = events.chain(stream::iter([event("stopped", &json!(last))]));
@@ -96,11 +92,6 @@ async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, CliEr
     }
 }
 
-async fn whole_log(site: &Arc<Site>, run: &str, wanted: &Wanted) -> Result<Tail, CliError> {
-    let (run, wanted) = (run.to_owned(), wanted.clone());
-    site.in_turn(|site| async move { site.source.log(&run, wanted).await }).await
-}
-
 fn event(name: &str, data: &Value) -> Event {
     Event::default().event(name).data(data.to_string())
 }
@@ -109,8 +100,7 @@ fn event(name: &str, data: &Value) -> Event {
 struct Watcher {
     site: Arc<Site>,
     subject: Subject,
-    /// A log is read only once. These are its end, and the lines to come if a program serves the run.
-    log: Option<(Tail, Option<Streaming<FollowResponse>>)>,
+    log: Option<Followed>,
     /// The reports of a run that is not under way are read only once. These are its status and its page.
     ended: Option<(RunStatus, Document)>,
     /// What the browser has.
@@ -160,25 +150,10 @@ impl Watcher {
     }
 
     async fn log(&mut self, run: &str, wanted: &Wanted) -> Result<Document, CliError> {
-        // After an error, the log is read again from its beginning.
-        let (mut tail, mut lines) = match (self.log.take(), self.site.source.find(run).await?) {
-            (Some(log @ (_, Some(_))), Found::Served(_))
-            | (Some(log @ (_, None)), Found::Left(_)) => log,
-            (_, Found::Left(_)) => (whole_log(&self.site, run, wanted).await?, None),
-            (_, Found::Served(served)) => {
-                let (tail, lines) =
-                    open_log(&served.results, &served.run, wanted.clone(), false).await?;
-                (tail, Some(lines))
-            }
+        let log = match &mut self.log {
+            Some(log) => log,
+            None => self.log.insert(Followed::new(whole_log(&self.site, run, wanted).await?)),
         };
-        let began = Instant::now();
-        while let Some(lines) = lines.as_mut().filter(|_| began.elapsed() < LONG_PAUSE) {
-            let Ok(part) = timeout(QUIET, lines.message()).await else { break };
-            let Some(part) = part? else { break };
-            tail.add(part.lines);
-        }
-        let document = tail.document(&self.site.addresses);
-        self.log = Some((tail, lines));
-        Ok(document)
+        Ok(log.advance(&self.site, run, wanted).await?.document(&self.site.addresses))
     }
 }

@@ -67,7 +67,11 @@ const connect = () => {
     if (document.hidden && !document.querySelector('[data-under-way]')) { source.close(); clearTimeout(timer); }
   });
   on('problem', (why) => say(`This page may be out of date: ${why}`, true));
-  on('stopped', (text) => say(text, true));
+  on('stopped', (text) => {
+    say(text, true);
+    // They lead nowhere now. A new connection brings them back.
+    for (const link of document.querySelectorAll('[data-part] a')) link.removeAttribute('href');
+  });
   source.addEventListener('error', lost);
 };
 pause.addEventListener('click', () => {

@@ -72,6 +72,11 @@ impl Tail {
         }
     }
 
+    /// How many specs the log has.
+    pub(crate) fn specs(&self) -> usize {
+        self.specs
+    }
+
     /// The page.
     pub(crate) fn document(&self, addresses: &Addresses) -> Document {
         let specs = html! {

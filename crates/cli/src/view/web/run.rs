@@ -149,6 +149,10 @@ impl Shown<'_> {
 
     fn failures(&self) -> Markup {
         let status = self.status;
+        if status.targets.is_empty() {
+            let command = format!("multibeam results {}", visible(&status.run));
+            return html! { p { "The results of this run are not written yet. " code { (command) } " writes them." } };
+        }
         let all = html! {
             @for (index, target) in status.targets.iter().enumerate() {
                 @let failures = Vec::from_iter(target.failures.iter().filter(|it| !cut_short(status, it)));

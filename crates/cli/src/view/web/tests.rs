@@ -25,6 +25,12 @@ fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
 }
 
 #[test]
+fn without_results_nobody_knows_whether_something_failed() {
+    let parts = run::document(&Default::default(), false, at(0.0), &Addresses::default()).parts();
+    assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
+}
+
+#[test]
 fn only_the_newest_failures_are_shown() {
     let mut story = busy();
     for number in 0..run::MOST_ROWS + 2 {
