@@ -1,0 +1,112 @@
+//! The answers as a web page: a map of the API, what each release did, and all operations.
+
+mod map;
+mod releases;
+
+use std::cmp::Reverse;
+
+use multibeam_pages::{Column, Figure, Markup, Page, badge, figures, filter, html, table, visible};
+
+use crate::answers::{Counts, Coverage, Progress, Summary};
+use map::{map, state};
+use releases::releases;
+
+/// Writes the page. All that the map shows is also in the table.
+#[must_use]
+pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> String {
+    let mut own: Vec<&Coverage> = coverage.iter().filter(|it| !it.custom).collect();
+    own.sort_by_key(|it| {
+        (
+            rank(it),
+            &it.category,
+            Reverse([it.conformance, it.tested, it.credited, it.is_eligible()]),
+        )
+    });
+    let scope = match &summary.scope.run {
+        Some(run) => format!("{} in {run}", summary.scope.release),
+        None => summary.scope.release.to_string(),
+    };
+    Page::new(&format!("API coverage of {scope}"))
+        .wide()
+        .style(include_str!("page.css"))
+        .script(include_str!("map.js"))
+        .introduction(introduction(&summary.eligible))
+        .section("map", "Map", map(&own))
+        .section("releases", "Releases", releases(progress))
+        .section("operations", "Operations", operations(&own))
+        .render()
+}
+
+/// Stable operations come first.
+fn rank(of: &Coverage) -> usize {
+    ["stable", "beta", "alpha"].iter().position(|level| *level == of.level).unwrap_or(3)
+}
+
+fn introduction(counts: &Counts) -> Markup {
+    let figure = |value: usize, name| Figure { value: value.to_string(), name, state: None };
+    html! {
+        p { "Stable operations that need a conformance test:" }
+        (figures(&[
+            figure(counts.operations, "operations"),
+            figure(counts.conformance, "with a conformance test"),
+            figure(counts.tested, "with any test"),
+            figure(counts.conformance_with_helpers, "with a conformance test, or programs that it uses"),
+        ]))
+    }
+}
+
+fn operations(own: &[&Coverage]) -> Markup {
+    let columns = [
+        Column::Text("Operation"),
+        Column::Text("Used by"),
+        Column::Number("Tests"),
+        Column::Text("Request"),
+        Column::Text("Level"),
+        Column::Text("Since"),
+    ];
+    let rows = html! {
+        @for (at, it) in own.iter().enumerate() {
+            tr id={ "o" (at) } tabindex="-1" {
+                th scope="row" { (visible(&it.operation)) }
+                td { (badge(state(it).0, state(it).1)) }
+                td.number { (it.tests) }
+                td { (it.method) " " (visible(&it.path)) }
+                td { (it.level) }
+                td { (it.since) }
+            }
+        }
+    };
+    html! {
+        (filter("find", "Find operations", "#operations-table tbody tr"))
+        div #operations-table { (table("All operations", &columns, &rows)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use multibeam_conformance::Minor;
+
+    use super::*;
+    use crate::Store;
+    use crate::answers::summary;
+
+    #[test]
+    fn the_map_and_the_table_have_all_operations() {
+        let store = Store::empty().unwrap();
+        let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
+        let coverage = store.coverage(&scope).unwrap();
+        let page = page(&summary(scope, &coverage), &coverage, &store.progress().unwrap());
+        assert!(coverage.len() > 900);
+        for it in &coverage {
+            let in_table = format!("<th scope=\"row\">{}</th>", it.operation);
+            let in_map = format!("title=\"{}: ", it.operation);
+            assert_eq!(page.matches(&in_table).count(), 1, "{}", it.operation);
+            assert_eq!(page.matches(&in_map).count(), 1, "{}", it.operation);
+        }
+        for part in page.split("href=\"#").skip(1) {
+            let target = part.split('"').next().unwrap();
+            assert_eq!(page.matches(&format!(" id=\"{target}\"")).count(), 1, "{target}");
+        }
+        assert!(page.contains("<th scope=\"row\">v1.36</th>"));
+    }
+}

@@ -1,0 +1,82 @@
+//! What each release added and covered, as a chart and as a table.
+
+use multibeam_pages::{Column, Markup, State, badge, html, table};
+
+use crate::answers::Progress;
+
+/// The height of the highest column, in pixels.
+const HEIGHT: i64 = 180;
+
+/// The room for a line of text above and below the columns.
+const LINE: i64 = 22;
+
+/// The parts of a column, from the bottom.
+const PARTS: [(State, &str); 4] = [
+    (State::Passed, "covered before"),
+    (State::Running, "covered in this release"),
+    (State::Flaky, "old debt"),
+    (State::Failed, "new, and not covered"),
+];
+
+/// The chart and the table.
+pub(super) fn releases(progress: &[Progress]) -> Markup {
+    html! { @if !progress.is_empty() { (chart(progress)) (figures(progress)) } }
+}
+
+/// The sizes of the [`PARTS`].
+fn parts(it: &Progress) -> [i64; 4] {
+    let new_covered = it.covered + it.covered_by_old_tests;
+    let (now, open) = (new_covered + it.old_debt_paid, it.new - new_covered);
+    [it.total_tested - now, now, it.total - it.total_tested - open, open]
+}
+
+fn chart(progress: &[Progress]) -> Markup {
+    let most = progress.iter().map(|it| it.total).fold(1, i64::max);
+    let top = |sum: i64| LINE + HEIGHT - sum * HEIGHT / most;
+    html! {
+        p { "A release counts as covering an operation if it promoted a conformance test that uses it in the logs." }
+        p.key { @for (state, word) in PARTS { (badge(state, word)) " " } }
+        div.progress role="img" aria-label="Covered operations by release. The table below has the figures." {
+            @for it in progress {
+                svg height=(HEIGHT + 2 * LINE) {
+                    @let sizes = parts(it);
+                    @for (at, (state, word)) in PARTS.iter().enumerate() {
+                        @let below: i64 = sizes[..at].iter().sum();
+                        @let y = top(below + sizes[at]);
+                        rect class=(state.class()) width="100%" y=(y) height=(top(below) - y) {
+                            title { (it.release) ", " (word) ": " (sizes[at]) }
+                        }
+                    }
+                    text x="50%" y=(top(it.total) - 6) { (100 * it.total_tested / it.total.max(1)) "%" }
+                    text x="50%" y=(HEIGHT + 2 * LINE - 5) { (it.release) }
+                }
+            }
+        }
+    }
+}
+
+fn figures(progress: &[Progress]) -> Markup {
+    let columns = [
+        Column::Text("Release"),
+        Column::Number("New"),
+        Column::Number("Covered by its tests"),
+        Column::Number("Covered by older tests"),
+        Column::Number("Untested until today"),
+        Column::Number("Older ones that it covered"),
+        Column::Number("Operations"),
+        Column::Number("Covered in all"),
+        Column::Number("Old debt"),
+    ];
+    let rows = html! {
+        @for it in progress {
+            tr {
+                th scope="row" { (it.release) }
+                @for number in [
+                    it.new, it.covered, it.covered_by_old_tests, it.still_untested, it.old_debt_paid,
+                    it.total, it.total_tested, parts(it)[2],
+                ] { td.number { (number) } }
+            }
+        }
+    };
+    table("Stable operations that need a conformance test", &columns, &rows)
+}
