@@ -4,6 +4,7 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
+use multibeam_coverage::events::reduce;
 use multibeam_coverage::live::Live;
 use multibeam_coverage::matching::Router;
 use multibeam_coverage::operations::{Description, known};
@@ -15,6 +16,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
 
 fuzz_target!(|data: &[u8]| {
     let _ = Live::new(Vec::new(), "").read(data);
+    let _ = reduce(data);
     let _ = Description::parse(data);
     let text = String::from_utf8_lossy(data);
     for line in text.lines() {

@@ -60,7 +60,7 @@ fn main() -> io::Result<()> {
 
 /// An event, a list of events, requests, and an OpenAPI description.
 const AUDIT: [&str; 4] = [
-    r#"{"kind":"Event","apiVersion":"audit.k8s.io/v1","auditID":"1","verb":"create","requestURI":"/api/v1/namespaces","userAgent":"e2e.test/v1.36.2 -- x","objectRef":{"resource":"namespaces","name":"a"},"responseStatus":{"code":201},"requestReceivedTimestamp":"2026-12-18T17:39:43.549373Z"}"#,
+    r#"{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"Metadata","auditID":"1","stage":"ResponseComplete","requestURI":"/api/v1/namespaces","verb":"create","user":{"username":"system:serviceaccount:a:b"},"sourceIPs":["::1"],"userAgent":"e2e.test/v1.36.2 -- x","objectRef":{"resource":"namespaces","name":"a"},"responseStatus":{"code":201},"requestReceivedTimestamp":"2026-12-18T17:39:43.549373Z"}"#,
     r#"{"kind":"EventList","items":[{"apiVersion":"audit.k8s.io/v1","verb":"get","requestURI":"/apis/x.io/v1/namespaces/a/b/c/d"}]}"#,
     "get /api/v1/namespaces/a/pods/b%2Flog?x=1\nwatch /api/v1/watch/pods\nget /api/v1/nodes/n/proxy/HEAD",
     r#"{"info":{"version":"v1.36.2"},"paths":{"/api/v1/pods":{"get":{"operationId":"a","tags":["core_v1"]}}}}"#,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::answers::Coverage;
-use crate::events::{Problem, digest_lines};
+use crate::events::{Problem, digest};
 use crate::matching::Router;
 use crate::operations::Method;
 
@@ -44,7 +44,7 @@ impl Live {
     /// # Errors
     /// When there is no audit event in them.
     pub fn read(&mut self, lines: &[u8]) -> Result<Vec<News>, Problem> {
-        let digest = digest_lines(&self.router, lines);
+        let digest = digest(&self.router, None, lines, 0);
         if let (0, Some((_, problem))) = (digest.events, digest.problems.first()) {
             return Err(*problem);
         }

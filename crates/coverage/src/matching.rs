@@ -4,10 +4,11 @@
 //! compares its parts with those of all routes. Of several routes that fit and have the method, it takes the one with
 //! the most fixed parts.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
+use crate::names::Map;
 use crate::operations::{Method, Operation, group_version};
-use crate::request::path;
+use crate::request::{is_head, path};
 
 /// Why a request has no operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,7 +35,7 @@ pub struct Router {
 /// What can follow after some parts of a path.
 #[derive(Debug, Default)]
 struct Node {
-    fixed: HashMap<Box<str>, usize>,
+    fixed: Map<Box<str>, usize>,
     /// After one part with any text.
     any: Option<usize>,
     /// After all other parts, at least one.
@@ -110,12 +111,14 @@ impl Router {
     /// # Errors
     /// Why there is none.
     pub fn find(&self, verb: &str, uri: &str) -> Result<usize, Miss> {
+        self.find_path(verb, &path(uri), is_head(uri))
+    }
+
+    /// The same for a URI that was taken apart.
+    pub(crate) fn find_path(&self, verb: &str, path: &str, is_head: bool) -> Result<usize, Miss> {
         let method = method(verb).ok_or(Miss::Verb)?;
-        let path = path(uri);
-        // HEAD is written as `get`. Only tests of proxies send it, and they name the method at the end.
-        let is_head = verb == "get" && uri.rsplit(['/', '=']).next() == Some("HEAD");
-        let head = is_head.then(|| self.route(&path, Method::Head)).flatten();
-        head.or_else(|| self.route(&path, method)).ok_or_else(|| self.why(&path))
+        let head = (is_head && verb == "get").then(|| self.route(path, Method::Head)).flatten();
+        head.or_else(|| self.route(path, method)).ok_or_else(|| self.why(path))
     }
 
     fn why(&self, path: &str) -> Miss {
@@ -157,8 +160,8 @@ impl Router {
             }
             return;
         };
-        let (part, others) = match parts.split_once('/') {
-            Some((part, others)) => (part, Some(others)),
+        let (part, others) = match memchr::memchr(b'/', parts.as_bytes()) {
+            Some(at) => (&parts[..at], Some(&parts[at + 1..])),
             None => (parts, None),
         };
         if let Some(next) = node.fixed.get(part) {

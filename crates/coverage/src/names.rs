@@ -2,22 +2,28 @@
 
 use std::collections::HashMap;
 
+/// A map for what is looked up for each event.
+pub(crate) type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
+
 /// Texts with their numbers. The empty text is 0.
 #[derive(Debug)]
 pub(crate) struct Names {
-    numbers: HashMap<Box<str>, u32>,
+    numbers: Map<Box<str>, u32>,
     texts: Vec<Box<str>>,
 }
 
 impl Default for Names {
     fn default() -> Self {
-        Self { numbers: HashMap::from([("".into(), 0)]), texts: vec!["".into()] }
+        Self { numbers: Map::from_iter([("".into(), 0)]), texts: vec!["".into()] }
     }
 }
 
 impl Names {
     /// The number of a text.
     pub(crate) fn number(&mut self, text: &str) -> u32 {
+        if text.is_empty() {
+            return 0;
+        }
         if let Some(known) = self.numbers.get(text) {
             return *known;
         }

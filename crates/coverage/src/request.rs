@@ -9,8 +9,39 @@ const SHOWN: usize = 200;
 
 /// The path of a request URI, decoded. An encoded slash separates like any other.
 pub(crate) fn path(uri: &str) -> Cow<'_, str> {
-    let path = uri.split('?').next().unwrap_or_default();
-    percent_decode_str(path).decode_utf8_lossy()
+    let path = &uri[..memchr::memchr(b'?', uri.as_bytes()).unwrap_or(uri.len())];
+    match memchr::memchr(b'%', path.as_bytes()) {
+        Some(_) => percent_decode_str(path).decode_utf8_lossy(),
+        None => Cow::Borrowed(path),
+    }
+}
+
+/// HEAD is written as `get`. Only tests of proxies send it, and they name the method at the end.
+pub(crate) fn is_head(uri: &str) -> bool {
+    uri.strip_suffix("HEAD").is_some_and(|rest| rest.ends_with(['/', '=']))
+}
+
+/// A URI of the same operation and namespace, without the query and without what a proxy passes on.
+pub(crate) fn harmless(uri: &str) -> String {
+    let path = path(uri);
+    let (kept, passed) = path.split_at(proxied(&path));
+    let passed = if passed.trim_matches('/').is_empty() { "" } else { "-" };
+    let query = if is_head(uri) { "?method=HEAD" } else { "" };
+    format!("{}{passed}{query}", kept.replace('%', "%25").replace('?', "%3F"))
+}
+
+/// Where the part of a path begins that a proxy passes on. A namespace or an object may be called `proxy` as well.
+fn proxied(path: &str) -> usize {
+    const PROXY: &str = "/proxy";
+    let is_name = |before: &str| {
+        let parts: Vec<&str> = within_version(before).into_iter().flatten().take(5).collect();
+        let parts = parts.strip_prefix(&["watch"]).unwrap_or(&parts);
+        matches!(parts, [_] | ["namespaces", _, _])
+    };
+    let mut places = path.match_indices(PROXY).map(|(at, _)| at);
+    let place =
+        places.find(|at| path[at + PROXY.len()..].starts_with('/') && !is_name(&path[..*at]));
+    place.map_or(path.len(), |at| at + PROXY.len() + 1)
 }
 
 /// The namespace that a request is about, as API servers find it.
@@ -62,9 +93,7 @@ pub(crate) fn shape(path: &str) -> String {
 
 /// A path that may be stored: what a proxy passes on stays out, because it may contain a secret.
 pub(crate) fn storable(path: &str) -> &str {
-    let place = path.find("/proxy/").map_or(path.len(), |at| at + "/proxy/".len());
-    let most = path.char_indices().nth(4 * SHOWN).map_or(path.len(), |(at, _)| at);
-    &path[..place.min(most)]
+    &path[..proxied(path).min(path.floor_char_boundary(4 * SHOWN))]
 }
 
 #[cfg(test)]
@@ -113,6 +142,8 @@ mod tests {
     #[test]
     fn what_a_proxy_passes_on_is_not_stored() {
         assert_eq!(storable("/api/v1/nodes/n/proxy/login/secret"), "/api/v1/nodes/n/proxy/");
-        assert_eq!(storable(&"/é".repeat(1000)).chars().count(), 4 * SHOWN);
+        let named = "/api/v1/namespaces/proxy/pods/proxy/proxy/";
+        assert_eq!(storable(&format!("{named}proxy/secret")), named);
+        assert_eq!(storable(&"/é".repeat(1000)).len(), 4 * SHOWN - 1);
     }
 }

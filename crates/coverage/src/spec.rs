@@ -8,12 +8,20 @@ const BEFORE_TEXT: &str = " -- ";
 /// How the user agents of Kubernetes' suite begin.
 const SUITE: &str = "e2e.test";
 
+/// What stands between the name of a suite and the mark that a run gives each of its processes.
+const BEFORE_MARK: &str = ".mb-";
+
 /// The tag of conformance tests.
 const CONFORMANCE: &str = "[Conformance]";
 
 /// Whether a suite sent the request itself.
 pub(crate) fn is_test(agent: &str) -> bool {
-    agent.starts_with(SUITE) || agent.contains(BEFORE_TEXT)
+    agent.starts_with(SUITE) || agent.contains(BEFORE_TEXT) || mark(agent).is_some()
+}
+
+/// The mark of the suite process that sent the request.
+pub(crate) fn mark(agent: &str) -> Option<&str> {
+    agent.split('/').next()?.rsplit_once(BEFORE_MARK).map(|(_, mark)| mark)
 }
 
 /// The text of the spec that sent the request. Suites also send requests outside of specs.

@@ -6,7 +6,7 @@ mod summary;
 mod todo;
 
 use multibeam_conformance::Minor;
-use rusqlite::{OptionalExtension as _, Row, params};
+use rusqlite::{Row, params};
 use serde::Serialize;
 
 use crate::store::{Store, StoreError, number, release};
@@ -22,7 +22,7 @@ pub use todo::todo;
 pub struct Scope {
     /// The release.
     pub release: Minor,
-    /// Only this run.
+    /// Only this run, and those whose names go on after a slash.
     pub run: Option<String>,
 }
 
@@ -46,7 +46,7 @@ pub struct Coverage {
     pub action: String,
     /// Whether it belongs to a custom resource or an aggregated API.
     pub custom: bool,
-    /// The release that added it, or the oldest one that is known.
+    /// The release that added it or gave it its level, or the oldest one that is known.
     pub since: Minor,
     /// Why it needs no conformance test.
     pub not_eligible: Option<String>,
@@ -108,8 +108,8 @@ with used as (
     max(h.spec != a.spec) as credited, max(h.spec != a.spec and t.conformance) as credited_conformance,
     count(distinct nullif(a.spec, 0)) as tests
   from hits h join runs u on u.id = h.run join agents a on a.id = h.agent left join specs t on t.id = h.spec
-  where u.release = ?1 and (?2 is null or u.name = ?2) group by h.operation)
-select o.*, s.level, (select min(release) from served where operation = o.id) as first,
+  where u.release = ?1 and (?2 is null or instr(u.name || '/', ?2 || '/') = 1) group by h.operation)
+select o.*, s.level, (select min(release) from served where operation = o.id and level = s.level) as first,
   case when not x.pending then case x.reason when '' then 'not eligible' else x.reason end end as reason,
   coalesce(x.pending, 0) as pending, coalesce(c.tested, 0) as tested, coalesce(c.conformance, 0) as conformance,
   coalesce(c.credited, 0) as credited, coalesce(c.credited_conformance, 0) as credited_conformance,
@@ -127,8 +127,10 @@ impl Store {
     pub fn scope(&self, release: Option<Minor>, run: Option<&str>) -> Result<Scope, StoreError> {
         let database = self.database();
         let of_run = run.map(|run| {
-            let known = "select release from runs where name = ?";
-            let known = database.query_row(known, [run], |row| row.get::<_, i64>(0)).optional()?;
+            let known = "select max(release) from runs
+                         where instr(name || '/', ?1 || '/') = 1 and (?2 is null or release = ?2)";
+            let known: Option<i64> =
+                database.query_row(known, params![run, release.map(number)], |row| row.get(0))?;
             known.ok_or_else(|| StoreError::Run(run.to_owned(), self.runs().unwrap_or_default()))
         });
         let found = match (of_run.transpose()?, release) {
@@ -144,6 +146,25 @@ impl Store {
             return Err(StoreError::Operations(release));
         }
         Ok(Scope { release, run: run.map(str::to_owned) })
+    }
+
+    /// Whether any log is of this release.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn has_log(&self, release: Minor) -> Result<bool, StoreError> {
+        let any = "select exists (select 1 from runs where release = ?)";
+        Ok(self.database().query_row(any, [number(release)], |row| row.get(0))?)
+    }
+
+    /// Checks that the store can tell which operations of a release are new.
+    ///
+    /// # Errors
+    /// When it knows no earlier release.
+    pub fn check_earlier(&self, release: Minor) -> Result<(), StoreError> {
+        let any = "select exists (select 1 from releases where release < ?)";
+        let any: bool = self.database().query_row(any, [number(release)], |row| row.get(0))?;
+        any.then_some(()).ok_or(StoreError::Oldest(release))
     }
 
     /// The names of all runs, the newest first.

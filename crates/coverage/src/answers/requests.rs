@@ -15,7 +15,8 @@ pub struct Touch {
     pub operation: String,
     /// How many requests there were.
     pub requests: u64,
-    /// The program that sent them for the test, if the test did not do so itself.
+    /// The program that sent them for the test, if the test did not do so itself. It is `its process` if the suite
+    /// sent them without naming the test.
     pub by: Option<String>,
 }
 
@@ -59,11 +60,12 @@ impl Store {
         };
         let mut read = self.database().prepare(
             "select coalesce(t.test, ''), o.endpoint, sum(h.requests),
-               case when h.spec != a.spec then substr(a.useragent, 1, instr(a.useragent || '/', '/') - 1) end as helper
+               case when h.spec = a.spec then null when a.is_test then 'its process'
+                 else substr(a.useragent, 1, instr(a.useragent || '/', '/') - 1) end as helper
              from hits h join runs u on u.id = h.run join agents a on a.id = h.agent
                join operations o on o.id = h.operation join served s on s.operation = o.id and s.release = u.release
                left join specs t on t.id = h.spec
-             where u.release = ?1 and (?2 is null or u.name = ?2) and (a.is_test or h.spec != 0)
+             where u.release = ?1 and (?2 is null or instr(u.name || '/', ?2 || '/') = 1) and (a.is_test or h.spec != 0)
                and (?3 is null or o.endpoint = ?3) and (?4 is null or instr(lower(t.test), lower(?4)) > 0)
              group by t.id, o.id, helper order by 1, 2, 4",
         )?;
@@ -103,7 +105,7 @@ impl Store {
              from hits h join runs u on u.id = h.run join agents a on a.id = h.agent
                left join misses m on m.id = h.miss left join operations o on o.id = h.operation
                left join served s on s.operation = h.operation and s.release = u.release
-             where u.release = ?1 and (?2 is null or u.name = ?2) and s.operation is null
+             where u.release = ?1 and (?2 is null or instr(u.name || '/', ?2 || '/') = 1) and s.operation is null
              group by 1, 2 order by 3 desc, 1",
         )?;
         let rows = read.query_map(params![number(scope.release), scope.run], |row| {

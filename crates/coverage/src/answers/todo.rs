@@ -23,6 +23,7 @@ pub fn todo(of: &Coverage) -> String {
             let what = of.path.split("{name}/").nth(1).unwrap_or_default();
             format!("send a {} request to `{what}` of a {owner}", of.method)
         }
+        (_, Some("scale")) => format!("send a {} request to `scale` of a {owner}", of.method),
         ("get", Some(part)) => format!("create {kind}, and read its {part}"),
         ("put", Some(part)) => format!("create {kind}, and replace its {part}"),
         ("patch", Some(part)) => format!("create {kind}, and patch its {part}"),
@@ -57,8 +58,7 @@ mod tests {
 
     #[test]
     fn each_operation_has_an_instruction() {
-        let directory = tempfile::tempdir().unwrap();
-        let store = Store::create(&directory.path().join("store")).unwrap();
+        let store = Store::empty().unwrap();
         let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
         let all = store.coverage(&scope).unwrap();
         let of = |name: &str| todo(all.iter().find(|it| it.operation == name).expect(name));
@@ -72,6 +72,10 @@ mod tests {
             ),
             ("listCoreV1NamespacedPod", "list Pod objects in a namespace"),
             ("listCoreV1PodForAllNamespaces", "list Pod objects in all namespaces"),
+            (
+                "patchAppsV1NamespacedDeploymentScale",
+                "send a PATCH request to `scale` of a deployment",
+            ),
             ("listCoreV1Node", "list Node objects"),
             ("createCoreV1NamespacedPodEviction", "post an Eviction to `eviction` of a pod"),
             (

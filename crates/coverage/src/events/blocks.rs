@@ -16,6 +16,13 @@ pub(super) struct Block {
     pub(super) too_long: u64,
 }
 
+impl Block {
+    /// Whether it has a line that is much longer than usual blocks.
+    pub(super) fn is_large(&self) -> bool {
+        self.text.len() > 4 * BLOCK
+    }
+}
+
 /// A log in blocks.
 #[derive(Debug)]
 pub(super) struct Blocks<R> {

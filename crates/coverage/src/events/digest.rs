@@ -1,21 +1,27 @@
 //! What a block of lines says: which requests there were, each with its operation.
 
-use std::collections::HashMap;
-
-use super::blocks::Block;
+use super::lines::{Problem, events, split};
 use super::record::Record;
+use super::usual::Usual;
 use crate::matching::{Miss, Router};
-use crate::names::Names;
-use crate::request::{namespace, path, shape, storable};
-use crate::spec::is_test;
+use crate::names::{Map, Names};
+use crate::request::{is_head, namespace, path, shape, storable};
+use crate::schedule::{Aligned, Whose};
+use crate::spec::{is_test, spec};
+
+/// Deletes everything in a namespace that a test has deleted. That says nothing about the test.
+const UNDERTAKER: &str = "namespace-controller";
 
 /// What requests are counted by. The numbers are those of [`Names`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     /// The user agent.
     pub(crate) agent: u32,
-    /// The namespace. Requests of tests need none, because their agent says which test it was.
-    pub(crate) namespace: u32,
+    /// The namespace of the sender's service account, and the one that the request is about. They are left out where
+    /// they do not decide which test it was.
+    pub(crate) namespaces: [u32; 2],
+    /// The spec that the schedule of a run credits it to.
+    pub(crate) scheduled: u32,
     /// The operation, or else the reason, and the verb and form of the request.
     pub(crate) target: Result<usize, (Miss, u32)>,
 }
@@ -37,19 +43,6 @@ pub(crate) struct Request {
     pub(crate) key: usize,
 }
 
-/// A line that is no audit event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Problem {
-    /// It ends too early: the log was cut, or is still being written.
-    Cut,
-    /// It is not JSON.
-    Syntax,
-    /// It is JSON, but no audit event.
-    Other,
-    /// It is too long.
-    Long,
-}
-
 /// What some lines say.
 #[derive(Debug, Default)]
 pub(crate) struct Digest {
@@ -60,82 +53,69 @@ pub(crate) struct Digest {
     pub(crate) names: Names,
     pub(crate) keys: Vec<(Key, Example)>,
     pub(crate) requests: Vec<Request>,
-    /// Created namespaces, and the user agents that created them.
+    /// Created namespaces, and the specs that created them; 0 for anybody else.
     pub(crate) created: Vec<(u32, u32)>,
     /// When the first and the last request arrived.
     pub(crate) times: Option<[String; 2]>,
 }
 
-/// Reads a block.
-pub(super) fn digest(router: &Router, block: &Block) -> Digest {
-    let mut reader = Reader { router, known: HashMap::new(), digest: Digest::default() };
-    for _ in 0..block.too_long {
-        reader.digest.problems.push((reader.digest.lines, Problem::Long));
-        reader.digest.lines += 1;
-    }
-    let text = block.text.strip_suffix(b"\n").unwrap_or(&block.text);
-    let mut begin = 0;
-    if !block.text.is_empty() {
-        for end in memchr::memchr_iter(b'\n', text).chain([text.len()]) {
-            reader.line(&text[begin..end]);
-            begin = end + 1;
+/// Reads whole lines, after `too_long` that were left out. With a schedule, only the requests of its run count.
+pub(crate) fn digest(
+    router: &Router,
+    schedule: Option<&Aligned>,
+    text: &[u8],
+    too_long: u64,
+) -> Digest {
+    let problems = (0..too_long).map(|line| (line, Problem::Long)).collect();
+    let digest = Digest { lines: too_long, problems, ..Digest::default() };
+    let mut reader =
+        Reader { router, schedule, known: Map::default(), helpers: Map::default(), digest };
+    let mut usual = Usual::default();
+    for line in split(text) {
+        if let Err(problem) = events(line, &mut usual, |record| reader.event(record)) {
+            reader.digest.problems.push((reader.digest.lines, problem));
         }
+        reader.digest.lines += 1;
     }
     reader.digest
 }
 
 struct Reader<'r> {
     router: &'r Router,
-    known: HashMap<Key, usize>,
+    schedule: Option<&'r Aligned>,
+    known: Map<Key, usize>,
+    /// Whether the requests of a user agent are credited by their namespaces.
+    helpers: Map<u32, bool>,
     digest: Digest,
 }
 
 impl Reader<'_> {
-    fn line(&mut self, line: &[u8]) {
-        let line = line.trim_ascii();
-        if !line.is_empty()
-            && let Err(problem) = self.read(line)
-        {
-            self.digest.problems.push((self.digest.lines, problem));
-        }
-        self.digest.lines += 1;
-    }
-
-    fn read(&mut self, line: &[u8]) -> Result<(), Problem> {
-        let record: Record<'_> = serde_json::from_slice(line).map_err(|error| {
-            if error.is_eof() {
-                Problem::Cut
-            } else if error.is_data() {
-                Problem::Other
-            } else {
-                Problem::Syntax
-            }
-        })?;
-        if record.is_event() {
-            self.event(&record);
-            return Ok(());
-        }
-        if record.items.is_empty() {
-            return Err(Problem::Other);
-        }
-        record.items.iter().filter(|item| item.is_event()).for_each(|item| self.event(item));
-        Ok(())
-    }
-
     fn event(&mut self, record: &Record<'_>) {
         self.digest.events += 1;
         let names = &mut self.digest.names;
-        let agent = names.number(&record.user_agent);
+        let text = &*record.user_agent;
+        let agent = names.number(text);
+        let scheduled = match self.schedule.map(|schedule| schedule.whose(record)) {
+            Some(Whose::Others) => return,
+            Some(Whose::Spec(spec)) => names.number(spec),
+            Some(Whose::Run) | None => 0,
+        };
         if let Some(namespace) = record.created_namespace() {
-            self.digest.created.push((names.number(namespace), agent));
+            let creator = spec(text).map_or(scheduled, |spec| names.number(spec));
+            self.digest.created.push((names.number(namespace), creator));
         }
         let path = path(&record.request_uri);
-        let target = self.router.find(&record.verb, &record.request_uri);
+        let target = self.router.find_path(&record.verb, &path, is_head(&record.request_uri));
         let target = target.map_err(|miss| {
             (miss, names.number(&format!("{} {}", record.verb, shape(storable(&path)))))
         });
-        let place = if is_test(&record.user_agent) { None } else { namespace(&path) };
-        let key = Key { agent, namespace: names.number(place.unwrap_or_default()), target };
+        let helps = self
+            .helpers
+            .entry(agent)
+            .or_insert_with(|| !is_test(text) && !text.contains(UNDERTAKER));
+        let namespaces = if *helps { [record.account(), namespace(&path)] } else { [None; 2] };
+        let namespaces = namespaces.map(|it| names.number(it.unwrap_or_default()));
+        let key = Key { agent, namespaces, scheduled, target };
         let keys = &mut self.digest.keys;
         let key = *self.known.entry(key).or_insert_with(|| {
             let example = Example {

@@ -36,7 +36,9 @@ impl State {
 
 /// How deep events are in a text that begins like this: in a list, in an array, or at the top.
 pub(super) fn depth(begin: &[u8]) -> usize {
-    if begin.trim_ascii_start().starts_with(b"[") {
+    // A line of another log may begin with a bracket as well.
+    let array = begin.trim_ascii_start().strip_prefix(b"[");
+    if array.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{")) {
         return 1;
     }
     let mut state = State::default();

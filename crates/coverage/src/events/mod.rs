@@ -6,7 +6,9 @@
 mod blocks;
 mod digest;
 mod elements;
+mod lines;
 mod record;
+mod usual;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -17,16 +19,20 @@ use std::thread;
 use serde::de::IgnoredAny;
 
 use blocks::{Block, Blocks};
-pub use digest::Problem;
-pub(crate) use digest::{Digest, Example, Key};
-
-use crate::matching::Router;
+pub(crate) use digest::{Digest, Example, Key, digest};
+pub use lines::{Problem, reduce};
+pub(crate) use lines::{events, split};
+pub(crate) use record::Record;
+pub(crate) use usual::Usual;
 
 /// How much of the beginning of a log decides its form.
 const BEGIN: usize = 64 << 10;
 
 /// More threads than this would wait for the one that reads.
 const THREADS: usize = 8;
+
+/// How many blocks and answers wait for each thread.
+const WAITING: usize = 2;
 
 /// Any reader.
 type Input = Box<dyn Read + Send>;
@@ -52,7 +58,10 @@ fn unpack(mut input: Input) -> io::Result<Input> {
 /// Whether a file looks like an audit log.
 pub(crate) fn is_log(path: &Path) -> bool {
     let begin = open(path).and_then(|input| begin(input).map(|(begin, _)| begin));
-    begin.is_ok_and(|begin| memchr::memmem::find(&begin, b"\"audit.k8s.io/").is_some())
+    let signs = ["\"audit.k8s.io/", "\"auditID\""];
+    begin.is_ok_and(|begin| {
+        signs.iter().any(|sign| memchr::memmem::find(&begin, sign.as_bytes()).is_some())
+    })
 }
 
 /// Reads the beginning, and gives back a reader of the whole.
@@ -95,33 +104,41 @@ fn lines(input: Input) -> io::Result<Input> {
     Ok(input)
 }
 
-/// What some whole lines say.
-pub(crate) fn digest_lines(router: &Router, lines: &[u8]) -> Digest {
-    digest::digest(router, &Block { text: lines.to_vec(), too_long: 0 })
+/// What a thread is given.
+enum Work<T> {
+    Open(Block),
+    /// Large blocks are read at once, so that only one of them is in memory.
+    Done(T),
 }
 
-/// Reads a log. `take` gets what it says, piece by piece.
+/// Reads a log. Several threads call `look` with whole lines, and with how many were left out before them because
+/// they are too long. `take` gets the answers in the order of the file.
 ///
 /// # Errors
 /// What `take` fails with. The second result says whether the log itself could be read to its end.
-pub(crate) fn read<E>(
+pub(crate) fn read<T: Send, E>(
     input: Input,
-    router: &Router,
-    mut take: impl FnMut(Digest) -> Result<(), E>,
+    look: impl Fn(&[u8], u64) -> T + Sync,
+    mut take: impl FnMut(T) -> Result<(), E>,
 ) -> Result<io::Result<()>, E> {
     let mut blocks = match lines(input) {
         Ok(input) => Blocks::new(input),
         Err(error) => return Ok(Err(error)),
     };
     let threads = thread::available_parallelism().map_or(1, |count| count.get().min(THREADS));
+    let look = &|block: Block| look(&block.text, block.too_long);
     thread::scope(|scope| {
         let (mut to_read, mut digests) = (Vec::new(), Vec::new());
         for _ in 0..threads {
-            let (give, get) = sync_channel::<Block>(1);
-            let (answer, answers) = sync_channel(1);
+            let (give, get) = sync_channel(WAITING);
+            let (answer, answers) = sync_channel(WAITING);
             scope.spawn(move || {
-                for block in get {
-                    if answer.send(digest::digest(router, &block)).is_err() {
+                for work in get {
+                    let found = match work {
+                        Work::Open(block) => look(block),
+                        Work::Done(found) => found,
+                    };
+                    if answer.send(found).is_err() {
                         break;
                     }
                 }
@@ -138,7 +155,9 @@ pub(crate) fn read<E>(
                     blocks.next()
                 });
                 let Ok(Some(block)) = block else { break };
-                if give.send(block).is_err() {
+                let work =
+                    if block.is_large() { Work::Done(look(block)) } else { Work::Open(block) };
+                if give.send(work).is_err() {
                     break;
                 }
             }

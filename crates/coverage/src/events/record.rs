@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 /// An audit event, or a list of them as webhooks get it.
 #[derive(Debug, Default, Deserialize)]
@@ -25,11 +26,23 @@ pub(crate) struct Record<'a> {
     #[serde(borrow)]
     pub(crate) object_ref: Option<ObjectRef<'a>>,
     #[serde(borrow)]
-    pub(crate) items: Vec<Record<'a>>,
+    pub(crate) user: Option<User<'a>>,
+    #[serde(borrow, rename = "sourceIPs")]
+    pub(crate) source_ips: Option<&'a RawValue>,
+    #[serde(borrow)]
+    pub(crate) items: Option<Vec<&'a RawValue>>,
+}
+
+/// Who sent a request.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct User<'a> {
+    #[serde(borrow)]
+    pub(crate) username: Cow<'a, str>,
 }
 
 /// How a request was answered.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Status {
     pub(crate) code: i64,
@@ -52,7 +65,35 @@ pub(crate) struct ObjectRef<'a> {
 impl Record<'_> {
     /// Whether this is an audit event, and not one of the other things that logs contain.
     pub(crate) fn is_event(&self) -> bool {
-        self.api_version.starts_with("audit.k8s.io/") && !self.request_uri.is_empty()
+        // The items of a list do not repeat its version.
+        let is_item = self.api_version.is_empty() && !self.audit_id.is_empty();
+        (self.is_of_audit() || is_item) && !self.request_uri.is_empty()
+    }
+
+    /// Whether it names the API of audit events.
+    pub(crate) fn is_of_audit(&self) -> bool {
+        self.api_version.starts_with("audit.k8s.io/")
+    }
+
+    /// The name of the user who sent the request.
+    pub(crate) fn username(&self) -> &str {
+        self.user.as_ref().map_or("", |user| &user.username)
+    }
+
+    /// The user and the addresses that the request came from.
+    pub(crate) fn sender(&self) -> [String; 2] {
+        [self.username(), self.source_ips.map_or("", RawValue::get)].map(str::to_owned)
+    }
+
+    /// The namespace of the service account that sent the request, as pods do.
+    pub(crate) fn account(&self) -> Option<&str> {
+        Some(self.username().strip_prefix("system:serviceaccount:")?.split_once(':')?.0)
+    }
+
+    /// When the request arrived, in nanoseconds since 1970.
+    pub(crate) fn time(&self) -> Option<i64> {
+        let time: jiff::Timestamp = self.request_received_timestamp.parse().ok()?;
+        time.as_nanosecond().try_into().ok()
     }
 
     /// The namespace that the request created.

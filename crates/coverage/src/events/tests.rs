@@ -4,6 +4,7 @@ use std::io::Write as _;
 use multibeam_conformance::Minor;
 
 use super::*;
+use crate::matching::Router;
 use crate::operations::built_in;
 
 fn event(number: usize) -> String {
@@ -21,7 +22,8 @@ fn found(bytes: &[u8]) -> (u64, Vec<(u64, Problem)>, bool) {
     let router = Router::new(&built_in(Minor::new(1, 36)));
     let (mut events, mut lines, mut problems) = (0, 0, Vec::new());
     let Ok(input) = open(&path) else { return (0, Vec::new(), false) };
-    let ended = read::<()>(input, &router, |digest| {
+    let look = |text: &[u8], too_long| digest(&router, None, text, too_long);
+    let ended = read::<_, ()>(input, look, |digest| {
         events += digest.events;
         problems.extend(digest.problems.iter().map(|(line, problem)| (lines + line, *problem)));
         lines += digest.lines;
@@ -41,6 +43,8 @@ fn all_forms_of_a_log_say_the_same() {
     let events: Vec<String> = (0..5000).map(event).collect();
     let lines = events.concat();
     let list = format!("{{\"kind\":\"EventList\",\"items\":[{}]}}", events.join(","));
+    // As in the lists that API servers send.
+    let list = list.replace("\"kind\":\"Event\",\"apiVersion\":\"audit.k8s.io/v1\",", "");
     let spread = list.replace(',', ",\n  ");
     let short = format!("{{\"items\":[{},{}]}}\n", event(1).trim_end(), event(2).trim_end());
     assert_eq!(found(short.as_bytes()), (2, vec![], true));
@@ -61,6 +65,12 @@ fn broken_lines_are_named_and_the_rest_counts() {
     let text = format!("{first}I1218 a log line\n{other}{second}\n{}", &third[..50]);
     let problems = vec![(1, Problem::Syntax), (2, Problem::Other), (5, Problem::Cut)];
     assert_eq!(found(text.as_bytes()), (2, problems, true));
+    assert_eq!(found(format!("[INFO] hello\n{first}").as_bytes()).0, 1);
+    let large = second.replace("kubectl", &"x".repeat(6 << 20));
+    assert_eq!(
+        found(format!("{first}{large}?\n{third}").as_bytes()),
+        (3, vec![(2, Problem::Syntax)], true)
+    );
     let begun = format!("{}\n{second}", &first[..50]);
     assert_eq!(found(begun.as_bytes()), (1, vec![(0, Problem::Cut)], true));
 }

@@ -1,18 +1,19 @@
 //! Adding audit logs.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
 use rusqlite::{OptionalExtension as _, Transaction, params};
 
+use super::files::{files, with_rotated};
 use super::seen::Seen;
 use super::tally::Tally;
 use super::{Store, StoreError, number, release};
-use crate::events::{Digest, Problem, is_log, open, read};
+use crate::events::{Digest, Problem, digest, open, read};
 use crate::matching::Router;
 use crate::operations::Method;
+use crate::schedule::{Aligned, Schedule, Survey};
 use crate::spec;
 
 /// How many lines without an event are named.
@@ -60,51 +61,92 @@ pub struct Trouble {
 /// What a log says about its release: the best witness so far.
 type Witness = Option<(u8, Minor)>;
 
+/// A change that adds logs.
+struct Adding<'s> {
+    change: Transaction<'s>,
+    run: i64,
+    /// The ids behind the answers of the router.
+    operations: Vec<i64>,
+    added: Added,
+    seen: Seen,
+    tally: Tally,
+    witness: Witness,
+    /// When the first and the last request arrived.
+    times: Option<[String; 2]>,
+}
+
 impl Store {
     /// Adds logs. Requests that the store knows are not counted again. Either all logs are added or none.
     ///
     /// # Errors
     /// When there is no log, its release is unknown, or the store cannot be written.
     pub fn add(&mut self, log: &Log) -> Result<Added, StoreError> {
-        let files = files(&log.paths)?;
-        let (ids, router) = self.router()?;
-        let change = self.change()?;
-        let run = run(&change, &log.run)?;
-        let mut added = Added { files: files.len(), ..Added::default() };
-        let (mut seen, mut tally, mut witness) = (Seen::default(), Tally::default(), None);
-        let mut times: Option<[String; 2]> = None;
+        self.add_files(log, &files(&log.paths)?, None)
+    }
+
+    /// Adds only the requests of a run, also from the files that its logs were rotated to.
+    ///
+    /// # Errors
+    /// As [`Store::add`].
+    pub fn add_run(&mut self, log: &Log, schedule: Schedule) -> Result<Added, StoreError> {
+        let paths: Vec<PathBuf> = log.paths.iter().flat_map(|path| with_rotated(path)).collect();
+        let files = files(&paths)?;
+        let mut survey = Survey::default();
         for path in &files {
-            let failed = |source| StoreError::Read { path: path.clone(), source };
-            let mut line = 1;
-            let ended = read(open(path).map_err(failed)?, &router, |mut digest| {
-                added.note(path, line, &digest);
-                line += digest.lines;
-                testify(&mut witness, &digest);
-                if let Some([first, last]) = digest.times.take() {
-                    let known = times.get_or_insert_with(|| [first.clone(), last.clone()]);
-                    known[0] = first.min(std::mem::take(&mut known[0]));
-                    known[1] = last.max(std::mem::take(&mut known[1]));
-                }
-                tally.add(&change, &mut seen, digest)?;
-                if tally.is_full() { tally.save(&change, run, &ids) } else { Ok(()) }
-            })?;
-            if let Err(error) = ended {
-                added.cut.push(Trouble { path: path.clone(), error });
+            let take = |found| {
+                survey.add(found);
+                Ok(())
+            };
+            // A file that is cut is reported when it is counted.
+            read_file(path, |text, _| schedule.survey(text), take)?;
+        }
+        self.add_files(log, &files, Some(&schedule.align(survey)))
+    }
+
+    /// Adds whole lines of a log. Its paths only name it in errors.
+    ///
+    /// # Errors
+    /// As [`Store::add`].
+    pub fn add_lines(&mut self, log: &Log, lines: &[u8]) -> Result<Added, StoreError> {
+        self.add_by(log, |router, adding| adding.take(digest(router, None, lines, 0)))
+    }
+
+    fn add_files(
+        &mut self,
+        log: &Log,
+        files: &[PathBuf],
+        schedule: Option<&Aligned>,
+    ) -> Result<Added, StoreError> {
+        self.add_by(log, |router, adding| {
+            for path in files {
+                let mut line = 1;
+                let look = |text: &[u8], too_long| digest(router, schedule, text, too_long);
+                let cut = read_file(path, look, |digest| {
+                    adding.added.note(path, line, &digest);
+                    line += digest.lines;
+                    adding.take(digest)
+                })?;
+                adding.added.cut.extend(cut);
+                adding.added.files += 1;
             }
-        }
-        if added.events == 0 {
-            return Err(StoreError::Empty(shown(&log.paths)));
-        }
-        let release = log.release.or(witness.map(|(_, release)| release));
-        let release = release.ok_or_else(|| StoreError::Release(shown(&log.paths)))?;
-        (added.requests, added.release) = (tally.requests, Some(release));
+            Ok(())
+        })
+    }
+
+    fn add_by(
+        &mut self,
+        log: &Log,
+        fill: impl FnOnce(&Router, &mut Adding<'_>) -> Result<(), StoreError>,
+    ) -> Result<Added, StoreError> {
+        let (operations, router) = self.router()?;
+        let change = self.change()?;
+        let (run, known) = run(&change, &log.run)?;
+        let (added, seen, tally, witness, times) = Default::default();
+        let mut adding = Adding { change, run, operations, added, seen, tally, witness, times };
+        fill(&router, &mut adding)?;
+        let added = adding.end(log, known)?;
         if added.requests > 0 {
-            tally.save(&change, run, &ids)?;
-            seen.save(&change)?;
-            let [begins, ends] = times.unwrap_or_default();
-            settle(&change, run, log, release, &added, [&begins, &ends])?;
-            change.commit()?;
-            self.unused = None;
+            self.keep();
         }
         Ok(added)
     }
@@ -125,10 +167,64 @@ impl Store {
     }
 }
 
+impl Adding<'_> {
+    fn take(&mut self, mut digest: Digest) -> Result<(), StoreError> {
+        self.added.events += digest.events;
+        self.added.problems += digest.problems.len() as u64;
+        testify(&mut self.witness, &digest);
+        let times = self.times.take().into_iter().chain(digest.times.take());
+        self.times =
+            times.reduce(|[begins, ends], [first, last]| [begins.min(first), ends.max(last)]);
+        self.tally.add(&self.change, &mut self.seen, digest)?;
+        if self.tally.is_full() {
+            self.tally.save(&self.change, self.run, &self.operations)?;
+        }
+        Ok(())
+    }
+
+    /// Stores it all. `known` is the release of the earlier logs of the run.
+    fn end(mut self, log: &Log, known: Option<Minor>) -> Result<Added, StoreError> {
+        if self.added.events == 0 {
+            return Err(StoreError::Empty(shown(&log.paths)));
+        }
+        let found = log.release.or(self.witness.map(|(_, release)| release)).or(known);
+        let found = found.ok_or_else(|| StoreError::Release(shown(&log.paths)))?;
+        let added = Added { requests: self.tally.requests, release: Some(found), ..self.added };
+        // The answer to a request that is known can still tell who owns a namespace.
+        let tells_owners =
+            known == Some(found) && self.tally.save_owners(&self.change, self.run)?;
+        if added.requests == 0 && !tells_owners {
+            return Ok(added);
+        }
+        if let Some(known) = known.filter(|known| *known != found) {
+            return Err(StoreError::Mixed {
+                run: log.run.clone(),
+                known: known.to_string(),
+                found,
+            });
+        }
+        self.tally.save(&self.change, self.run, &self.operations)?;
+        self.seen.save(&self.change)?;
+        if added.requests > 0 {
+            settle(&self.change, self.run, found, added.requests, self.times.unwrap_or_default())?;
+        }
+        self.change.commit()?;
+        Ok(added)
+    }
+}
+
+/// Reads a file as [`read`] does. Returns what kept it from being read to its end.
+fn read_file<T: Send>(
+    path: &Path,
+    look: impl Fn(&[u8], u64) -> T + Sync,
+    take: impl FnMut(T) -> Result<(), StoreError>,
+) -> Result<Option<Trouble>, StoreError> {
+    let input = open(path).map_err(|source| StoreError::Read { path: path.to_owned(), source })?;
+    Ok(read(input, look, take)?.err().map(|error| Trouble { path: path.to_owned(), error }))
+}
+
 impl Added {
     fn note(&mut self, path: &Path, line: u64, digest: &Digest) {
-        self.events += digest.events;
-        self.problems += digest.problems.len() as u64;
         let room = NAMED.saturating_sub(self.lines.len());
         let named = digest.problems.iter().take(room);
         self.lines.extend(named.map(|(at, problem)| (path.to_owned(), line + at, *problem)));
@@ -147,60 +243,30 @@ fn testify(witness: &mut Witness, digest: &Digest) {
     }
 }
 
-/// The files at some paths. In directories, these are all that look like audit logs.
-fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, StoreError> {
-    let mut files = Vec::new();
-    let mut open: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    while let Some(path) = open.pop() {
-        let failed = |source| StoreError::Read { path: path.clone(), source };
-        if fs::metadata(&path).map_err(failed)?.is_dir() {
-            let mut inside = Vec::new();
-            for entry in fs::read_dir(&path).map_err(failed)? {
-                let entry = entry.map_err(failed)?;
-                let kind = entry.file_type().map_err(failed)?;
-                // Links may lead anywhere, also to directories above.
-                if kind.is_dir() || kind.is_file() && is_log(&entry.path()) {
-                    inside.push(entry.path());
-                }
-            }
-            inside.sort();
-            open.extend(inside.into_iter().rev());
-        } else {
-            files.push(path);
-        }
-    }
-    Ok(files)
-}
-
 fn shown(paths: &[PathBuf]) -> String {
     paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// The id of a run. A new one has no release yet.
-fn run(change: &Transaction<'_>, name: &str) -> rusqlite::Result<i64> {
-    let known = change.query_row("select id from runs where name = ?", [name], |row| row.get(0));
+/// The id and the release of a run. A new one has no release yet.
+fn run(change: &Transaction<'_>, name: &str) -> rusqlite::Result<(i64, Option<Minor>)> {
+    let known = "select id, release from runs where name = ?";
+    let known =
+        change.query_row(known, [name], |row| Ok((row.get(0)?, Some(release(row.get(1)?)))));
     if let Some(known) = known.optional()? {
         return Ok(known);
     }
     change.execute("insert into runs values (null, ?, 0, 0, '', '')", [name])?;
-    Ok(change.last_insert_rowid())
+    Ok((change.last_insert_rowid(), None))
 }
 
 /// Completes the row of a run.
 fn settle(
     change: &Transaction<'_>,
     run: i64,
-    log: &Log,
     found: Minor,
-    added: &Added,
-    [begins, ends]: [&str; 2],
+    requests: u64,
+    [begins, ends]: [String; 2],
 ) -> Result<(), StoreError> {
-    let known: i64 =
-        change.query_row("select release from runs where id = ?", [run], |row| row.get(0))?;
-    if known != 0 && known != number(found) {
-        let known = release(known).to_string();
-        return Err(StoreError::Mixed { run: log.run.clone(), known, found });
-    }
     let served = "select count(*) from served where release = ?";
     if change.query_row(served, [number(found)], |row| row.get::<_, i64>(0))? == 0 {
         return Err(StoreError::Operations(found));
@@ -208,7 +274,7 @@ fn settle(
     change.execute(
         "update runs set release = ?2, requests = requests + ?3,
            begins = case when begins = '' then ?4 else min(begins, ?4) end, ends = max(ends, ?5) where id = ?1",
-        params![run, number(found), added.requests, begins, ends],
+        params![run, number(found), requests, begins, ends],
     )?;
     Ok(())
 }

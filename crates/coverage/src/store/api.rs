@@ -97,7 +97,7 @@ impl Store {
         let change = self.change()?;
         add(&change, release, operations.iter())?;
         change.commit()?;
-        self.unused = None;
+        self.keep();
         Ok(())
     }
 }

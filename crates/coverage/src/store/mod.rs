@@ -2,11 +2,12 @@
 
 mod add;
 mod api;
+mod files;
 mod seen;
 mod sql;
 mod tally;
 
-use std::fs;
+use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,14 +31,17 @@ const APPLICATION: i64 = 0x4d62_636f;
 const FORMAT: i64 = 1;
 
 /// How long to wait for another program that writes to the same store.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// What tests used of the API.
 #[derive(Debug)]
 pub struct Store {
     database: Connection,
-    /// A file that this program created, and that has no log yet.
-    unused: Option<PathBuf>,
+    /// A file that this program created and has not added to, and its [`version`] then.
+    unused: Option<(PathBuf, i64)>,
+    /// The directory of the file. All who write hold a shared lock on it, so that nobody removes a file that another
+    /// has open. The file itself is left to the locks of SQLite.
+    directory: Option<File>,
 }
 
 /// Why a store cannot be used.
@@ -97,6 +101,11 @@ pub enum StoreError {
     /// There is no such operation.
     #[error("{1} has no operation {0:?}{known}", known = hint("similar ones", .2))]
     Operation(String, Minor, Vec<String>),
+    /// No earlier release is known.
+    #[error(
+        "cannot tell what is new in {0}, because no earlier release is known (hint: add one with --openapi)"
+    )]
+    Oldest(Minor),
     /// SQLite reports an error.
     #[error("the store cannot be used")]
     Database(#[from] rusqlite::Error),
@@ -137,13 +146,31 @@ impl Store {
     /// # Errors
     /// When there is none, or it cannot be read.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
-        if !path.exists() {
+        if !fs::metadata(path).is_ok_and(|file| file.len() > 0) {
             return Err(StoreError::Missing(path.to_owned()));
+        }
+        let mut journal = path.as_os_str().to_owned();
+        journal.push("-journal");
+        if Path::new(&journal).exists() {
+            // A writer may have been killed, and only another writer can undo its change.
+            let writer = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE);
+            let _ = writer.and_then(|writer| version(&writer));
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let database = Connection::open_with_flags(path, flags)?;
-        let store = Self { database, unused: None };
-        store.check(path)?;
+        database.busy_timeout(PATIENCE)?;
+        check(&database, path)?;
+        Ok(Self { database, unused: None, directory: None })
+    }
+
+    /// A store in memory with the operations that are built in, and without logs.
+    ///
+    /// # Errors
+    /// When there is not enough memory.
+    pub fn empty() -> Result<Self, StoreError> {
+        let mut store =
+            Self { database: Connection::open_in_memory()?, unused: None, directory: None };
+        store.prepare(Path::new(""))?;
         Ok(store)
     }
 
@@ -152,44 +179,40 @@ impl Store {
     /// # Errors
     /// When the file is something else, or cannot be written.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
-        let is_new = !fs::metadata(path).is_ok_and(|file| file.len() > 0);
+        let directory =
+            File::open(path.with_file_name(".")).ok().filter(|it| it.lock_shared().is_ok());
         let database = Connection::open(path)?;
         database.busy_timeout(PATIENCE)?;
-        let mut store = Self { database, unused: is_new.then(|| path.to_owned()) };
-        if !is_new {
-            store.check(path)?;
-        }
-        let change = store.change()?;
+        let mut store = Self { database, unused: None, directory };
+        store.unused = store.prepare(path)?.map(|version| (path.to_owned(), version));
+        Ok(store)
+    }
+
+    /// Adds what every store has. Returns the [`version`] of a store that is new.
+    fn prepare(&mut self, path: &Path) -> Result<Option<i64>, StoreError> {
+        // Only within a change is it certain that nobody else makes the tables.
+        let change = self.change().map_err(|error| unusable(error, path))?;
+        let is_new: bool =
+            change.query_row("select count(*) = 0 from sqlite_schema", [], |row| row.get(0))?;
         if is_new {
             change.execute_batch(TABLES)?;
             change.execute_batch(VIEWS)?;
         }
+        check(&change, path)?;
         api::add_built_in(&change)?;
+        let version = version(&change)?;
         change.commit()?;
-        Ok(store)
+        Ok(is_new.then_some(version))
+    }
+
+    /// Lets the file stay.
+    fn keep(&mut self) {
+        self.unused = None;
     }
 
     /// Begins a change. Nobody else can write until it ends.
     fn change(&mut self) -> rusqlite::Result<Transaction<'_>> {
         self.database.transaction_with_behavior(TransactionBehavior::Immediate)
-    }
-
-    fn check(&self, path: &Path) -> Result<(), StoreError> {
-        let pragma =
-            |name| self.database.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
-        match pragma("application_id") {
-            Ok(APPLICATION) => {}
-            Err(rusqlite::Error::SqliteFailure(error, _))
-                if error.code != rusqlite::ErrorCode::NotADatabase =>
-            {
-                return Err(rusqlite::Error::SqliteFailure(error, None).into());
-            }
-            _ => return Err(StoreError::Foreign(path.to_owned())),
-        }
-        match pragma("user_version")? {
-            FORMAT => Ok(()),
-            found => Err(StoreError::Newer { path: path.to_owned(), found }),
-        }
     }
 
     /// The database, for answers.
@@ -200,9 +223,37 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        if let Some(path) = &self.unused {
+        if let (Some((path, created)), Some(directory)) = (&self.unused, &self.directory)
+            && directory.unlock().is_ok()
+            && directory.try_lock().is_ok()
+            && version(&self.database).is_ok_and(|now| now == *created)
+        {
             let _ = fs::remove_file(path);
         }
+    }
+}
+
+/// A number that changes when others change the database.
+fn version(database: &Connection) -> rusqlite::Result<i64> {
+    database.pragma_query_value(None, "data_version", |row| row.get(0))
+}
+
+/// Whether a database is a store that this version can use.
+fn check(database: &Connection, path: &Path) -> Result<(), StoreError> {
+    let pragma = |name| database.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
+    if pragma("application_id").map_err(|error| unusable(error, path))? != APPLICATION {
+        return Err(StoreError::Foreign(path.to_owned()));
+    }
+    match pragma("user_version")? {
+        FORMAT => Ok(()),
+        found => Err(StoreError::Newer { path: path.to_owned(), found }),
+    }
+}
+
+fn unusable(error: rusqlite::Error, path: &Path) -> StoreError {
+    match error.sqlite_error_code() {
+        Some(rusqlite::ErrorCode::NotADatabase) => StoreError::Foreign(path.to_owned()),
+        _ => error.into(),
     }
 }
 

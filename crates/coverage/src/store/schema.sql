@@ -19,7 +19,7 @@ create table agents (id integer primary key, useragent text not null unique, is_
 create table specs (id integer primary key, test text not null unique, conformance integer not null);
 create table misses (id integer primary key, request text not null, reason text not null, unique (request, reason));
 -- Requests with the same user agent and operation. Without an operation, `miss` says why. `spec` is the test that the
--- agent names, or for other agents the one that owns the namespace.
+-- agent names, or for other agents the one that they are credited to.
 create table hits (
   run integer, agent integer, operation integer, miss integer, spec integer, requests integer not null,
   audit_id text not null, verb text not null, path text not null,

@@ -8,7 +8,7 @@ use std::hash::{BuildHasherDefault, Hasher};
 
 use rusqlite::{Connection, OptionalExtension as _, params};
 
-/// After so many new requests, minutes that are no longer in use leave the memory.
+/// When so many requests have come into memory, minutes that are no longer in use leave it.
 const TURN: usize = 1 << 20;
 
 /// The numbers of requests are spread evenly, so they need no other hash.
@@ -41,6 +41,7 @@ struct Minute {
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     minutes: BTreeMap<i64, Minute>,
+    /// How many requests have come into memory since the last turn.
     new: usize,
 }
 
@@ -54,16 +55,19 @@ impl Seen {
     ) -> rusqlite::Result<bool> {
         let known = match self.minutes.get_mut(&minute) {
             Some(known) => known,
-            None => self.minutes.entry(minute).or_insert(load(database, minute)?),
+            None => {
+                let loaded = load(database, minute)?;
+                // Two very full minutes must not push each other out again and again.
+                self.new += loaded.requests.len().min(TURN / 4);
+                self.minutes.entry(minute).or_insert(loaded)
+            }
         };
         known.is_used = true;
         let is_new = known.requests.insert(request);
-        if is_new {
-            known.is_new = true;
-            self.new += 1;
-            if self.new >= TURN {
-                self.save(database)?;
-            }
+        known.is_new |= is_new;
+        self.new += usize::from(is_new);
+        if self.new >= TURN {
+            self.save(database)?;
         }
         Ok(is_new)
     }
@@ -92,4 +96,25 @@ fn load(database: &Connection, minute: i64) -> rusqlite::Result<Minute> {
         requests: numbers.map(|bytes| u64::from_le_bytes(*bytes)).collect(),
         ..Minute::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn minutes_leave_the_memory_also_if_nothing_is_new() {
+        let database = Connection::open_in_memory().unwrap();
+        database.execute_batch(super::super::TABLES).unwrap();
+        for is_new in [true, false] {
+            let mut seen = Seen::default();
+            for request in 0..3 * TURN as u64 {
+                let minute = (request / (TURN as u64 / 8)).cast_signed();
+                let request = request.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+                assert_eq!(seen.add(&database, minute, request).unwrap(), is_new);
+                assert!(seen.minutes.len() < 20);
+            }
+            seen.save(&database).unwrap();
+        }
+    }
 }

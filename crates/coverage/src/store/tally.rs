@@ -1,27 +1,22 @@
 //! Counts requests by user agent, operation, and test.
 
-use std::collections::HashMap;
-
-use rusqlite::{Connection, Statement, params};
+use rusqlite::{Connection, OptionalExtension as _, Statement, params};
 
 use super::seen::Seen;
 use crate::events::{Digest, Example, Key};
-use crate::names::Names;
+use crate::names::{Map, Names};
 use crate::spec;
 
 /// So many different texts or counts are kept in memory.
-const MOST: usize = 500_000;
-
-/// Deletes everything in a namespace that a test has deleted. That says nothing about the test.
-const UNDERTAKER: &str = "namespace-controller";
+const MOST: usize = 100_000;
 
 /// Requests that were counted, but not yet stored.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     names: Names,
-    counts: HashMap<Key, (u64, Example)>,
-    /// The spec that created a namespace, by the numbers of their texts; `None` if there are several.
-    owners: HashMap<u32, Option<u32>>,
+    counts: Map<Key, (u64, Example)>,
+    /// The spec that created a namespace, by the numbers of their texts; 0 if others have as well.
+    owners: Map<u32, u32>,
     /// New requests in all.
     pub(super) requests: u64,
 }
@@ -46,18 +41,19 @@ impl Tally {
             if count > 0 {
                 let key = Key {
                     agent: name(key.agent),
-                    namespace: name(key.namespace),
+                    namespaces: key.namespaces.map(name),
+                    scheduled: name(key.scheduled),
                     target: key.target.map_err(|(miss, request)| (miss, name(request))),
                 };
                 self.counts.entry(key).or_insert((0, example)).0 += count;
                 self.requests += count;
             }
         }
-        for (namespace, agent) in digest.created {
-            let text = spec::spec(self.names.text(name(agent))).map(str::to_owned);
-            let creator = text.map(|text| self.names.number(&text));
-            let owner = self.owners.entry(name(namespace)).or_insert(creator);
-            *owner = owner.filter(|owner| Some(*owner) == creator);
+        for (namespace, creator) in digest.created {
+            let owner = self.owners.entry(name(namespace)).or_insert(name(creator));
+            if *owner != name(creator) {
+                *owner = 0;
+            }
         }
         Ok(())
     }
@@ -75,8 +71,9 @@ impl Tally {
         operations: &[i64],
     ) -> rusqlite::Result<()> {
         let mut ids = Ids::new(database)?;
-        let owners = self.owners(database, &mut ids, run)?;
-        let mut agents = HashMap::new();
+        self.save_owners(database, run)?;
+        let owners = self.owners(database, run)?;
+        let mut agents = Map::default();
         let mut write = database.prepare(
             "insert into hits values (?, ?, ?, ?, ?, ?, ?, ?, ?)
              on conflict do update set requests = requests + excluded.requests",
@@ -87,8 +84,10 @@ impl Tally {
                 Some(known) => *known,
                 None => *agents.entry(key.agent).or_insert(ids.agent(text)?),
             };
-            let spec = match owners.get(&key.namespace) {
-                Some(owner) if spec == 0 && !text.contains(UNDERTAKER) => *owner,
+            let owner = key.namespaces.iter().map(|it| owners[it]).find(|owner| *owner != 0);
+            let spec = match (spec, key.scheduled) {
+                (0, 0) => owner.unwrap_or_default(),
+                (0, scheduled) => ids.spec(self.names.text(scheduled))?,
                 _ => spec,
             };
             let (operation, miss) = match key.target {
@@ -103,25 +102,35 @@ impl Tally {
         Ok(())
     }
 
-    /// The specs that own namespaces of a run, those of earlier logs included, by the number of the namespace.
-    fn owners(
+    /// Stores who created which namespace. Returns whether any of that is news.
+    pub(super) fn save_owners(
         &mut self,
         database: &Connection,
-        ids: &mut Ids<'_>,
         run: i64,
-    ) -> rusqlite::Result<HashMap<u32, i64>> {
+    ) -> rusqlite::Result<bool> {
+        let (mut ids, mut changed) = (Ids::new(database)?, 0);
         let mut write = database.prepare(
             "insert into owners values (?, ?, ?)
-             on conflict do update set spec = case spec when excluded.spec then spec else 0 end",
+             on conflict do update set spec = 0 where spec not in (0, excluded.spec)",
         )?;
         for (namespace, owner) in self.owners.drain() {
-            let spec = owner.map_or(Ok(0), |owner| ids.spec(self.names.text(owner)))?;
-            write.execute(params![run, self.names.text(namespace), spec])?;
+            let spec = if owner == 0 { 0 } else { ids.spec(self.names.text(owner))? };
+            changed += write.execute(params![run, self.names.text(namespace), spec])?;
         }
+        Ok(changed > 0)
+    }
+
+    /// For each namespace in the counts, the spec that owns it, or 0. Earlier logs of the run may have told that.
+    fn owners(&self, database: &Connection, run: i64) -> rusqlite::Result<Map<u32, i64>> {
         let mut read =
-            database.prepare("select namespace, spec from owners where run = ? and spec != 0")?;
-        let rows = read.query_map([run], |row| Ok((row.get::<_, String>(0)?, row.get(1)?)))?;
-        rows.map(|row| row.map(|(namespace, spec)| (self.names.number(&namespace), spec))).collect()
+            database.prepare("select spec from owners where run = ? and namespace = ?")?;
+        let mut owners: Map<u32, i64> =
+            self.counts.keys().flat_map(|key| key.namespaces).map(|it| (it, 0)).collect();
+        for (namespace, owner) in &mut owners {
+            let found = read.query_row(params![run, self.names.text(*namespace)], |row| row.get(0));
+            *owner = found.optional()?.unwrap_or_default();
+        }
+        Ok(owners)
     }
 }
 

@@ -50,7 +50,8 @@ create view pending_eligible_endpoint as
 select endpoint from exclusions where pending and release = (select release from newest);
 
 create view eligible_endpoint as
-select o.endpoint, s.operation, (select min(release) from served where operation = s.operation) as first
+select o.endpoint, s.operation,
+  (select min(release) from served where operation = s.operation and level = 'stable') as first
 from served s join operations o on o.id = s.operation
 where s.release = (select release from newest) and s.level = 'stable' and not o.deprecated and not o.custom
   and o.endpoint not in (select endpoint from ineligible_endpoint);
@@ -61,7 +62,7 @@ with found as (
   from hits h join runs u on u.id = h.run join agents a on a.id = h.agent join specs t on t.id = a.spec
     left join conformance_tests c on c.codename = t.test
   where t.conformance)
-select e.endpoint, format('%d.%d.0', min(f.promoted) / 1000, min(f.promoted) % 1000) as first_conformance_test,
+select e.endpoint, (min(f.promoted) / 1000) || '.' || (min(f.promoted) % 1000) || '.0' as first_conformance_test,
   f.test, f.test as codename, null as file, format('%d.%d.0', e.first / 1000, e.first % 1000) as first_release,
   json_group_array(distinct format('%d.%d.0', f.promoted / 1000, f.promoted % 1000))
     filter (where f.promoted is not null) as all_test_releases,

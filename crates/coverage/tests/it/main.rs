@@ -1,5 +1,7 @@
 //! The crate from outside.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod apisnoop;
 mod matching;
+mod schedule;
 mod store;

@@ -1,13 +1,22 @@
 //! Requests find their operations.
 
 use multibeam_conformance::Minor;
+use multibeam_coverage::events::reduce;
 use multibeam_coverage::matching::{Miss, Router};
-use multibeam_coverage::operations::{Levels, Method, Operation, built_in, releases};
+use multibeam_coverage::operations::{Method, Operation, built_in, releases};
 use proptest::prelude::*;
 
 /// Tab-separated: verb, request URI, and operation of v1.36, or nothing. The answers are those of Kubernetes' own code
 /// for the verb and the route of a request.
 const REQUESTS: &str = include_str!("requests.tsv");
+
+/// What is left of a URI that came to a webhook.
+fn reduced(uri: &str) -> String {
+    let event = serde_json::json!({"auditID": "1", "requestURI": uri}).to_string();
+    let event: serde_json::Value =
+        serde_json::from_str(&reduce(event.as_bytes()).unwrap()).unwrap();
+    event["requestURI"].as_str().unwrap().to_owned()
+}
 
 #[test]
 fn requests_get_the_answer_of_the_api_server() {
@@ -19,38 +28,13 @@ fn requests_get_the_answer_of_the_api_server() {
             panic!("{line}")
         };
         let found = router.find(verb, uri).map_or("", |index| operations[index].name.as_str());
+        assert_eq!(router.find(verb, &reduced(uri)), router.find(verb, uri), "{uri}");
         if found != expected {
             wrong.push(format!("{verb} {uri}: {found}, expected {expected}"));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(REQUESTS.lines().count() > 200);
-}
-
-/// Tab-separated: operation, path, and level, as APISnoop published them for v1.22.
-const APISNOOP: &str = include_str!("apisnoop-1.22.tsv");
-
-#[test]
-fn levels_differ_from_apisnoop_only_where_it_is_wrong() {
-    let rows: Vec<Vec<&str>> =
-        APISNOOP.lines().skip(1).map(|line| line.split('\t').collect()).collect();
-    assert_eq!(rows.len(), 880);
-    let levels = Levels::of(rows.iter().map(|row| row[1]));
-    let differ: Vec<String> = rows
-        .iter()
-        .filter(|row| levels.level(row[1]).to_string() != row[2])
-        .map(|row| format!("{} {}", row[0], levels.level(row[1])))
-        .collect();
-    let expected = [
-        // Finished since v1.21.
-        "getServiceAccountIssuerOpenIDConfiguration stable",
-        // Groups without a stable version.
-        "getExtensionsAPIGroup beta",
-        "getFlowcontrolApiserverAPIGroup beta",
-        "getInternalApiserverAPIGroup alpha",
-        "getServiceAccountIssuerOpenIDKeyset stable",
-    ];
-    assert_eq!(differ, expected);
 }
 
 #[test]
@@ -139,6 +123,7 @@ proptest! {
                 let found = router.find(verb(operation), &uri);
                 let name = found.map(|found| operations[found].name.as_str());
                 prop_assert_eq!(found, Ok(index), "{} {}: {:?}", release, uri, name);
+                prop_assert_eq!(router.find(verb(operation), &reduced(&uri)), found, "{}", uri);
             }
         }
     }

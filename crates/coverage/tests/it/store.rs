@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::{Cell, Used, changes, gate, summary};
-use multibeam_coverage::events::Problem;
+use multibeam_coverage::events::{Problem, reduce};
 use multibeam_coverage::live::{Live, News};
 use multibeam_coverage::{Log, Store, StoreError};
 
@@ -132,6 +132,10 @@ fn the_same_log_changes_nothing_and_a_longer_one_adds_the_rest() {
     }
     assert_eq!(dump(&store), before);
     assert_eq!(store.runs().unwrap(), ["night"]);
+    let bytes = || fs::read(directory.path().join("coverage.db")).unwrap();
+    let before = bytes();
+    store.add(&log(&file, "night")).unwrap();
+    assert!(bytes() == before, "not even a byte changes");
 
     fs::write(&file, [&events[3..], &events[..1]].concat().concat()).unwrap();
     assert_eq!(store.add(&log(&file, "night")).unwrap().requests, 5);
@@ -183,6 +187,8 @@ fn the_gate_asks_for_tests_of_new_operations() {
     });
     let failing = |coverage| gate(coverage, Minor::new(1, 34)).len();
     assert_eq!(failing(&before), failing(&after) + 1);
+    let group = after.iter().find(|it| it.operation == "getResourceAPIGroup").unwrap();
+    assert_eq!(group.since, Minor::new(1, 34), "it is older, but was not stable");
     let changes = changes(&before, &after);
     assert_eq!(changes.len(), 1);
     assert!(changes[0].gained && changes[0].conformance && !changes[0].only_there);
@@ -228,6 +234,7 @@ fn all_documented_relations_answer() {
     let tested =
         "select count(*) from conformance.eligible_endpoint_coverage where first_test is not null";
     assert_eq!(number(tested), [[Cell::Integer(2)]]);
+    assert_eq!(number(&tested.replace("first_test", "first_conformance_test")), number(tested));
     let agent =
         "select data->>'userAgent' from public.audit_event where endpoint = 'listCoreV1Node'";
     assert_eq!(number(agent).len(), 1);
@@ -235,4 +242,66 @@ fn all_documented_relations_answer() {
     assert_eq!(number(untested), [[Cell::Integer(660)]]);
     assert!(matches!(store.query("delete from hits"), Err(StoreError::Query(_))));
     assert_eq!(store.progress().unwrap().len(), 11);
+}
+
+#[test]
+fn lists_of_a_webhook_say_the_same_as_a_log() {
+    let mut hooked = Store::empty().unwrap();
+    for event in events() {
+        let item = event.replace("\"kind\":\"Event\",\"apiVersion\":\"audit.k8s.io/v1\",", "");
+        // A request and its answer may come in different lists.
+        for item in [item.replace("\"code\":201", ""), item] {
+            let list = format!("{{\"apiVersion\":\"audit.k8s.io/v1\",\"items\":[7,{item}]}}");
+            let lines = reduce(list.as_bytes()).unwrap();
+            assert!(!lines.contains("hunter2"), "{lines}");
+            hooked.add_lines(&log(Path::new("webhook"), "night"), lines.as_bytes()).unwrap();
+        }
+    }
+    let all = "select * from audit_event order by audit_id";
+    assert_eq!(hooked.query(all).unwrap(), store(&events()).2.query(all).unwrap());
+    assert_eq!(reduce(br#"{"apiVersion":"audit.k8s.io/v1","items":[]}"#), Ok(String::new()));
+    assert_eq!(reduce(br#"{"apiVersion":"v1","items":[{}]}"#), Err(Problem::Other));
+}
+
+#[test]
+fn who_made_a_store_does_not_take_it_from_others() {
+    let (directory, file, _) = store(&events());
+    for is_first in [true, false] {
+        let path = directory.path().join(format!("{is_first}.db"));
+        let mut maker = Some(Store::create(&path).unwrap());
+        let mut other = Store::create(&path).unwrap();
+        drop(maker.take_if(|_| is_first));
+        other.add(&log(&file, "night")).unwrap();
+        drop((other, maker));
+        assert_eq!(Store::open(&path).unwrap().runs().unwrap(), ["night"]);
+    }
+}
+
+#[test]
+fn many_make_one_store_at_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = &directory.path().join("coverage.db");
+    let start = &std::sync::Barrier::new(4);
+    std::thread::scope(|scope| {
+        for (number, event) in events().into_iter().take(4).enumerate() {
+            scope.spawn(move || {
+                start.wait();
+                let log = log(path, &number.to_string());
+                Store::create(path).unwrap().add_lines(&log, event.as_bytes()).unwrap();
+            });
+        }
+    });
+    assert_eq!(Store::open(path).unwrap().runs().unwrap().len(), 4);
+}
+
+#[test]
+fn a_store_can_be_read_after_its_writer_was_killed() {
+    let (directory, ..) = store(&events());
+    let at = |name: &str| directory.path().join(name);
+    let writer = rusqlite::Connection::open(at("coverage.db")).unwrap();
+    writer.execute_batch("begin; delete from runs").unwrap();
+    writer.cache_flush().unwrap();
+    fs::copy(at("coverage.db"), at("left.db")).unwrap();
+    fs::copy(at("coverage.db-journal"), at("left.db-journal")).unwrap();
+    assert_eq!(Store::open(&at("left.db")).unwrap().runs().unwrap(), ["night"]);
 }

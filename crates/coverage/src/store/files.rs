@@ -1,0 +1,53 @@
+//! Which files belong to a log.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::StoreError;
+use crate::events::is_log;
+
+/// The files at some paths. In directories, these are all that look like audit logs.
+pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, StoreError> {
+    let mut files = Vec::new();
+    let mut open: Vec<PathBuf> = paths.iter().rev().cloned().collect();
+    while let Some(path) = open.pop() {
+        let failed = |source| StoreError::Read { path: path.clone(), source };
+        if fs::metadata(&path).map_err(failed)?.is_dir() {
+            let mut inside = Vec::new();
+            for entry in fs::read_dir(&path).map_err(failed)? {
+                let entry = entry.map_err(failed)?;
+                let kind = entry.file_type().map_err(failed)?;
+                // Links may lead anywhere, also to directories above.
+                if kind.is_dir() || kind.is_file() && is_log(&entry.path()) {
+                    inside.push(entry.path());
+                }
+            }
+            inside.sort();
+            open.extend(inside.into_iter().rev());
+        } else {
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
+/// The files that a log was rotated to, and then the log itself. API servers put the time before its ending
+/// (`audit-2026-12-18T17-39-43.549.log`), and logrotate puts a number after it (`audit.log.1`).
+pub(super) fn with_rotated(log: &Path) -> Vec<PathBuf> {
+    let [name, stem] =
+        [log.file_name(), log.file_stem()].map(|it| it.unwrap_or_default().to_string_lossy());
+    let is_rotated = |path: &PathBuf| {
+        let other = path.file_name().unwrap_or_default().to_string_lossy();
+        let goes_on = |begin: &str, form: &str| {
+            let rest = other.strip_prefix(begin).unwrap_or_default();
+            rest.replace(|c: char| c.is_ascii_digit(), "0").starts_with(form)
+        };
+        let is_numbered = name.ends_with(".log") && (goes_on(&name, ".0") || goes_on(&name, "-0"));
+        (is_numbered || goes_on(&stem, "-0000-00-00T")) && path.is_file()
+    };
+    let beside = log.parent().and_then(|it| fs::read_dir(it).ok()).into_iter().flatten().flatten();
+    let mut found: Vec<PathBuf> = beside.map(|it| it.path()).filter(is_rotated).collect();
+    found.sort();
+    found.push(log.to_owned());
+    found
+}
