@@ -38,6 +38,7 @@ pub use settings::cluster::{
     Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, MAX_PROCESSES, MAX_WORKERS,
 };
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};
+pub use settings::coverage::{CLUSTER_NAME, Coverage};
 pub use settings::images::Images;
 pub use settings::limits::{
     DEFAULT_ATTEMPTS, DEFAULT_CLUSTER_UNREADY_GIVE_UP, DEFAULT_GRACE, DEFAULT_HEARTBEAT,
@@ -131,7 +132,8 @@ pub fn parse_bytes_as(
 pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> Examined {
     let (read, found) = multibeam_document::examine(&FORMAT, file_name, bytes, |root, sink| {
         let raw = settings::run::read(root, mode, sink);
-        let (run, mentions) = resolve::resolve(raw, sink);
+        let (mut run, mentions) = resolve::resolve(raw, sink);
+        run.coverage = settings::coverage::read(root, &run.targets, sink);
         (run, mentions.placed(|at| sink.place(at)))
     });
     let (run, mentions) = read.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();

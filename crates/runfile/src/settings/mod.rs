@@ -3,6 +3,7 @@
 pub(crate) mod args;
 pub(crate) mod cluster;
 pub(crate) mod concurrency;
+pub(crate) mod coverage;
 pub(crate) mod images;
 pub(crate) mod limits;
 pub(crate) mod matrix;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::{PROCESSES, WORKERS};
 use super::concurrency::{self, CONCURRENCY, Concurrency};
+use super::coverage::{COVERAGE, Coverage};
 use super::images::{self, IMAGES, Images};
 use super::limits::{self, LIMITS, Limits};
 use super::pods::{self, PODS, Pods};
@@ -89,6 +90,11 @@ pub(crate) static RUN: Object = Object {
             "Runs the workers as pods of the clusters, instead of on this machine. `{}` uses all defaults.",
         ),
         optional("results", Ty::Object(&RESULTS), "Where reports are written."),
+        optional(
+            "coverage",
+            Ty::Object(&COVERAGE),
+            "Measures which operations of the Kubernetes API the specs use.",
+        ),
         optional("images", Ty::Object(&IMAGES), "Where the images of the specs come from."),
         optional(
             "suite",
@@ -154,6 +160,9 @@ pub struct RunFile {
     /// Where the images of the specs come from.
     #[serde(default, skip_serializing_if = "Images::is_usual")]
     pub images: Images,
+    /// Where the audit events of the clusters are; `None` if API coverage is not measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<Coverage>,
     /// At least one, in the order of the file and of the matrix rows.
     pub targets: Vec<Target>,
 }
@@ -201,6 +210,7 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         pods: pods::read(node, sink),
         results,
         images,
+        coverage: None,
         targets: Vec::new(),
     };
     let suite = suite::read(node, sink);
