@@ -8,6 +8,7 @@
 //! | `running` | starting a run, in this process or with services, and following it |
 //! | `web` | serving runs to browsers |
 //! | `report` | the page of a run |
+//! | `audit` | audit events for API coverage: the webhook, and what a run collects |
 //! | `certification` | what a release requires, whether results pass the rules, submissions |
 //! | `history` | how long specs took in earlier runs |
 //! | `results` | finding, reading, fetching, and exporting the results of runs |
@@ -25,6 +26,7 @@
 #![warn(clippy::print_stderr)]
 
 pub mod args;
+mod audit;
 mod certification;
 mod commands;
 pub mod error;

@@ -1,5 +1,6 @@
 //! `multibeam coverage`.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -34,7 +35,7 @@ pub struct CoverageArgs {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum CoverageCommand {
-    /// Read audit logs, or directories with them. What was read before is not counted again.
+    /// Read audit logs, or listen as an audit webhook. What was read before is not counted again.
     Add(AddArgs),
     /// Print an audit policy, and how to make an API server use it.
     Policy(PolicyArgs),
@@ -60,7 +61,8 @@ pub enum CoverageCommand {
     Html(HtmlArgs),
     /// Show which operations a new test uses while it runs, and which of them no test used before.
     ///
-    /// Standard input has to be the audit log: tail -F audit.log | multibeam coverage watch --user-agent live
+    /// Without --listen, standard input has to be the audit log:
+    /// tail -F audit.log | multibeam coverage watch --user-agent live
     Watch(WatchArgs),
     /// Answer an SQL query. `select * from describe_relations` lists what can be asked.
     Sql(SqlArgs),
@@ -72,8 +74,8 @@ pub struct ScopeArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
-    /// Only the logs that were added under this name.
-    #[arg(long, value_name = "NAME", conflicts_with = "release")]
+    /// Only this run, or the logs that were added under this name.
+    #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
     /// Print JSON.
     #[arg(long)]
@@ -83,10 +85,11 @@ pub struct ScopeArgs {
 /// `multibeam coverage add`
 #[derive(Args, Debug)]
 pub struct AddArgs {
-    /// Audit logs, compressed or not, or directories with them.
-    #[arg(value_name = "PATH", required_unless_present = "openapi")]
+    /// Audit logs, compressed or not, or directories with them. `-` is standard input.
+    #[arg(value_name = "PATH", required_unless_present_any = ["openapi", "listen"], conflicts_with = "listen")]
     pub paths: Vec<PathBuf>,
-    /// Name for what the logs say, such as `before`. Default: the name of the first file or directory.
+    /// Name for what the logs say, such as `before`. Default: the name of the first file or directory, or
+    /// `live` with --listen.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
     /// The release of the API server. Default: what the programs in the log say.
@@ -99,6 +102,34 @@ pub struct AddArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
+    /// The webhook.
+    #[command(flatten)]
+    pub webhook: WebhookArgs,
+}
+
+/// Where API servers post their audit events.
+#[derive(Args, Debug)]
+pub struct WebhookArgs {
+    /// Be the audit webhook of a cluster until Ctrl-C, at an address or a port. Default: 127.0.0.1:7490.
+    /// See `multibeam coverage policy --for webhook`.
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "7490", value_parser = address)]
+    pub listen: Option<SocketAddr>,
+    /// Listen with TLS, and accept only certificates of this authority (PEM). Needed on all but loopback addresses.
+    #[arg(long, value_name = "FILE", requires_all = ["listen", "cert", "key"])]
+    pub ca: Option<PathBuf>,
+    /// Certificate of the webhook (PEM).
+    #[arg(long, value_name = "FILE", requires = "ca")]
+    pub cert: Option<PathBuf>,
+    /// Private key for --cert (PEM).
+    #[arg(long, value_name = "FILE", requires = "ca")]
+    pub key: Option<PathBuf>,
+}
+
+/// A port alone is one of the loopback address.
+fn address(text: &str) -> Result<SocketAddr, &'static str> {
+    let port = text.trim_start_matches("localhost").trim_start_matches(':').parse::<u16>();
+    let found = port.map(|port| (Ipv4Addr::LOCALHOST, port).into()).or_else(|_| text.parse());
+    found.map_err(|_| "expected a port, or an address such as 127.0.0.1:7490")
 }
 
 /// `multibeam coverage policy`
@@ -120,6 +151,8 @@ pub enum Installer {
     K3s,
     /// Where managed clusters keep their audit logs.
     Managed,
+    /// A configuration that makes an API server send its events to --listen, or to a run.
+    Webhook,
 }
 
 /// `multibeam coverage summary`
@@ -246,8 +279,8 @@ pub struct HtmlArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
-    /// Only the logs that were added under this name.
-    #[arg(long, value_name = "NAME", conflicts_with = "release")]
+    /// Only this run, or the logs that were added under this name.
+    #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
 }
 
@@ -260,6 +293,9 @@ pub struct WatchArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
+    /// The webhook.
+    #[command(flatten)]
+    pub webhook: WebhookArgs,
 }
 
 /// `multibeam coverage sql`

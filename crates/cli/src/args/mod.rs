@@ -43,7 +43,7 @@ pub use coordinator::CoordinatorArgs;
 pub use coverage::{
     AddArgs, CoverageArgs, CoverageCommand, DiffArgs, GateArgs, GateFormat, Grouping, HtmlArgs,
     Installer, OperationsArgs, PolicyArgs, ProgressArgs, ScopeArgs, SqlArgs, SqlFormat,
-    SummaryArgs, TestsArgs, UntestedArgs, WatchArgs,
+    SummaryArgs, TestsArgs, UntestedArgs, WatchArgs, WebhookArgs,
 };
 pub use doctor::DoctorArgs;
 pub use files::{CheckArgs, Example, InitArgs, InstallArgs, SchemaOf};

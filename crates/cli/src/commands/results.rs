@@ -3,6 +3,7 @@
 use multibeam_results::status::status_of;
 
 use crate::args::{ColorChoice, ResultsArgs};
+use crate::audit::collect::collect;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::report;
 use crate::results::fetch::fetch_all;
@@ -36,6 +37,10 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         }
     };
     let found = written?;
+    // A request is counted once, so not while the spec that sent it may still be running.
+    if found.ended.is_some() || !served {
+        collect(&directory);
+    }
     let place = match args.location.endpoint {
         Some(_) => RunAt::There(&args.location),
         None => RunAt::Here(args.location.results()),

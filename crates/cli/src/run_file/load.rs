@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
-use multibeam_runfile::{Diagnostics, Mention, Mode, RunFile};
+use multibeam_runfile::{Coverage, Diagnostics, Mention, Mode, RunFile};
 
 use super::disk::{self, Extent};
 use super::findings::usable;
@@ -21,6 +21,8 @@ pub(crate) struct Loaded {
     pub(crate) releases: Vec<OfRelease>,
     /// The registry from which the specs get their images, if it is not the official one.
     pub(crate) mirror: Option<String>,
+    /// Where the audit events of its clusters are. The path of a log is absolute.
+    pub(crate) coverage: Option<Coverage>,
     /// `results.dir` of the run file, absolute.
     results: PathBuf,
     /// Its name, for findings about it.
@@ -105,11 +107,20 @@ pub(crate) fn examine(
         run: run_spec(&file, &directory),
         releases: releases(&file, &directory),
         mirror: file.images.mirror.clone(),
+        coverage: coverage(&file, &directory),
         results: absolute(&directory, &file.results.dir),
         name,
         mentions,
     });
     (loaded, found)
+}
+
+fn coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
+    let mut coverage = file.coverage.clone()?;
+    if coverage.listen.is_none() {
+        coverage.path = absolute(directory, &coverage.path).to_string_lossy().into_owned();
+    }
+    Some(coverage)
 }
 
 fn releases(file: &RunFile, directory: &Path) -> Vec<OfRelease> {

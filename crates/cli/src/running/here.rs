@@ -8,6 +8,8 @@ use multibeam_results::layout::RunDirectory;
 
 use super::end::{show, unwritten};
 use super::follow::{CtrlC, follow};
+use crate::audit::collect::collect;
+use crate::audit::spool::Spool;
 use crate::error::{CliError, Exit};
 use crate::history::LocalHistory;
 use crate::results::fetch::fetch_all;
@@ -30,6 +32,7 @@ pub(super) async fn run_here(
 ) -> Result<Exit, CliError> {
     let history = LocalHistory::of(directory.results());
     let is_new = matches!(start, Start::New(_));
+    let spool = Spool::start(directory.path()).await?;
     let embedded = Embedded::start(start, &directory, history.recall()).await;
     let embedded = embedded.inspect_err(|_| {
         // Nothing has run, so there is nothing to resume or to show.
@@ -61,6 +64,11 @@ pub(super) async fn run_here(
             Err(error)
         }
     };
+    // Before the end, because `attach` takes that as the sign that all is written.
+    if let Ok((status, _, Ok(_))) = &brought_in {
+        spool.close(status.verdict.is_some()).await;
+        collect(directory.path());
+    }
     let ended = embedded.end().await.map_err(CliError::print_now);
     let (status, lessons, written) = brought_in?;
     history.keep(&lessons);

@@ -15,6 +15,7 @@ use super::end::warn_of_mode;
 use super::here::{new_directory, run_here};
 use super::there::{follow_there, submit};
 use crate::args::{PodArgs, RunArgs, RunLocation};
+use crate::audit::sources::Sources;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::results::rerun::rename;
 use crate::run_file::kubeconfigs;
@@ -49,16 +50,26 @@ impl NewRun<'_> {
         self.spec.seed = args.seed.or(self.spec.seed);
         place_workers(&mut self.spec, &args.pods);
         warn_of_mode(self.spec.mode.as_ref());
+        let audit = self.audit(args).await?;
         match &args.location.endpoint {
-            Some(urls) => self.there(urls, &args.location, args.detach, look).await,
-            None => self.here(args.detach, look).await,
+            Some(urls) => self.there(urls, &args.location, audit, args.detach, look).await,
+            None => self.here(audit, args.detach, look).await,
         }
+    }
+
+    /// Where its audit events come from, if it measures API coverage.
+    async fn audit(&self, args: &RunArgs) -> Result<Option<Sources>, CliError> {
+        let Origin::RunFile(loaded, _) = self.origin else { return Ok(None) };
+        let Some(coverage) = &loaded.coverage else { return Ok(None) };
+        let is_followed = !args.detach || args.location.endpoint.is_none();
+        Sources::checked(coverage, &self.spec, is_followed).await.map(Some)
     }
 
     async fn there(
         mut self,
         urls: &[String],
         location: &RunLocation,
+        audit: Option<Sources>,
         detach: bool,
         look: Look,
     ) -> Result<Exit, CliError> {
@@ -69,6 +80,9 @@ impl NewRun<'_> {
             Served::over(connect::coordinators(urls, &location.tls).await?, String::new());
         let spec_json = serde_json::to_vec(&self.spec).or_fail(Exit::INPUT)?.into();
         submit(&mut served, SubmitRequest { spec_json, ..SubmitRequest::default() }).await?;
+        if let Some(audit) = audit {
+            audit.save(&self.results.join(&served.run))?;
+        }
         if detach {
             print_line(format_args!("{}", served.run))?;
             return Ok(Exit::SUCCESS);
@@ -77,7 +91,12 @@ impl NewRun<'_> {
     }
 
     /// Starts it in this process. Everything is checked before anything is written.
-    async fn here(self, detach: bool, look: Look) -> Result<Exit, CliError> {
+    async fn here(
+        self,
+        audit: Option<Sources>,
+        detach: bool,
+        look: Look,
+    ) -> Result<Exit, CliError> {
         let (mut spec, origin) = (self.spec, self.origin);
         if let Origin::EarlierRun = origin {
             kubeconfigs::check(&spec)?;
@@ -89,7 +108,7 @@ impl NewRun<'_> {
         let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
         if spec.pods.is_some() {
             // This host needs no suite. The coordinator compares those of the pods.
-            return begin_here(spec, self.results, detach, look).await;
+            return begin_here(spec, audit, self.results, detach, look).await;
         }
         if let Some(first) = self.failures_of {
             // The old names may select nothing in a newer suite, so look into the whole suite first.
@@ -104,18 +123,22 @@ impl NewRun<'_> {
                 spec.targets[target].suite_digest = Some(suite.suite_digest.clone());
             }
         }
-        begin_here(spec, self.results, detach, look).await
+        begin_here(spec, audit, self.results, detach, look).await
     }
 }
 
 /// Starts a run that was checked, in this process or in the background.
 async fn begin_here(
     spec: RunSpec,
+    audit: Option<Sources>,
     results: &Path,
     detach: bool,
     look: Look,
 ) -> Result<Exit, CliError> {
     let directory = new_directory(results, &spec.name)?;
+    if let Some(audit) = audit {
+        audit.save(directory.path())?;
+    }
     if detach {
         prepare(&directory, &spec)?;
         let begun = background::go_on(&directory, false, look).await;

@@ -10,6 +10,8 @@ use tonic::Status;
 use super::end::{show, unwritten};
 use super::follow::{CtrlC, follow};
 use crate::args::RunLocation;
+use crate::audit::collect::collect;
+use crate::audit::spool::Spool;
 use crate::error::{CliError, Exit};
 use crate::results::fetch::fetch_all;
 use crate::results::paste::RunAt;
@@ -31,10 +33,13 @@ pub(super) async fn follow_there(
     results: &Path,
     look: Look,
 ) -> Result<Exit, CliError> {
-    let status = follow(served, look, CtrlC::Cancels).await?;
     let directory = results.join(&served.run);
+    let spool = Spool::start(&directory).await?;
+    let status = follow(served, look, CtrlC::Cancels).await?;
     let written = fetch_all(&served.results, &served.run, &directory).await;
     let summary = written.map_err(|error| unwritten(&error, &served.run))?;
+    spool.close(status.verdict.is_some()).await;
+    collect(&directory);
     show(&status, &summary, &directory, RunAt::There(location), look)
 }
 

@@ -42,6 +42,7 @@ fn a_log_answers_questions() {
     assert_eq!(json(&["summary", "--by", "sig", "--json"])[0]["name"], "sig-node");
     assert_eq!(json(&["tests", "createCoreV1NamespacedPod", "--json"])[0]["test"], SPEC);
     assert_eq!(json(&["unmatched", "--json"])[0]["request"], "get /healthz");
+    assert!(json(&["untested", "--json"])[0]["todo"].is_string());
     assert_eq!(json(&["progress", "--json"]).as_array().unwrap().len(), 11);
     assert_eq!(json(&["diff", "v1.36", "audit", "--json"]), Value::Array(Vec::new()));
     for args in [
@@ -53,9 +54,8 @@ fn a_log_answers_questions() {
         &["tests", "createcorev1namespacedpod"],
         &["operations"],
         &["operations", "submitted"],
-        &["new", "--release", "v1.34"],
+        &["new"],
         &["progress"],
-        &["diff", "v1.35", "v1.36"],
         &["unmatched"],
         &["policy"],
         &["policy", "--for", "managed"],
@@ -65,6 +65,8 @@ fn a_log_answers_questions() {
         assert!(!stdout.is_empty() && !stdout.contains('\x1b'), "{args:?}");
     }
 
+    let (_, gained, note) = coverage(&["diff", "v1.35", "v1.36"]);
+    assert!(gained.contains("gained") && note.contains("no log of v1.35"), "{gained}{note}");
     assert_eq!(coverage(&["html", "page.html"]), (0, String::new(), String::new()));
     assert!(
         fs::read_to_string(at.join("page.html")).unwrap().contains("createCoreV1NamespacedPod")
@@ -90,7 +92,8 @@ fn a_new_test_is_watched() {
     watch.args(["coverage", "watch", "--user-agent", "submitted"]);
     watch.stdin(fs::File::open(at.join("new.log")).unwrap());
     let expected = "listCoreV1PodForAllNamespaces  used by 1 test before\n\
-                    readCoreV1Node  NEW: no test used it before; tests now use 2 of 664 stable operations\n";
+                    readCoreV1Node  NEW: no test used it before; tests now use 2 of 664 stable operations\n\
+                    tested stable operations: 1 before, 2 with this test, of 664\n";
     assert_eq!(run(&mut watch), (0, expected.to_owned(), String::new()));
 }
 
@@ -114,5 +117,10 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     fs::write(at.join("list.yaml"), names.collect::<String>()).unwrap();
     let (status, stdout, _) = coverage(&["gate", "--pending", "list.yaml"]);
     assert_eq!(status, 0, "{stdout}");
+    assert!(
+        coverage(&["gate", "--pending", "list.yaml", "--format", "junit"]).1.contains("<skipped ")
+    );
+    assert!(coverage(&["gate", "--release", "v1.34"]).2.contains("no log of v1.34 was added"));
+    assert_eq!(coverage(&["gate", "--release", "v1.25"]).0, 3, "nobody knows what was new");
     assert_eq!(coverage(&["gate", "--pending", "none.yaml"]).0, 3);
 }

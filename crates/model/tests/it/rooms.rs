@@ -25,19 +25,21 @@ const ROOMS: &[(&str, &[&str])] = &[
     ("results", &["args", "error", "files", "services", "terminal"]),
     ("history", &["args", "error", "files", "results", "runtime", "services", "terminal"]),
     ("certification", &["args", "error", "files", "results", "run_file", "runtime", "terminal"]),
+    ("audit", &["error", "files", "results", "terminal"]),
     ("report", &["certification", "error", "files", "results", "terminal"]),
     ("web", &["args", "error", "report", "results", "services", "suites", "terminal", "view"]),
     (
         "running",
         &[
-            "args", "error", "history", "report", "results", "run_file", "services", "suites",
-            "terminal", "view",
+            "args", "audit", "error", "history", "report", "results", "run_file", "services",
+            "suites", "terminal", "view",
         ],
     ),
     (
         "commands",
         &[
             "args",
+            "audit",
             "certification",
             "error",
             "files",

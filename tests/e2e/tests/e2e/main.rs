@@ -10,6 +10,7 @@ mod background;
 mod clusters;
 mod commands;
 mod concurrency;
+mod coverage;
 mod deploy;
 mod faults;
 mod flags;

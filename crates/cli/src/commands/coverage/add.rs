@@ -1,20 +1,25 @@
 //! `multibeam coverage add`
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use multibeam_coverage::events::Problem;
 use multibeam_coverage::operations::Description;
-use multibeam_coverage::{Added, Log, Store};
+use multibeam_coverage::{Added, Log, Store, StoreError};
 use serde_json::json;
 
+use super::listen::listen;
 use crate::args::AddArgs;
-use crate::error::{CliError, Exit, OrFail as _, with_causes};
+use crate::audit::store::{complain, count_of};
+use crate::error::{CliError, Exit, OrFail as _};
 use crate::files::unwritten;
-use crate::terminal::{count, print_line, warn};
+use crate::terminal::{count, note, print_line, say, warn};
 
 /// Endings that do not belong to the name of a log.
 const ENDINGS: [&str; 6] = [".gz", ".zst", ".json", ".jsonl", ".log", ".txt"];
+
+/// So many bytes of events wait for one that names the release.
+const WAITING: usize = 1 << 20;
 
 /// Adds an OpenAPI description and audit logs.
 pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
@@ -22,25 +27,21 @@ pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
     if let Some(directory) = directory {
         fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
     }
-    let added = add(args, path);
-    if let (Err(_), Some(directory)) = (&added, directory) {
-        // This only removes what is empty.
-        let _ = fs::remove_dir(directory);
-    }
-    added
-}
-
-fn add(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
     let mut store = Store::create(path)?;
     if let Some(file) = &args.openapi {
         describe(&mut store, args, file)?;
     }
-    if args.paths.is_empty() {
+    let mut log = Log { paths: Vec::new(), run: String::new(), release: args.release };
+    let added = if let Some(address) = args.webhook.listen {
+        log.run = args.run.clone().unwrap_or_else(|| "live".to_owned());
+        receive(address, args, &mut store, &mut log)?
+    } else if let Some(first) = args.paths.first() {
+        log.run = args.run.clone().unwrap_or_else(|| name(first));
+        log.paths = args.paths.iter().map(|path| readable(path).to_owned()).collect();
+        store.add(&log)?
+    } else {
         return Ok(Exit::SUCCESS);
-    }
-    let run = args.run.clone().unwrap_or_else(|| name(&args.paths[0]));
-    let log = Log { paths: args.paths.clone(), run, release: args.release };
-    let added = store.add(&log)?;
+    };
     complain(&added);
     if args.json {
         print_line(format_args!(
@@ -58,7 +59,10 @@ fn add(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
         ))?;
         return Ok(Exit::SUCCESS);
     }
-    let from = format!("{} in {}", count_of(added.events, "event"), count(added.files, "file"));
+    let mut from = count_of(added.events, "event");
+    if added.files > 0 {
+        from += &format!(" in {}", count(added.files, "file"));
+    }
     match added.requests {
         0 => print_line(format_args!("nothing new: {from}"))?,
         new => {
@@ -70,8 +74,55 @@ fn add(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
+/// Adds each list that the webhook gets, and returns the sum.
+fn receive(
+    address: SocketAddr,
+    args: &AddArgs,
+    store: &mut Store,
+    log: &mut Log,
+) -> Result<Added, CliError> {
+    let (mut all, mut waiting) = (Added::default(), String::new());
+    let mut add = |lines: &str, is_last: bool| {
+        waiting += lines;
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        let added = match store.add_lines(log, waiting.as_bytes()) {
+            Err(StoreError::Release(_)) if !is_last && waiting.len() < WAITING => {
+                if waiting.len() == lines.len() {
+                    note("events wait until one of them names the release (hint: --release v1.36)");
+                }
+                return Ok(());
+            }
+            // Unlike a file, these events cannot be read again.
+            Err(StoreError::Release(_)) => {
+                let newest = *log.release.insert(store.scope(None, None)?.release);
+                warn(format_args!("no event names the release, so they count for {newest}"));
+                store.add_lines(log, waiting.as_bytes())?
+            }
+            added => added?,
+        };
+        if all.events == 0 && !is_last {
+            say("events are coming in");
+        }
+        waiting.clear();
+        (log.release, all.release) = (added.release, added.release);
+        all.events += added.events;
+        all.requests += added.requests;
+        Ok(())
+    };
+    listen(address, &args.webhook, |lines| add(lines, false))?;
+    add("", true)?;
+    Ok(all)
+}
+
+/// `-` is standard input.
+fn readable(path: &Path) -> &Path {
+    if path == Path::new("-") { Path::new("/dev/stdin") } else { path }
+}
+
 fn describe(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliError> {
-    let bytes = fs::read(file)
+    let bytes = fs::read(readable(file))
         .map_err(|error| CliError::input(format!("cannot read {}: {error}", file.display())))?;
     let within = |error: CliError| error.within(format!("in {}", file.display()));
     let found = Description::parse(&bytes).or_fail(Exit::INPUT).map_err(within)?;
@@ -80,38 +131,26 @@ fn describe(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliErr
     })?;
     store.describe(release, &found.operations)?;
     let custom = found.operations.iter().filter(|operation| operation.custom).count();
-    let all = count(found.operations.len() - custom, "operation");
-    print_line(format_args!("{release} has {all}, and {custom} of custom resources"))?;
+    let own = found.operations.len() - custom;
+    if !args.json {
+        print_line(format_args!(
+            "{release} has {}, and {custom} of custom resources",
+            count(own, "operation")
+        ))?;
+    } else if args.paths.is_empty() && args.webhook.listen.is_none() {
+        print_line(format_args!(
+            "{}",
+            json!({"format": 1, "release": release, "operations": own, "custom": custom})
+        ))?;
+    }
     Ok(())
-}
-
-/// Says which lines and files could not be read.
-fn complain(added: &Added) {
-    for (path, line, problem) in &added.lines {
-        let problem = match problem {
-            Problem::Cut => "the line ends too early",
-            Problem::Syntax => "expected JSON",
-            Problem::Other => "expected an audit event",
-            Problem::Long => "the line is too long",
-        };
-        warn(format_args!("{}: line {line}: {problem}", path.display()));
-    }
-    let more = added.problems.saturating_sub(added.lines.len() as u64);
-    if more > 0 {
-        warn(format_args!("{} without an audit event", count_of(more, "more line")));
-    }
-    for cut in &added.cut {
-        let error = with_causes(&cut.error);
-        warn(format_args!("{} is not complete: {error}", cut.path.display()));
-    }
-}
-
-fn count_of(number: u64, one: &str) -> String {
-    count(usize::try_from(number).unwrap_or(usize::MAX), one)
 }
 
 /// The name of a log without its endings.
 fn name(path: &Path) -> String {
+    if path == Path::new("-") {
+        return "input".to_owned();
+    }
     let whole = fs::canonicalize(path).unwrap_or_else(|_| PathBuf::from(path));
     let name = whole.file_name().unwrap_or(whole.as_os_str()).to_string_lossy().into_owned();
     let mut rest = name.as_str();

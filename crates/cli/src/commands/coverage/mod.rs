@@ -1,6 +1,7 @@
 //! `multibeam coverage`
 
 mod add;
+mod listen;
 mod policy;
 mod watch;
 
@@ -8,7 +9,7 @@ use std::path::Path;
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::{
-    Answer, Cell, Coverage, Scope, Used, changes, gate, new, summary,
+    Answer, Cell, Coverage, Scope, Used, changes, gate, new, summary, todo,
 };
 use multibeam_coverage::page::page;
 use multibeam_coverage::{Store, StoreError};
@@ -19,13 +20,11 @@ use crate::args::{
     ColorChoice, CoverageArgs, CoverageCommand, DiffArgs, GateArgs, GateFormat, Grouping, HtmlArgs,
     ScopeArgs, SqlArgs, SqlFormat, SummaryArgs, UntestedArgs,
 };
+use crate::audit::store::STORE;
 use crate::error::{CliError, Exit};
 use crate::files::write_file;
-use crate::terminal::{Style, print_text, style};
+use crate::terminal::{Style, note, print_text, style};
 use crate::view::coverage as view;
-
-/// The name of the database in the results directory.
-const STORE: &str = "coverage.db";
 
 /// Reads audit logs, and answers what tests use.
 pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -36,7 +35,7 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
         CoverageCommand::Add(args) => return add::run(args, &path),
         CoverageCommand::Gate(args) => return check(args, &store()?, style),
         CoverageCommand::Html(args) => return html(args, &store()?),
-        CoverageCommand::Watch(args) => return watch::run(args, &store()?),
+        CoverageCommand::Watch(args) => return watch::run(args, &path),
         CoverageCommand::Policy(args) => policy::text(args.installer).to_owned(),
         CoverageCommand::Sql(args) => sql(args, &path, style)?,
         CoverageCommand::Diff(args) => difference(args, &store()?, style)?,
@@ -53,6 +52,7 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
         CoverageCommand::New(args) => {
             let store = store()?;
             let scope = scope(args, &store)?;
+            store.check_earlier(scope.release)?;
             let coverage = store.coverage(&scope)?;
             shown(args, &new(&coverage, scope.release), |new| view::new(new, &scope, style))?
         }
@@ -70,7 +70,15 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
 }
 
 fn scope(args: &ScopeArgs, store: &Store) -> Result<Scope, StoreError> {
-    store.scope(args.release, args.run.as_deref())
+    noted(store.scope(args.release, args.run.as_deref())?, store)
+}
+
+/// Says so if nothing is tested only because there is no log.
+fn noted(scope: Scope, store: &Store) -> Result<Scope, StoreError> {
+    if !store.has_log(scope.release)? {
+        note(format_args!("no log of {} was added, so nothing counts as tested", scope.release));
+    }
+    Ok(scope)
 }
 
 fn counts(args: &SummaryArgs, store: &Store, style: Style) -> Result<String, CliError> {
@@ -94,7 +102,21 @@ fn untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, 
         false => it.is_eligible() && !it.conformance,
     };
     let untested: Vec<&Coverage> = coverage.iter().filter(is_wanted).collect();
-    shown(&args.scope, &untested, |untested| view::untested(untested, style))
+    if !args.scope.json {
+        return Ok(view::untested(&untested, style));
+    }
+    #[derive(Serialize)]
+    struct Untested<'a> {
+        #[serde(flatten)]
+        coverage: &'a Coverage,
+        todo: String,
+    }
+    json(
+        &untested
+            .iter()
+            .map(|coverage| Untested { coverage, todo: todo(coverage) })
+            .collect::<Vec<_>>(),
+    )
 }
 
 fn touches(
@@ -131,7 +153,7 @@ fn json(found: &impl Serialize) -> Result<String, CliError> {
 fn named(store: &Store, name: &str) -> Result<Scope, StoreError> {
     match Minor::parse(name) {
         Some(release) if !store.runs()?.iter().any(|run| run == name) => {
-            store.scope(Some(release), None)
+            noted(store.scope(Some(release), None)?, store)
         }
         _ => store.scope(None, Some(name)),
     }
@@ -154,6 +176,8 @@ fn html(args: &HtmlArgs, store: &Store) -> Result<Exit, CliError> {
 
 fn check(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
     let scope = store.scope(args.release, None)?;
+    store.check_earlier(scope.release)?;
+    let scope = noted(scope, store)?;
     let mut coverage = store.coverage(&scope)?;
     if let Some(list) = &args.not_eligible {
         let names = listed(list)?;

@@ -1,45 +1,70 @@
 //! `multibeam coverage watch`
 
 use std::io::{self, BufRead as _, IsTerminal as _};
+use std::path::Path;
 
-use multibeam_coverage::Store;
 use multibeam_coverage::live::{Live, News};
+use multibeam_coverage::{Store, StoreError};
 
+use super::listen::listen;
 use crate::args::WatchArgs;
+use crate::audit::store::count_of;
 use crate::error::{CliError, Exit};
-use crate::terminal::{clean, count, print_line};
+use crate::terminal::{clean, note, print_line};
 
-/// Reads an audit log as it is written, until it ends.
-pub(super) fn run(args: &WatchArgs, store: &Store) -> Result<Exit, CliError> {
-    let mut input = io::stdin().lock();
-    if input.is_terminal() {
-        return Err(CliError::input(
-            "expected an audit log on standard input (hint: tail -F audit.log | multibeam coverage watch ...)",
+/// Shows what a user agent does, until the log ends or the webhook is stopped.
+pub(super) fn run(args: &WatchArgs, path: &Path) -> Result<Exit, CliError> {
+    let store = match Store::open(path) {
+        Err(StoreError::Missing(_)) => Store::empty()?,
+        store => store?,
+    };
+    let scope = store.scope(args.release, None)?;
+    if !store.has_log(scope.release)? {
+        note(format_args!(
+            "no log of {} was added, so every operation counts as new",
+            scope.release
         ));
     }
-    let coverage = store.coverage(&store.scope(args.release, None)?)?;
-    let mut live = Live::new(coverage, &args.user_agent);
-    let mut line = Vec::new();
-    loop {
-        line.clear();
-        let read = input.read_until(b'\n', &mut line);
-        if read.map_err(|error| CliError::environment(format!("cannot read the log: {error}")))?
-            == 0
-        {
-            return Ok(Exit::SUCCESS);
-        }
+    let mut live = Live::new(store.coverage(&scope)?, &args.user_agent);
+    // Line by line, so that each operation is shown with the figures of its moment.
+    let mut show = |line: &[u8]| {
         // Other lines do not matter to somebody who waits for a test.
-        for news in live.read(&line).unwrap_or_default() {
+        for news in live.read(line).unwrap_or_default() {
             print_line(format_args!("{}", told(&news, &live)))?;
         }
+        Ok(())
+    };
+    match args.webhook.listen {
+        Some(address) => listen(address, &args.webhook, |lines| {
+            lines.lines().try_for_each(|line| show(line.as_bytes()))
+        })?,
+        None => read(show)?,
     }
+    let [before, more, all] = live.change();
+    print_line(format_args!(
+        "tested stable operations: {before} before, {} with this test, of {all}",
+        before + more
+    ))?;
+    Ok(Exit::SUCCESS)
+}
+
+fn read(mut show: impl FnMut(&[u8]) -> Result<(), CliError>) -> Result<(), CliError> {
+    let input = io::stdin().lock();
+    if input.is_terminal() {
+        return Err(CliError::input("expected --listen, or an audit log on standard input")
+            .hint("tail -F audit.log | multibeam coverage watch ..."));
+    }
+    let failed = |error| CliError::environment(format!("cannot read the log: {error}"));
+    input.split(b'\n').try_for_each(|line| show(&line.map_err(failed)?))
 }
 
 fn told(news: &News, live: &Live) -> String {
     match news {
+        News::Uses(it) if it.tested && it.tests == 0 => {
+            format!("{}  used by a suite before, outside of its tests", clean(&it.operation))
+        }
         News::Uses(it) if it.tested => {
-            let tests = usize::try_from(it.tests).unwrap_or(usize::MAX);
-            format!("{}  used by {} before", clean(&it.operation), count(tests, "test"))
+            format!("{}  used by {} before", clean(&it.operation), count_of(it.tests, "test"))
         }
         News::Uses(it) => {
             let [before, more, all] = live.change();

@@ -47,6 +47,8 @@ pub(crate) fn junit(gate: &Gate<'_>) -> String {
                             failure message="no conformance test uses this operation" {
                                 (it.method) " " (it.path)
                             }
+                        } @else if !it.conformance {
+                            skipped message="it needs a conformance test later" {}
                         }
                     }
                 }

@@ -111,10 +111,9 @@ pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
 
 /// Operations, each with what a test would have to do.
 pub(crate) fn untested(coverage: &[&Coverage], style: Style) -> String {
-    let mut table = Table::new(["operation", "request", "a test would have to"]);
+    let mut table = Table::new(["operation", "a test would have to"]);
     for it in coverage {
-        let request = format!("{} {}", it.method, it.path);
-        table.row([it.operation.clone(), request, todo(it)]);
+        table.row([it.operation.clone(), todo(it)]);
     }
     format!("{}{}\n", table.paint(style), count(coverage.len(), "operation"))
 }
@@ -127,6 +126,7 @@ pub(crate) fn touches(touches: &[Touch], style: Style) -> String {
     let mut table = Table::new(["operation", "requests", "sent by", "test"]);
     for it in touches {
         let by = it.by.as_deref().unwrap_or("the test");
+        let by = if by.is_empty() { "(no user agent)" } else { by };
         let test = if it.test.is_empty() { "(outside of tests)" } else { &it.test };
         let cells = [it.operation.as_str(), &it.requests.to_string(), by, test];
         table.row(cells.map(str::to_owned));
@@ -206,11 +206,11 @@ pub(crate) fn unmatched(unmatched: &[Unmatched], style: Style) -> String {
     if unmatched.is_empty() {
         return "every request belongs to an operation\n".to_owned();
     }
-    let mut table = Table::new(["requests", "tests", "request", "why", "for example by"]);
+    let mut table = Table::new(["requests", "tests", "why", "for example by", "request"]);
     for it in unmatched {
-        let agent = it.user_agent.split(' ').next().unwrap_or_default();
+        let agent = it.user_agent.split([' ', '/']).next().unwrap_or_default();
         let numbers = [it.requests, it.tests].map(|number| number.to_string());
-        let texts = [it.request.as_str(), &it.reason, agent].map(str::to_owned);
+        let texts = [it.reason.as_str(), agent, &it.request].map(str::to_owned);
         table.row(numbers.into_iter().chain(texts));
     }
     table.paint(style)

@@ -7,6 +7,7 @@
 #
 # `multibeam coverage policy --for kubeadm` (or kind, k3s, managed) shows where these flags belong.
 # Then run the tests, and read the log: `multibeam coverage add audit.log`.
+# To get the events without a file, see `multibeam coverage policy --for webhook`.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

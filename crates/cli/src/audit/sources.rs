@@ -1,0 +1,88 @@
+//! Where the audit events of a run's clusters come from. This is saved in the run's directory, for whichever program
+//! sees its end.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use multibeam_model::run::RunSpec;
+use multibeam_runfile::{CLUSTER_NAME, Coverage};
+use serde::{Deserialize, Serialize};
+
+use super::webhook::bind;
+use crate::error::{CliError, Exit, OrFail as _};
+use crate::files::{unwritten, write_file};
+use crate::terminal::warn;
+
+/// In the directory of a run. It is not in the hidden directory, because runs of services have none.
+const FOLDER: &str = ".coverage";
+
+/// The file in it.
+const SAVED: &str = "sources.json";
+
+/// Where the audit events of a run's clusters come from.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Sources {
+    /// The address of the webhook; `None` for files.
+    pub(super) listen: Option<SocketAddr>,
+    /// By cluster: the path of its log, or the one that it posts to.
+    pub(super) paths: BTreeMap<String, String>,
+}
+
+impl Sources {
+    /// Those of a new run. `is_followed` says whether a program on this host waits for its end.
+    ///
+    /// # Errors
+    /// When the webhook could not listen.
+    pub(crate) async fn checked(
+        coverage: &Coverage,
+        spec: &RunSpec,
+        is_followed: bool,
+    ) -> Result<Self, CliError> {
+        let path = |name: &String| (name.clone(), coverage.path.replace(CLUSTER_NAME, name));
+        let paths: BTreeMap<String, String> =
+            spec.clusters.iter().map(|it| path(&it.name)).collect();
+        match coverage.listen {
+            Some(address) if is_followed => drop(bind(address).await?),
+            Some(_) => {
+                return Err(CliError::input(
+                    "with --endpoint and --detach, nobody would listen at coverage.audit",
+                )
+                .hint("leave out --detach, or name an audit log"));
+            }
+            // A log may still be fetched from its cluster later.
+            None => {
+                for path in paths.values() {
+                    if let Err(error) = fs::File::open(path) {
+                        warn(format_args!("coverage.audit: cannot read {path} yet: {error}"));
+                    }
+                }
+            }
+        }
+        Ok(Self { listen: coverage.listen, paths })
+    }
+
+    /// Saves them in the directory of a run.
+    ///
+    /// # Errors
+    /// When they cannot be written.
+    pub(crate) fn save(&self, run: &Path) -> Result<(), CliError> {
+        let folder = run.join(FOLDER);
+        fs::create_dir_all(&folder).map_err(|error| unwritten(&folder, error))?;
+        write_file(&folder.join(SAVED), &serde_json::to_vec(self).or_fail(Exit::ENVIRONMENT)?)
+    }
+
+    /// Those that were saved in the directory of a run.
+    pub(super) fn of(run: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(run.join(FOLDER).join(SAVED)).ok()?).ok()
+    }
+
+    /// The log of one of the clusters. What the webhook gets is kept in the directory of the run.
+    pub(super) fn log(&self, run: &Path, cluster: &str) -> PathBuf {
+        match self.listen {
+            Some(_) => run.join(FOLDER).join(format!("{cluster}.jsonl")),
+            None => PathBuf::from(&self.paths[cluster]),
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! What all have in common who add to the database of API coverage.
+
+use multibeam_coverage::Added;
+
+use crate::error::with_causes;
+use crate::terminal::{count, warn};
+
+/// The name of the database in the results directory.
+pub(crate) const STORE: &str = "coverage.db";
+
+/// Says which lines and files could not be read.
+pub(crate) fn complain(added: &Added) {
+    for (path, line, problem) in &added.lines {
+        warn(format_args!("{}: line {line}: {problem}", path.display()));
+    }
+    let more = added.problems.saturating_sub(added.lines.len() as u64);
+    if more > 0 {
+        warn(format_args!("{} without an audit event", count_of(more, "more line")));
+    }
+    for cut in &added.cut {
+        let error = with_causes(&cut.error);
+        warn(format_args!("{} is not complete: {error}", cut.path.display()));
+    }
+}
+
+/// As [`count`], for the numbers of the database.
+pub(crate) fn count_of(number: u64, one: &str) -> String {
+    count(usize::try_from(number).unwrap_or(usize::MAX), one)
+}
