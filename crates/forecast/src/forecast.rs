@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_model::plan::Planned;
 use multibeam_model::{ClusterId, TargetId};
 
-use crate::bound::limit;
+use crate::bound::limit_on;
 use crate::course::{Bar, Course};
 use crate::draw::Draw;
 use crate::play::{Takes, play};
@@ -121,8 +121,18 @@ pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
 /// # Errors
 /// As [`forecast`].
 pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+    Ok(planned_course(scene)?.0)
+}
+
+/// The same with the simulated run in which everything takes as long as expected.
+///
+/// # Errors
+/// As [`forecast`].
+pub fn planned_course(
+    scene: &Scene,
+) -> Result<(BTreeMap<TargetId, Planned>, Course), ForecastError> {
     let courses = Courses::of(scene)?;
-    Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
+    Ok((scene.targets().map(|(id, _)| (id, courses.planned(id))).collect(), courses.course))
 }
 
 /// How many groups [`planned`] simulates, which determines how long a call takes.
@@ -212,17 +222,11 @@ fn of_target(
     })
 }
 
-/// The limit of a target on its clusters. If they differ in size, the average is used.
+/// The limit of a target on its clusters.
 fn limit_of(scene: &Scene, id: TargetId) -> Duration {
-    let slots = clusters_of(scene, id).map(|cluster| scene.slots(cluster));
-    let usable = slots.filter(|slots| *slots > 0);
-    let slots: Vec<u32> = usable.collect();
-    let clusters = u32::try_from(slots.len()).unwrap_or(u32::MAX);
-    let Some(target) = scene.targets.get(id.0 as usize).filter(|_| clusters > 0) else {
-        return Duration::ZERO;
-    };
-    let processes = slots.iter().sum::<u32>().div_ceil(clusters);
-    limit(&target.plan, clusters, processes).unwrap_or_default()
+    let sizes: Vec<u32> = clusters_of(scene, id).map(|cluster| scene.slots(cluster)).collect();
+    let target = scene.targets.get(id.0 as usize);
+    target.and_then(|target| limit_on(&target.plan, &sizes)).unwrap_or_default()
 }
 
 /// Random durations around the expected ones.
@@ -327,6 +331,20 @@ mod tests {
         assert!(target.range.0 <= target.expected && target.expected <= target.range.1);
         assert_eq!(target.with_cluster, Duration::from_secs(50), "the serial group runs there");
         assert_eq!(target.with_processes, Duration::from_secs(60), "nothing is gained");
+    }
+
+    #[test]
+    fn no_target_is_expected_to_beat_its_limit() {
+        let groups = [&[(false, 10); 40][..], &[(true, 10); 5]].concat();
+        let limit = |clusters: &[&[u32]]| {
+            let scene = scene(clusters, &groups);
+            let limit = limit_of(&scene, TargetId(0));
+            assert!(limit <= play(&scene, &Takes::new()).expect("it ends").end(), "{clusters:?}");
+            limit.as_secs()
+        };
+        assert_eq!(limit(&[&[8], &[1]]), 50, "the small cluster runs all serial groups");
+        assert_eq!(limit(&[&[4], &[4]]), 75);
+        assert_eq!(limit(&[&[16], &[2], &[1], &[0]]), 25);
     }
 
     #[test]

@@ -20,7 +20,8 @@ pub use bound::limit;
 pub use course::{Bar, Course, Life};
 pub use draw::Draw;
 pub use forecast::{
-    Forecast, ForecastError, MORE_PROCESSES, TargetForecast, forecast, planned, planned_groups,
+    Forecast, ForecastError, MORE_PROCESSES, TargetForecast, forecast, planned, planned_course,
+    planned_groups,
 };
 pub use orders::{Next, Orders};
 pub use play::{Takes, play, record};
