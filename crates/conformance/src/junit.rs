@@ -8,6 +8,7 @@ mod error;
 mod facts;
 mod markup;
 mod names;
+mod printed;
 mod source;
 mod text;
 mod xml;
@@ -18,6 +19,7 @@ use multibeam_ginkgo::report::GoTime;
 
 pub use error::JunitError;
 pub use facts::{Counted, Junit, SuiteFacts};
+pub use printed::{Excerpt, Printed};
 use xml::{Tag, Token, Xml};
 
 use crate::go;
@@ -51,6 +53,8 @@ pub struct Case {
     pub time: String,
     /// The `message` of its failure or error, shortened if it is long; empty if there is none.
     pub message: String,
+    /// The texts within it, if it failed and has any.
+    pub printed: Option<Box<Printed>>,
 }
 
 /// The counters of a header. Those that are missing, or are not numbers, are `None`.
@@ -142,6 +146,9 @@ impl<R: Read> JunitReader<R> {
                     }
                 }
                 Token::End => {
+                    if let Some(case) = &mut self.case {
+                        self.xml.keeper.end(&mut case.printed);
+                    }
                     if self.open.pop() == Some(Element::Case)
                         && let Some(case) = self.case.take()
                     {
@@ -184,7 +191,7 @@ impl<R: Read> JunitReader<R> {
 
     /// Handles the element that has just begun.
     fn start(&mut self) -> Result<Option<Item>, JunitError> {
-        let tag = self.xml.tag();
+        let tag = &self.xml.tag;
         let line = tag.line;
         let text = |name| tag.text(name).to_owned();
         let (element, item) = match (self.open.last(), tag.name()) {
@@ -205,12 +212,15 @@ impl<R: Read> JunitReader<R> {
             (Some(Element::Suite), "testcase") => {
                 let (name, time) = (text("name"), text("time"));
                 let (state, message) = (CaseState::Passed, String::new());
-                self.case = Some(Case { name, line, state, time, message });
+                self.case = Some(Case { name, line, state, time, message, printed: None });
                 (Element::Case, None)
             }
             (Some(Element::Case), name) => {
                 if let Some(case) = self.case.as_mut() {
                     case.take(name, tag.text("message"));
+                    if case.state.is_failure() {
+                        self.xml.keeper.begin(name);
+                    }
                 }
                 (Element::Other, None)
             }

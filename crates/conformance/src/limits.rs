@@ -15,6 +15,15 @@ pub const NAME_BYTES: usize = 24 << 20;
 /// Bytes of the message of a failed case that are kept.
 pub const MESSAGE: usize = 4 << 10;
 
+/// Bytes that are kept of the text of a failure in a JUnit file.
+pub const FAILURE_TEXT: usize = 16 << 10;
+
+/// Bytes that are kept of the log of a failed case.
+pub const OUTPUT_TEXT: usize = 128 << 10;
+
+/// Bytes that are kept of all these texts in a file.
+pub const TEXTS: usize = 8 << 20;
+
 /// Suites of a JUnit file, and kept properties of each of them.
 pub const SUITES: usize = 1_000;
 

@@ -123,6 +123,9 @@ pub struct RequiredTest {
     pub text: String,
     /// The release that promoted it, and those that changed it later: `v1.9, v1.18`.
     pub release: String,
+    /// What it demands of a cluster. Workers of earlier versions do not send it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub description: String,
 }
 
 /// Everything that is known about a suite before it runs.

@@ -57,7 +57,11 @@ mod tests {
         let names = ["a [Conformance]", "b [Conformance]", "c [Conformance]"];
         let mut suite = sample::catalog(names);
         assert_eq!(gap(false, &suite), None, "it requires nothing");
-        let test = |text: &str| RequiredTest { text: text.to_owned(), release: "v1.9".to_owned() };
+        let test = |text: &str| RequiredTest {
+            text: text.to_owned(),
+            release: "v1.9".to_owned(),
+            description: String::new(),
+        };
         suite.required_tests = names.iter().map(|name| test(name)).collect();
         assert_eq!(gap(true, &suite), None);
         assert!(gap(false, &suite).unwrap().contains("certified: true"));

@@ -32,6 +32,8 @@ pub struct Catalog {
     tests: BTreeMap<String, Test>,
     /// Texts of tests that only some patch releases require, with the first release that does not.
     dropped: BTreeMap<String, Release>,
+    /// By the text of their test.
+    descriptions: BTreeMap<String, String>,
 }
 
 /// Where a list of tests comes from. The best source is the suite that ran.
@@ -72,17 +74,26 @@ impl Catalog {
     /// # Errors
     /// If the text is not YAML, or not a list of tests.
     pub fn parse(origin: Origin, text: &str) -> Result<Self, CatalogError> {
-        Ok(Self::new(origin, parse::tests(text)?))
+        let (tests, descriptions): (Vec<Test>, Vec<String>) =
+            parse::tests(text)?.into_iter().unzip();
+        let descriptions = tests.iter().map(|test| test.text.clone()).zip(descriptions).collect();
+        Ok(Self { descriptions, ..Self::new(origin, tests) })
     }
 
     fn new(origin: Origin, tests: impl IntoIterator<Item = Test>) -> Self {
         let tests = tests.into_iter().map(|test| (test.text.clone(), test)).collect();
-        Self { origin, tests, dropped: BTreeMap::new() }
+        Self { origin, tests, dropped: BTreeMap::new(), descriptions: BTreeMap::new() }
     }
 
     /// All tests, by text.
     pub fn tests(&self) -> impl Iterator<Item = &Test> {
         self.tests.values()
+    }
+
+    /// What a test demands of a cluster; empty if the list does not say it, like the built-in ones.
+    #[must_use]
+    pub fn description(&self, test: &Test) -> &str {
+        self.descriptions.get(&test.text).map_or("", String::as_str)
     }
 
     /// The first patch release that does not require a test any more, if this is the list of all patch

@@ -1,4 +1,4 @@
-//! Reads conformance.yaml: a list of mappings, of which only `codename` and `release` are used.
+//! Reads conformance.yaml: a list of mappings, of which only `codename`, `release`, and `description` are used.
 
 use super::Test;
 use crate::limits::SMALL_FILE;
@@ -27,7 +27,8 @@ pub enum CatalogError {
     Size,
 }
 
-pub(super) fn tests(text: &str) -> Result<Vec<Test>, CatalogError> {
+/// The tests, each with its description.
+pub(super) fn tests(text: &str) -> Result<Vec<(Test, String)>, CatalogError> {
     if text.len() as u64 > SMALL_FILE {
         return Err(CatalogError::Size);
     }
@@ -35,11 +36,11 @@ pub(super) fn tests(text: &str) -> Result<Vec<Test>, CatalogError> {
     let Value::List(items) = root.value else {
         return Err(CatalogError::Shape { line: root.line, got: "no list at all" });
     };
-    let tests: Vec<Test> = items.iter().map(test).collect::<Result<_, _>>()?;
+    let tests: Vec<_> = items.iter().map(test).collect::<Result<_, _>>()?;
     if tests.is_empty() { Err(CatalogError::Empty) } else { Ok(tests) }
 }
 
-fn test(node: &Node) -> Result<Test, CatalogError> {
+fn test(node: &Node) -> Result<(Test, String), CatalogError> {
     let shape = |got| CatalogError::Shape { line: node.line, got };
     let Value::Map(pairs) = &node.value else {
         return Err(shape("an item that is not a mapping"));
@@ -50,7 +51,9 @@ fn test(node: &Node) -> Result<Test, CatalogError> {
     };
     let text = field("codename").filter(|text| !text.is_empty());
     let text = text.ok_or_else(|| shape("an item without `codename`"))?;
-    Ok(Test { text: text.to_owned(), release: field("release").unwrap_or_default().to_owned() })
+    let release = field("release").unwrap_or_default().to_owned();
+    let description = field("description").unwrap_or_default().trim().to_owned();
+    Ok((Test { text: text.to_owned(), release }, description))
 }
 
 #[cfg(test)]
@@ -61,8 +64,8 @@ mod tests {
     fn reads_the_published_format() {
         let text = "- testname: A, b\n  codename: '[sig-a] it''s b [Conformance]'\n  description: ' x'\n  \
                     release: v1.9, v1.18\n  file: test/e2e/a.go\n- codename: '[sig-b] c [Conformance]'\n  release: 1.25\n";
-        let found = tests(text).unwrap();
-        assert_eq!(found.len(), 2);
+        let (found, descriptions): (Vec<_>, Vec<_>) = tests(text).unwrap().into_iter().unzip();
+        assert_eq!(descriptions, ["x", ""]);
         assert_eq!(found[0].text, "[sig-a] it's b [Conformance]");
         assert_eq!(found[0].release, "v1.9, v1.18");
         assert_eq!(found[1].release, "1.25");

@@ -38,7 +38,7 @@ impl<R: Read> Xml<R> {
         let encoding = setting(&content, "encoding").unwrap_or_default();
         if !encoding.is_empty() && !encoding.eq_ignore_ascii_case("utf-8") {
             let encoding = encoding.to_owned();
-            return Err(JunitError::Encoding { line: self.tag().line, encoding });
+            return Err(JunitError::Encoding { line: self.tag.line, encoding });
         }
         Ok(())
     }

@@ -61,6 +61,7 @@ fn cases_come_with_names_states_and_lines() {
 fn names_escaped_twice_are_read_as_the_bot_reads_them() {
     let name = |name: &str| {
         let case = Case {
+            printed: None,
             name: name.into(),
             line: 1,
             state: CaseState::Passed,

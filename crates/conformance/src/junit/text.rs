@@ -14,7 +14,7 @@ const REFERENCE: usize = 4 << 10;
 // === impl Xml ===
 
 impl<R: Read> Xml<R> {
-    /// Reads a text up to its end. Only the values of attributes are kept, at the end of the tag's text.
+    /// Reads a text up to its end. Values of attributes go to the end of the tag's text, other texts to the keeper.
     pub(super) fn text(&mut self, until: Until) -> Result<(), JunitError> {
         let kept = matches!(until, Until::Quote(_));
         let stops = match until {
@@ -27,17 +27,23 @@ impl<R: Read> Xml<R> {
         loop {
             if brackets >= 2 && self.source.peek()? == Some(b'>') {
                 if until == Until::SectionEnd {
+                    self.keeper.end_section();
                     return self.source.next().map(|_| ());
                 }
                 return Err(self.error("]]> in a text".to_owned()));
             }
-            let Self { source, tag, .. } = self;
+            let Self { source, tag, keeper, .. } = self;
             let mut any = false;
             source.run(
                 |byte| KINDS[usize::from(byte)] & stops == 0,
                 |bytes| {
                     any |= !bytes.is_empty();
-                    if kept { tag.keep(bytes) } else { Ok(()) }
+                    if kept {
+                        tag.keep(bytes)
+                    } else {
+                        keeper.add(bytes);
+                        Ok(())
+                    }
                 },
             )?;
             if any {
@@ -72,6 +78,8 @@ impl<R: Read> Xml<R> {
             }
             if kept {
                 self.tag.keep(c.encode_utf8(&mut [0; 4]).as_bytes())?;
+            } else {
+                self.keeper.add(c.encode_utf8(&mut [0; 4]).as_bytes());
             }
         }
     }

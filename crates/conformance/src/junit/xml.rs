@@ -1,14 +1,15 @@
 //! Reads XML as a stream, and refuses exactly what Go's `encoding/xml` refuses.
 //!
 //! That is XML that is not well-formed. What only validity or namespaces forbid is accepted, such as a
-//! repeated attribute or text around the root. Only one tag is kept at a time; texts are checked, but not
-//! kept. Entities are never expanded, except for the five of XML itself.
+//! repeated attribute or text around the root. Only one tag is kept at a time; texts are checked, and kept
+//! only on request. Entities are never expanded, except for the five of XML itself.
 
 use std::io::Read;
 use std::ops::Range;
 
 use super::JunitError;
 use super::names::is_name;
+use super::printed::Keeper;
 use super::source::Source;
 use crate::limits::{XML_DEPTH, XML_PIECE};
 
@@ -26,7 +27,7 @@ pub(super) enum Until {
 /// What can come between two texts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
-    /// An element begins; [`Xml::tag`] returns its tag.
+    /// An element begins; [`Xml::tag`] is its tag.
     Start,
     /// The innermost element ends.
     End,
@@ -60,6 +61,8 @@ pub(super) struct Xml<R> {
     empty: bool,
     /// A name or instruction that is being read.
     pub(super) piece: Vec<u8>,
+    /// Gets all texts outside of tags.
+    pub(super) keeper: Keeper,
 }
 
 // === impl Xml ===
@@ -73,12 +76,8 @@ impl<R: Read> Xml<R> {
             open: Vec::new(),
             empty: false,
             piece: Vec::new(),
+            keeper: Keeper::default(),
         }
-    }
-
-    /// The last tag that began an element.
-    pub(super) fn tag(&self) -> &Tag {
-        &self.tag
     }
 
     /// Whether nothing has been read yet.

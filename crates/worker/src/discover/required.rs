@@ -30,13 +30,15 @@ fn read(output: &str) -> Vec<RequiredTest> {
         Some(at) if !output.starts_with("- ") => &output[at + 1..],
         _ => output,
     };
-    let catalog = Catalog::parse(Origin::Binary(String::new()), list);
-    let tests = catalog.iter().flat_map(Catalog::tests);
+    let Ok(catalog) = Catalog::parse(Origin::Binary(String::new()), list) else {
+        return Vec::new();
+    };
     let test = |test: &multibeam_conformance::catalog::Test| RequiredTest {
         text: test.text.clone(),
         release: test.release.clone(),
+        description: catalog.description(test).to_owned(),
     };
-    tests.map(test).collect()
+    catalog.tests().map(test).collect()
 }
 
 #[cfg(test)]
@@ -46,12 +48,14 @@ mod tests {
     #[test]
     fn a_list_is_read_behind_warnings_and_other_output_gives_nothing() {
         let list = "- testname: A\n  codename: '[sig-a] it''s\n    a [Conformance]'\n  release: v1.9, v1.18\n\
-                    - codename: b\n";
-        let test = |text: &str, release: &str| RequiredTest {
+                    - codename: b\n  description: ' c'\n";
+        let test = |text: &str, release: &str, description: &str| RequiredTest {
             text: text.to_owned(),
             release: release.to_owned(),
+            description: description.to_owned(),
         };
-        let expected = [test("[sig-a] it's a [Conformance]", "v1.9, v1.18"), test("b", "")];
+        let expected =
+            [test("[sig-a] it's a [Conformance]", "v1.9, v1.18", ""), test("b", "", "c")];
         assert_eq!(read(list), expected);
         assert_eq!(read(&format!("W1218 12:00:00 test_context.go:1] hm\n{list}")), expected);
         for other in ["", "Running Suite: S - /s\n- [1.0 seconds]\n", "v1.36.2\n", "- a\n- b\n"] {

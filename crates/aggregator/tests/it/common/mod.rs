@@ -151,7 +151,11 @@ pub(crate) fn catalog() -> Catalog {
         specs: (0..6).map(spec).collect(),
         groups: vec![indices(&[0]), indices(&[1, 2]), indices(&[4, 5])],
         serial_groups: vec![indices(&[3])],
-        required_tests: vec![RequiredTest { text: spec_name(0), release: "v1.9".to_owned() }],
+        required_tests: vec![RequiredTest {
+            text: spec_name(0),
+            release: "v1.9".to_owned(),
+            description: String::new(),
+        }],
         ..sample::catalog([])
     }
 }
