@@ -179,6 +179,9 @@ impl Task {
                 let waiting = waiting.filter_map(|(id, run)| Some((id.clone(), run.waits_for()?)));
                 let _ = reply.send(waiting.collect());
             }
+            ToHub::Timeline { run, reply } => {
+                let _ = reply.send(self.runs.get(&run).map(ActiveRun::timeline));
+            }
             ToHub::Watch { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::watch));
             }

@@ -9,6 +9,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::event::Event;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::status::RunStatus;
+use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId, WorkerId};
 use multibeam_rt::packed::unpack;
 use tokio::sync::{broadcast, oneshot};
@@ -55,6 +56,8 @@ pub(crate) enum ToHub {
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks which runs wait for their turn, and which run each of them waits for.
     Queue { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
+    /// Asks for the plan of a run, and when things went wrong.
+    Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the state of a run and its next events.
     Watch { run: RunId, reply: oneshot::Sender<Option<Watched>> },
 }

@@ -315,9 +315,18 @@ impl Coordinator for CoordinatorService {
     ) -> Result<Response<Self::ReadHistoryStream>, Status> {
         let _ = self.hub.active()?;
         let history = self.hub.ledger.history_encoded().await?;
-        let chunk = |data| Ok(multibeam_proto::aggregator::v1::Chunk { data });
-        let chunks = multibeam_proto::chunks(history.into()).map(chunk);
-        Ok(Response::new(Box::pin(tokio_stream::iter(chunks))))
+        Ok(in_chunks(history.into()))
+    }
+
+    type ReadTimelineStream = Self::ReadHistoryStream;
+
+    async fn read_timeline(
+        &self,
+        request: Request<wire::ReadTimelineRequest>,
+    ) -> Result<Response<Self::ReadTimelineStream>, Status> {
+        let run = RunId(request.into_inner().run);
+        let seen = self.hub.ask(|reply| ToHub::Timeline { run, reply }).await?;
+        Ok(in_chunks(json(&seen.unwrap_or_default())?))
     }
 
     async fn learn(
@@ -349,6 +358,11 @@ fn parse(frame: wire::WorkerMessage) -> Result<(u64, u64, WorkerMessage), Status
     let message = WorkerMessage::try_from(frame)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
     Ok((number, acknowledged, message))
+}
+
+fn in_chunks(bytes: bytes::Bytes) -> Response<BoxStream<multibeam_proto::aggregator::v1::Chunk>> {
+    let chunk = |data| Ok(multibeam_proto::aggregator::v1::Chunk { data });
+    Response::new(Box::pin(tokio_stream::iter(multibeam_proto::chunks(bytes).map(chunk))))
 }
 
 fn json<T: serde::Serialize>(value: &T) -> Result<bytes::Bytes, Status> {

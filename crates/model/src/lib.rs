@@ -23,6 +23,7 @@ pub mod same_tests;
 pub mod spec_text;
 pub mod status;
 pub mod time;
+pub mod timeline;
 
 pub use ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,

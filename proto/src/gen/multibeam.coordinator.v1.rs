@@ -827,6 +827,11 @@ pub struct StatusResponse {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadHistoryRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadTimelineRequest {
+    #[prost(string, tag = "1")]
+    pub run: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LearnRequest {
     /// A history (a format byte, then the body).
     #[prost(bytes = "bytes", tag = "1")]
@@ -1166,6 +1171,39 @@ pub mod coordinator_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
+        /// order, cut anywhere. Caller: user.
+        pub async fn read_timeline(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadTimelineRequest>,
+        ) -> std::result::Result<
+            tonic::Response<
+                tonic::codec::Streaming<super::super::super::aggregator::v1::Chunk>,
+            >,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/multibeam.coordinator.v1.Coordinator/ReadTimeline",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "multibeam.coordinator.v1.Coordinator",
+                        "ReadTimeline",
+                    ),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1258,6 +1296,24 @@ pub mod coordinator_server {
             &self,
             request: tonic::Request<super::LearnRequest>,
         ) -> std::result::Result<tonic::Response<super::LearnResponse>, tonic::Status>;
+        /// Server streaming response type for the ReadTimeline method.
+        type ReadTimelineStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<
+                    super::super::super::aggregator::v1::Chunk,
+                    tonic::Status,
+                >,
+            >
+            + std::marker::Send
+            + 'static;
+        /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
+        /// order, cut anywhere. Caller: user.
+        async fn read_timeline(
+            &self,
+            request: tonic::Request<super::ReadTimelineRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::ReadTimelineStream>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct CoordinatorServer<T> {
@@ -1741,6 +1797,52 @@ pub mod coordinator_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/multibeam.coordinator.v1.Coordinator/ReadTimeline" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadTimelineSvc<T: Coordinator>(pub Arc<T>);
+                    impl<
+                        T: Coordinator,
+                    > tonic::server::ServerStreamingService<super::ReadTimelineRequest>
+                    for ReadTimelineSvc<T> {
+                        type Response = super::super::super::aggregator::v1::Chunk;
+                        type ResponseStream = T::ReadTimelineStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadTimelineRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Coordinator>::read_timeline(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadTimelineSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -17,7 +17,9 @@ pub(crate) fn coordinator() -> RequireRole {
     for call in ["Work", "UploadCatalog"] {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::Worker]);
     }
-    for call in ["Submit", "Watch", "Cancel", "ListRuns", "Status", "ReadHistory", "Learn"] {
+    for call in
+        ["Submit", "Watch", "Cancel", "ListRuns", "Status", "ReadHistory", "Learn", "ReadTimeline"]
+    {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::User]);
     }
     rules

@@ -7,16 +7,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Scene, planned, planned_groups, rest};
+use multibeam_forecast::{Bar, Scene, planned_course, planned_groups, rest};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
 use multibeam_model::plan::{Planned, TargetPlan};
+use multibeam_model::timeline::{PlannedGroup, Timeline};
 use multibeam_model::{Moment, TargetId};
 use multibeam_rt::leisure::Leisure;
 use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
+use super::events::specs_of;
 use crate::committer::Effect;
 use crate::plan::target_spread;
 
@@ -49,8 +51,8 @@ pub(crate) enum Request {
 /// The result of a forecast.
 #[derive(Debug)]
 pub(crate) enum Forecast {
-    /// How long each target should take.
-    Plan(BTreeMap<TargetId, Planned>),
+    /// How long each target should take, and when each group should run.
+    Plan(BTreeMap<TargetId, Planned>, Vec<Bar>),
     /// How long each target will still take.
     Rest(BTreeMap<TargetId, Duration>),
 }
@@ -61,6 +63,8 @@ pub(super) struct Forecasts {
     scene: Arc<Scene>,
     /// Whether the first forecast was made, or will never be made.
     planned: bool,
+    /// When each group should run, according to the first forecast.
+    bars: Vec<Bar>,
     under_way: bool,
     /// When the next one is due, and whether a target has received its plan since the last one.
     next: Moment,
@@ -85,7 +89,10 @@ impl Request {
     /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
     pub(crate) fn play(self) -> Forecast {
         match self {
-            Self::Plan(scene) => Forecast::Plan(planned(&scene).unwrap_or_default()),
+            Self::Plan(scene) => {
+                let (targets, course) = planned_course(&scene).unwrap_or_default();
+                Forecast::Plan(targets, course.bars)
+            }
             Self::Rest { scheduler, scene, now } => {
                 Forecast::Rest(rest(&scheduler, &scene, now).unwrap_or_default())
             }
@@ -100,7 +107,7 @@ impl Forecasts {
     /// only a part of the run is left.
     pub(super) fn new(scene: Scene, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
-        Self { scene, planned: recovered, under_way: false, next, changed: false }
+        Self { scene, planned: recovered, bars: Vec::new(), under_way: false, next, changed: false }
     }
 
     /// Adds the plan of a target.
@@ -125,6 +132,25 @@ impl ActiveRun {
     pub(super) fn expect_target(&mut self, catalog: &Catalog, plan: &TargetPlan) {
         let spread = target_spread(catalog, self.expected.in_target(plan.target));
         self.forecasts.prepared(plan, spread);
+    }
+
+    /// The first forecast, and when things went wrong.
+    pub(crate) fn timeline(&self) -> Timeline {
+        let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        let planned = self.forecasts.bars.iter().filter_map(|bar| {
+            let catalog = self.catalog_of(bar.target)?;
+            let specs = specs_of(catalog, bar.group).iter();
+            let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
+            Some(PlannedGroup {
+                target: self.spec.targets.get(bar.target.0 as usize)?.name.clone(),
+                cluster: self.cluster_name(bar.cluster).to_owned(),
+                process: bar.process.number.0,
+                specs: selected.map(|spec| catalog.full_text(*spec)).collect(),
+                from_ms: millis(bar.from),
+                to_ms: millis(bar.to),
+            })
+        });
+        Timeline { planned: planned.collect(), ..self.recorder.timeline().clone() }
     }
 
     /// The forecast to make now, if one is due. The caller has to call [`ActiveRun::forecast_done`] when it
@@ -156,12 +182,13 @@ impl ActiveRun {
         self.forecasts.under_way = false;
         let (forecast, took) = forecast.unzip();
         // The first forecast is made only once, however long it takes.
-        if !matches!(forecast, Some(Forecast::Plan(_))) {
+        if !matches!(forecast, Some(Forecast::Plan(..))) {
             self.forecasts.next = now + EVERY.max(took.unwrap_or_default() * PAUSE);
         }
         // No event may follow the end of the run.
         match forecast.filter(|_| !self.has_shown_end()) {
-            Some(Forecast::Plan(mut targets)) => {
+            Some(Forecast::Plan(mut targets, bars)) => {
+                self.forecasts.bars = bars;
                 // A refused target has no plan, and no forecast.
                 let known = |id: TargetId| self.targets.get(id.0 as usize)?.catalog.as_ref();
                 targets.retain(|id, _| known(*id).is_some());

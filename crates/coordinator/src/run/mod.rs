@@ -31,6 +31,7 @@ use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
+use multibeam_model::timeline::Recorder;
 use multibeam_model::{
     AttemptId, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
@@ -108,6 +109,7 @@ pub(crate) struct ActiveRun {
     effects: Effects,
     sends: Vec<(WorkerId, CoordinatorMessage)>,
     status: RunStatus,
+    recorder: Recorder,
     events: broadcast::Sender<Event>,
     /// The state before a resume or a takeover, for the scheduler.
     recovered: Option<Recovered>,
@@ -224,6 +226,7 @@ impl ActiveRun {
             effects,
             sends: Vec::new(),
             status: RunStatus::default(),
+            recorder: Recorder::default(),
             events: broadcast::Sender::new(EVENTS),
             recovered,
             past,
@@ -390,6 +393,7 @@ impl ActiveRun {
             _ => {}
         }
         self.status.apply(&event);
+        self.recorder.apply(&event);
         // There may be no watcher.
         let _ = self.events.send(event);
     }

@@ -1,0 +1,205 @@
+//! What a coordinator has seen of a run, and no report says: the plan, and when things went wrong.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::event::{Event, What};
+use crate::ids::{AttemptId, ClusterId};
+use crate::time::Timestamp;
+
+/// So many troubles are kept. An API server can come and go for days.
+const MOST_TROUBLES: usize = 1000;
+
+/// So many bytes of the details of a trouble are kept.
+const DETAIL: usize = 300;
+
+/// The content of `timeline.json`. Times are those of the coordinator's clock.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Timeline {
+    /// The id of the run.
+    pub run: String,
+    /// The forecast from the beginning of the run.
+    pub planned: Vec<PlannedGroup>,
+    /// The times of lost attempts, by their names in `run.json`.
+    pub lost_attempts: BTreeMap<String, Loss>,
+    /// What went wrong with clusters and workers.
+    pub troubles: Vec<Trouble>,
+}
+
+/// Where and when a group was expected to run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PlannedGroup {
+    /// The name of its target.
+    pub target: String,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The number of the process.
+    pub process: u32,
+    /// The full texts of its selected specs.
+    pub specs: Vec<String>,
+    /// Its beginning, in milliseconds after the start of its target.
+    pub from_ms: u32,
+    /// Its end.
+    pub to_ms: u32,
+}
+
+/// When an attempt was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    /// When it began. The same as `to` if that is not known.
+    pub from: Timestamp,
+    /// When it was given up.
+    pub to: Timestamp,
+}
+
+/// Something that went wrong on a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trouble {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// What it was.
+    pub kind: TroubleKind,
+    /// When it was noticed.
+    pub from: Timestamp,
+    /// When the API server was ready again, if it was.
+    pub to: Option<Timestamp>,
+    /// More about it, for people.
+    pub detail: String,
+}
+
+/// What went wrong on a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TroubleKind {
+    /// Its API server was not ready.
+    Outage,
+    /// A worker was lost, or stopped.
+    WorkerLeft,
+    /// It was given up.
+    GivenUp,
+}
+
+/// Makes a timeline of the events of a run.
+#[derive(Debug, Default)]
+pub struct Recorder {
+    timeline: Timeline,
+    clusters: Vec<String>,
+    /// When the attempts began that are neither sealed nor lost.
+    begun: BTreeMap<AttemptId, Timestamp>,
+}
+
+// === impl Timeline ===
+
+impl Timeline {
+    /// Adds what was seen later, by the same coordinator or by another one. The first plan stays.
+    pub fn add(&mut self, later: Self) {
+        self.run = later.run;
+        if self.planned.is_empty() {
+            self.planned = later.planned;
+        }
+        self.lost_attempts.extend(later.lost_attempts);
+        // An outage may have ended since.
+        let is_same =
+            |a: &Trouble, b: &Trouble| (a.from, a.kind, &a.cluster) == (b.from, b.kind, &b.cluster);
+        self.troubles.retain(|known| !later.troubles.iter().any(|it| is_same(it, known)));
+        self.troubles.extend(later.troubles);
+    }
+}
+
+// === impl Recorder ===
+
+impl Recorder {
+    /// What has happened so far. It has no plan.
+    #[must_use]
+    pub fn timeline(&self) -> &Timeline {
+        &self.timeline
+    }
+
+    /// Takes the next event.
+    pub fn apply(&mut self, event: &Event) {
+        let at = event.at;
+        match &event.what {
+            What::RunStarted { run, clusters, .. } => {
+                self.timeline.run.clone_from(&run.0);
+                self.clusters.clone_from(clusters);
+            }
+            What::SpecStarted { attempt, .. } => {
+                self.begun.entry(*attempt).or_insert(at);
+            }
+            What::AttemptSealed { attempt } => {
+                self.begun.remove(attempt);
+            }
+            What::AttemptLost { attempt, .. } => {
+                let from = self.begun.remove(attempt).unwrap_or(at);
+                self.timeline.lost_attempts.insert(attempt.to_string(), Loss { from, to: at });
+            }
+            What::ClusterReady { cluster, ready, detail } => match self.outage(*cluster) {
+                Some(outage) if *ready => outage.to = Some(at),
+                None if !ready => self.note(*cluster, TroubleKind::Outage, at, detail),
+                _ => {}
+            },
+            What::WorkerLeft { worker, cluster, reason } => {
+                self.note(*cluster, TroubleKind::WorkerLeft, at, &format!("{worker}: {reason}"));
+            }
+            What::ClusterGivenUp { cluster, reason } => {
+                self.note(*cluster, TroubleKind::GivenUp, at, reason);
+            }
+            _ => {}
+        }
+    }
+
+    /// The outage of a cluster that goes on.
+    fn outage(&mut self, cluster: ClusterId) -> Option<&mut Trouble> {
+        let name = self.clusters.get(cluster.0 as usize)?;
+        let mut all = self.timeline.troubles.iter_mut();
+        all.rfind(|it| it.kind == TroubleKind::Outage && it.to.is_none() && it.cluster == *name)
+    }
+
+    fn note(&mut self, cluster: ClusterId, kind: TroubleKind, from: Timestamp, detail: &str) {
+        let troubles = &mut self.timeline.troubles;
+        if let Some(cluster) = self.clusters.get(cluster.0 as usize).cloned()
+            && troubles.len() < MOST_TROUBLES
+        {
+            let detail = detail[..detail.floor_char_boundary(DETAIL)].to_owned();
+            troubles.push(Trouble { cluster, kind, from, to: None, detail });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{GroupId, LossCause, TargetId};
+
+    #[test]
+    fn an_outage_lasts_until_its_own_cluster_is_ready_and_is_kept_once() {
+        let mut recorder =
+            Recorder { clusters: vec!["a".into(), "b".into()], ..Recorder::default() };
+        let mut kept = Timeline::default();
+        let said = [(0, true), (0, false), (0, false), (1, true), (0, true), (0, false)];
+        for (at, (cluster, ready)) in (0..).zip(said) {
+            let what =
+                What::ClusterReady { cluster: ClusterId(cluster), ready, detail: String::new() };
+            recorder.apply(&Event { at: Timestamp(at), what });
+            kept.add(recorder.timeline().clone());
+        }
+        let times: Vec<_> =
+            kept.troubles.iter().map(|it| (it.from.0, it.to.map(|to| to.0))).collect();
+        assert_eq!(times, [(1, Some(4)), (5, None)]);
+
+        // After a resume, another coordinator knows nothing of this.
+        let mut next = Recorder::default();
+        let attempt = AttemptId { target: TargetId(0), group: GroupId(1), number: 1 };
+        let (spec, cause) = (String::new(), LossCause::Killed);
+        next.apply(&Event {
+            at: Timestamp(9),
+            what: What::AttemptLost { attempt, spec, cause, given_up: false },
+        });
+        kept.add(next.timeline().clone());
+        assert_eq!(kept.troubles.len(), 2);
+        assert_eq!(kept.lost_attempts["t0g1#1"], Loss { from: Timestamp(9), to: Timestamp(9) });
+    }
+}
