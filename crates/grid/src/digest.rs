@@ -67,6 +67,8 @@ pub struct TargetNews {
     pub name: String,
     /// Its status.
     pub status: Status,
+    /// Whether it had no run for a long time. Then its tests do not count for the verdict.
+    pub stale: bool,
     /// Its newest run that has ended.
     pub run: Option<String>,
     /// Why that run does not tell anything, if it does not.
@@ -138,8 +140,7 @@ impl Digest {
     pub fn of(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetNews> = grid.series.iter().map(news).collect();
         // A target that is no longer run stays as it was, and must not fail a gate for ever.
-        let fresh = grid.series.iter().zip(&targets).filter(|(series, _)| !series.is_stale);
-        let fresh: Vec<&TargetNews> = fresh.map(|(_, news)| news).collect();
+        let fresh: Vec<&TargetNews> = targets.iter().filter(|it| !it.stale).collect();
         let has_new = |it: &&TargetNews| it.tests.iter().any(|test| test.kind == Kind::Failing);
         let verdict = if fresh.iter().any(has_new) {
             Verdict::Failed
@@ -151,10 +152,20 @@ impl Digest {
         Self { format: FORMAT, verdict, causes: causes(grid), targets }
     }
 
-    /// The tests of one kind, each with its target.
+    /// The targets that the verdict rests on. Stale ones only if there are no others.
+    pub fn deciding(&self) -> impl Iterator<Item = &TargetNews> {
+        let all_are_stale = self.targets.iter().all(|it| it.stale);
+        self.targets.iter().filter(move |it| all_are_stale || !it.stale)
+    }
+
+    /// The tests of one kind, each with its target. Those of stale targets are not news.
     pub fn tests(&self, kind: Kind) -> impl Iterator<Item = (&TargetNews, &TestNews)> {
         let of = move |target| move |test| (target, test);
-        let all = self.targets.iter().flat_map(move |it| it.tests.iter().map(of(it)));
+        let all = self
+            .targets
+            .iter()
+            .filter(|it| !it.stale)
+            .flat_map(move |it| it.tests.iter().map(of(it)));
         all.filter(move |(_, test): &(&TargetNews, &TestNews)| test.kind == kind)
     }
 }
@@ -182,6 +193,7 @@ fn news(series: &Series<'_>) -> TargetNews {
     TargetNews {
         name: series.name.clone(),
         status: series.status,
+        stale: series.is_stale,
         run: newest.map(run),
         unclear,
         last_good: series.last_good.map(run),

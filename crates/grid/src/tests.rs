@@ -1,5 +1,7 @@
 //! The rules, each with a small grid.
 
+mod gate;
+
 use std::collections::BTreeMap;
 
 use multibeam_compare::input::{Outcome, Target};

@@ -205,6 +205,8 @@ fn steadiness(kind: &Steadiness) -> String {
     }
 }
 
-fn times(number: usize) -> String {
+/// `once`, `3 times`.
+#[must_use]
+pub fn times(number: usize) -> String {
     if number == 1 { "once".to_owned() } else { format!("{number} times") }
 }

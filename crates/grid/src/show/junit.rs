@@ -1,49 +1,83 @@
 //! Writes the newest run of each target as JUnit, which GitLab, Jenkins, and others show. Only tests that have
-//! begun to fail steadily fail there.
+//! begun to fail steadily fail there. A run that does not tell is an error.
 
-use maud::{PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 
 use super::words;
-use crate::digest::{Digest, Kind, TestNews};
+use crate::digest::{Digest, Kind, TargetNews, TestNews};
 use crate::grid::Grid;
 use crate::results::Sign;
 use crate::series::Series;
 
-/// A suite for each target, with a case for each of its tests.
+/// A test, or the run as a whole.
+struct Case<'a> {
+    name: &'a str,
+    seconds: f32,
+    end: End,
+    /// What its results say, and its newest message.
+    said: Option<(String, &'a str)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Passed,
+    Skipped,
+    Failed,
+    Error,
+}
+
+/// A suite for each target, with a case for each of its tests. It is green only if the gate is.
 #[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
-    let suites = grid.series.iter().zip(&digest.targets);
     let suites = html! {
         testsuites {
-            @for (series, news) in suites {
-                @if let Some(newest) = series.newest() { (suite(series, newest, &news.tests)) }
+            @for (series, news) in grid.series.iter().zip(&digest.targets) {
+                @let decides = digest.deciding().any(|it| it.name == news.name);
+                (suite(&series.name, &cases(series, news, decides)))
             }
         }
     };
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", suites.into_string())
 }
 
-fn suite(series: &Series<'_>, newest: usize, news: &[TestNews]) -> maud::Markup {
-    let rows = || series.tests.iter().filter(|row| row.sign(newest) != Sign::Nothing);
-    let of = |name: &str| news.iter().find(|it| it.test == name);
-    let fails = |name: &str| of(name).is_some_and(|it| it.kind == Kind::Failing);
-    let skipped = rows().filter(|row| row.sign(newest) < Sign::Passed).count();
+fn cases<'a>(series: &Series<'a>, news: &'a TargetNews, decides: bool) -> Vec<Case<'a>> {
+    let whole = news.unclear.as_ref().map(|why| Case {
+        name: "the newest run",
+        seconds: 0.0,
+        end: if decides { End::Error } else { End::Skipped },
+        said: Some((why.clone(), "")),
+    });
+    let tests = series.tests.iter().filter_map(|row| {
+        let newest = series.newest()?;
+        let told: Option<&TestNews> = news.tests.iter().find(|it| it.test == row.name);
+        let end = match row.sign(newest) {
+            _ if !news.stale && told.is_some_and(|it| it.kind == Kind::Failing) => End::Failed,
+            Sign::Nothing => return None,
+            sign if sign < Sign::Passed || news.unclear.is_some() => End::Skipped,
+            _ => End::Passed,
+        };
+        let said = told.map(|it| (words::test(it), it.message.as_str()));
+        Some(Case { name: row.name, seconds: row.seconds(newest).unwrap_or_default(), end, said })
+    });
+    whole.into_iter().chain(tests).collect()
+}
+
+fn suite(name: &str, cases: &[Case<'_>]) -> Markup {
+    let count = |end| cases.iter().filter(|case| case.end == end).count();
     html! {
-        testsuite name=(xml(&series.name)) tests=(rows().count())
-            failures=(rows().filter(|row| fails(row.name)).count()) skipped=(skipped)
+        testsuite name=(xml(name)) tests=(cases.len()) failures=(count(End::Failed))
+            skipped=(count(End::Skipped)) errors=(count(End::Error))
         {
-            @for row in rows() {
+            @for case in cases {
                 (PreEscaped("\n"))
-                testcase classname=(xml(&series.name)) name=(xml(row.name))
-                    time=(row.seconds(newest).unwrap_or_default())
-                {
-                    @match of(row.name) {
-                        Some(it) if it.kind == Kind::Failing => {
-                            failure message=(xml(&words::test(it))) { (xml(&it.message)) }
+                testcase classname=(xml(name)) name=(xml(case.name)) time=(case.seconds) {
+                    @if case.end == End::Skipped { skipped {} }
+                    @if let Some((said, message)) = &case.said {
+                        @match case.end {
+                            End::Failed => failure message=(xml(said)) { (xml(message)) },
+                            End::Error => error message=(xml(said)) {},
+                            End::Passed | End::Skipped => system-out { (xml(said)) "\n" (xml(message)) },
                         }
-                        Some(it) => system-out { (xml(&words::test(it))) "\n" (xml(&it.message)) },
-                        None if row.sign(newest) < Sign::Passed => skipped {},
-                        None => {}
                     }
                 }
             }

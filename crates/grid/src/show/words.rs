@@ -3,21 +3,10 @@
 use std::fmt;
 
 use jiff::Timestamp;
+pub use multibeam_compare::show::words::{count, times};
 
 use crate::digest::{Change, Digest, Kind, TestNews, Verdict};
 use crate::series::Status;
-
-/// `1 test`, `2 tests`.
-#[must_use]
-pub fn count(number: usize, one: &str) -> String {
-    if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
-}
-
-/// `once`, `3 times`.
-#[must_use]
-pub fn times(number: usize) -> String {
-    if number == 1 { "once".to_owned() } else { format!("{number} times") }
-}
 
 /// A time in UTC: `2026-12-24 02:00`.
 #[must_use]
@@ -38,7 +27,7 @@ pub fn verdict(digest: &Digest) -> String {
         (Verdict::Failed, tests) => format!("{tests} tests have begun to fail steadily"),
         (Verdict::Passed, _) => "no test has begun to fail steadily".to_owned(),
         (Verdict::Unknown, _) => {
-            let unclear = digest.targets.iter().find_map(|target| {
+            let unclear = digest.deciding().find_map(|target| {
                 let reason = target.unclear.as_ref()?;
                 Some(format!("{}: {reason}", target.name))
             });

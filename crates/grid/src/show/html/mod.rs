@@ -28,6 +28,9 @@ const MOST_RUNS: usize = 200;
 /// How many points a small chart has.
 const POINTS: usize = 60;
 
+/// The same for the many tests that never failed.
+const FEW_POINTS: usize = 15;
+
 /// Finds the page of a run, and in it the place of a test.
 pub type Link<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
 
@@ -102,7 +105,7 @@ fn targets(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> Markup {
         Heading::Text("Newest run"),
         Heading::Text("Last good run"),
         Heading::Text("Changed since then"),
-        Heading::Text("Duration"),
+        Heading::Number("Duration"),
     ];
     table("The status of each target, by its newest runs", &columns, &rows)
 }
@@ -114,7 +117,7 @@ fn target(at: usize, series: &Series<'_>, news: &TargetNews, link: Link<'_>) -> 
                 Some(address) => a href=(address) { (visible(&column.run)) },
                 None => (visible(&column.run)),
             }
-            " " span.muted { (date(column.started)) }
+            br; span.muted { (date(column.started)) }
         },
         None => html! { span.muted { "none" } },
     };
@@ -127,13 +130,13 @@ fn target(at: usize, series: &Series<'_>, news: &TargetNews, link: Link<'_>) -> 
     };
     html! {
         tr {
-            th scope="row" { a href={ "#target-" (at) } { (visible(&series.name)) } }
+            th.short scope="row" { a href={ "#target-" (at) } { (visible(&series.name)) } }
             td { (badge(look, &series.status.to_string())) }
             td.number { (series.good()) " of " (series.ended()) }
             td { (run(series.newest())) @if let Some(why) = &news.unclear { br; (visible(why)) } }
             td { (run(series.last_good)) }
             td { @for change in &news.changes { (visible(&words::change(change))) br; } }
-            td { (durations(series.runs.iter().map(|run| run.column.seconds))) }
+            td.number { (durations(series.runs.iter().map(|run| run.column.seconds))) }
         }
     }
 }
@@ -155,7 +158,18 @@ fn durations(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
 
 fn legend(grid: &Grid<'_>) -> Markup {
     let rules = grid.rules;
+    let signs = [
+        (Look::Passed, "passed"),
+        (Look::Failed, "failed"),
+        (Look::Flaky, "passed after failed attempts"),
+        (Look::Lost, "in a broken run"),
+        (Look::Interrupted, "interrupted or incomplete"),
+        (Look::Running, "running"),
+        (Look::Skipped, "skipped"),
+        (Look::Missing, "no result"),
+    ];
     html! {
+        p.signs { @for (look, meaning) in signs { (badge(look, meaning)) } }
         p {
             "The newest run is on the left. A test fails steadily after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "

@@ -1,11 +1,10 @@
 'use strict';
 const order = document.getElementById('order');
-const tables = Array.from(document.querySelectorAll('.tests tbody'), (body) => ({
-  body,
-  rows: Array.from(body.querySelectorAll('.test')),
-  width: body.parentElement.tHead.rows[0].cells.length,
+const tables = Array.from(document.querySelectorAll('.tests table'), (table) => ({
+  table,
+  rows: Array.from(table.querySelectorAll('.test')),
 }));
-const numbers = ['flakes', 'seconds'];
+const numbers = ['failures', 'flakes', 'seconds'];
 const groups = ['sig', 'message'];
 const heading = (text, width) => {
   const row = document.createElement('tr');
@@ -18,9 +17,10 @@ const heading = (text, width) => {
 };
 const arrange = () => {
   const key = order.value;
-  const value = (row) => row.dataset[key] ?? '';
-  for (const { body, rows, width } of tables) {
-    body.querySelectorAll('.part').forEach((row) => row.remove());
+  const value = (row) => (key === 'name' ? row.cells[0].textContent : row.dataset[key] ?? '');
+  for (const { table, rows } of tables) {
+    let [body, ...parts] = table.tBodies;
+    parts.forEach((part) => part.remove());
     const sorted = rows.slice();
     if (numbers.includes(key)) sorted.sort((a, b) => value(b) - value(a));
     else if (key) sorted.sort((a, b) => value(a).localeCompare(value(b)));
@@ -28,7 +28,8 @@ const arrange = () => {
     for (const row of sorted) {
       if (groups.includes(key) && value(row) !== last) {
         last = value(row);
-        body.append(heading(last || 'none', width));
+        body = table.createTBody();
+        body.append(heading(last || 'none', table.tHead.rows[0].cells.length));
       }
       body.append(row);
     }

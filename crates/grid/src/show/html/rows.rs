@@ -3,16 +3,16 @@
 use super::*;
 use crate::digest::{Kind, TestNews};
 
-/// The tests of all targets that did not always pass, and the names of the others.
+/// The tests of all targets that did not always pass, and the durations of the others.
 pub(super) fn tests(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> Markup {
     html! {
         (filter("test", "Show only tests and targets with", ".tests .test"))
-        p.order hidden[true] {
-            label for="order" { "Order by" }
+        p.order.on-screen hidden[true] {
+            label for="order" { "Order or group by" }
             select #order {
                 @for (key, name) in [
-                    ("", "urgency"), ("flakes", "flakes"), ("name", "name"), ("sig", "SIG"),
-                    ("message", "message"), ("seconds", "duration"),
+                    ("", "urgency"), ("failures", "failures"), ("flakes", "flakes"), ("name", "name"),
+                    ("sig", "SIG"), ("message", "message"), ("seconds", "duration"),
                 ] {
                     option value=(key) { (name) }
                 }
@@ -53,18 +53,41 @@ fn one_target(at: usize, series: &Series<'_>, news: &[TestNews], link: Link<'_>)
     };
     let labels: Vec<String> =
         series.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let always = format!("{} always passed", count(steady.len(), "test"));
+    let always = format!("{} never failed", count(steady.len(), "test"));
     html! {
-        div.tests data-group {
+        div.tests data-group={ (visible(&series.name)) " " (visible(&labels.join(" "))) } {
             h3 id={ "target-" (at) } tabindex="-1" {
                 (visible(&series.name)) " " span.muted { (visible(&labels.join(" "))) }
             }
             (table(&format!("Tests of {} that did not always pass", series.name), &columns, &rows))
             @if !steady.is_empty() {
-                (more(&always, &html! { ul.names { @for row in &steady { li { (visible(row.name)) } } } }))
+                (more(&always, &passing(series, &steady)))
             }
         }
     }
+}
+
+/// The tests that never failed. Their durations can still tell something.
+fn passing(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
+    let rows = html! {
+        @for row in tests {
+            tr.test data-sig=(sig(row.name)) data-seconds=(newest_seconds(series, row)) {
+                th scope="row" data-find { (visible(row.name)) }
+                td { (durations(seconds(series, row).take(FEW_POINTS))) }
+            }
+        }
+    };
+    let columns = [Heading::Text("Test"), Heading::Text("Duration")];
+    table(&format!("Tests of {} that never failed", series.name), &columns, &rows)
+}
+
+/// The durations of a test, the newest first.
+fn seconds(series: &Series<'_>, row: &Row<'_>) -> impl Iterator<Item = Option<f64>> {
+    (0..series.runs.len()).map(|run| row.seconds(run).map(f64::from))
+}
+
+fn newest_seconds(series: &Series<'_>, row: &Row<'_>) -> String {
+    format!("{:.1}", seconds(series, row).flatten().next().unwrap_or_default())
 }
 
 fn whole_run(run: &Head<'_>, link: Link<'_>) -> Markup {
@@ -85,15 +108,16 @@ fn test(
     runs: &[Head<'_>],
     link: Link<'_>,
 ) -> Markup {
-    let failed = (0..runs.len()).find(|run| row.sign(*run) == Sign::Failed);
-    let message = failed.and_then(|run| row.kind_of_message(run)).unwrap_or_default();
+    let failed = (0..series.runs.len()).filter(|at| row.sign(*at) == Sign::Failed);
+    let failed = failed.filter(|at| series.runs[*at].counts());
+    let message =
+        failed.clone().next().and_then(|run| row.kind_of_message(run)).unwrap_or_default();
     let said = match news {
         Some(news) => words::test(news),
-        None => format!("failed {} of {}", row.flakes, words::times(row.results)),
+        None if row.flakes == 0 => "failed in earlier runs".to_owned(),
+        None => format!("failed {} of {} times", row.flakes, row.results),
     };
     let share = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
-    let seconds = (0..series.runs.len()).map(|run| row.seconds(run).map(f64::from));
-    let newest = seconds.clone().flatten().next().unwrap_or_default();
     let look = match news.map(|it| it.kind) {
         Some(Kind::Failing) => Look::Failed,
         Some(Kind::New | Kind::Flaky) => Look::Flaky,
@@ -102,14 +126,12 @@ fn test(
         None => Look::Missing,
     };
     html! {
-        tr.test data-name=(visible(row.name)) data-sig=(sig(row.name)) data-message=(visible(message))
-            data-flakes=(format!("{share:.1}")) data-seconds=(format!("{newest:.1}"))
+        tr.test data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
+            data-flakes=(format!("{share:.1}")) data-seconds=(newest_seconds(series, row))
         {
-            th scope="row" data-find {
-                (visible(row.name)) span hidden[true] { " " (visible(&series.name)) }
-            }
+            th scope="row" data-find { (visible(row.name)) }
             td data-find { (badge(look, &said)) }
-            td { (durations(seconds)) }
+            td { (durations(seconds(series, row))) }
             (results(row, runs, link))
         }
     }
@@ -135,7 +157,10 @@ fn results(row: &Row<'_>, runs: &[Head<'_>], link: Link<'_>) -> Markup {
     html! {
         @for (from, part) in parts {
             @match part {
-                [Sign::Failed] => (cell(Look::Failed, link(runs[from].column, Some(row.name)).as_deref())),
+                [Sign::Failed] => {
+                    @let look = if runs[from].counts() { Look::Failed } else { Look::Lost };
+                    (cell(look, link(runs[from].column, Some(row.name)).as_deref()))
+                }
                 [sign] => (cell(look(*sign), None)),
                 _ => td class=(look(part[0]).class()) colspan=(part.len()) {
                     i { (look(part[0]).word()) " " (words::times(part.len())) }

@@ -1,0 +1,122 @@
+//! Writes the results of many nights, to look at a large grid and to measure it:
+//! `cargo run -p multibeam-grid --example nights -- DIRECTORY RUNS TARGETS`
+//!
+//! The tests have the names and usual durations of real conformance tests, and the real scheduler runs them in virtual
+//! time. The failures are made up.
+#![allow(clippy::unwrap_used, reason = "a tool for developers")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use multibeam_conformance::catalog::{Catalog, Test};
+use multibeam_forecast::{ClusterScene, Costs, Draw, Scene, TargetScene, play};
+use multibeam_history::{Durations, History};
+use multibeam_model::plan::{GroupPlan, TargetPlan};
+use multibeam_model::run::Concurrency;
+use multibeam_model::{ClusterId, GroupId, TargetId};
+use serde_json::{Value, json};
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+struct Nights {
+    tests: Vec<Test>,
+    scene: Scene,
+    draw: Draw,
+}
+
+fn main() {
+    let mut args = std::env::args().skip(1);
+    let results = PathBuf::from(args.next().expect("a directory for the results"));
+    let mut number = |usual: u32| args.next().map_or(usual, |it| it.parse().unwrap());
+    let (runs, targets) = (number(200), number(1).min(9) as usize);
+    let list = Catalog::built_in(Catalog::built_in_minors().into_iter().max().unwrap()).unwrap();
+    let mut tests: Vec<Test> = list.tests().take(450).cloned().collect();
+    tests.sort_by_key(|test| test.has_tag("Serial"));
+    let mut nights = Nights { scene: scene(&tests), tests, draw: Draw(1) };
+    let midnight = Timestamp::from_second(Timestamp::now().as_second() / 86_400 * 86_400).unwrap();
+    for age in 0..runs {
+        let started = midnight - DAY * age;
+        let run = started.strftime("%Y%m%d-%H%M%S-0000").to_string();
+        let directory = results.join(&run);
+        let targets: Vec<Value> =
+            (0..targets).map(|at| nights.target(&directory, at, age, started)).collect();
+        let summary = json!({
+            "format": 1, "run": run, "name": "nightly", "notCertifiable": [], "started": started.to_string(),
+            "ended": targets.iter().map(|it| it["ended"].as_str()).max(),
+            "verdict": targets.iter().map(|it| it["verdict"].as_str()).min(),
+            "resumed": [], "seed": 1, "matrixJunit": false, "targets": targets, "cleaned": [],
+        });
+        fs::write(directory.join("run.json"), summary.to_string()).unwrap();
+    }
+}
+
+/// One cluster with eight processes.
+fn scene(tests: &[Test]) -> Scene {
+    let durations = Durations::of(&History::default(), &BTreeMap::new());
+    let groups = (0..).zip(tests).map(|(id, test)| GroupPlan {
+        id: GroupId(id),
+        serial: test.has_tag("Serial"),
+        reports: 1,
+        expected: durations.expect(&test.text),
+        twin: None,
+        avoid_first: false,
+        limit: None,
+        tag_limits: Vec::new(),
+    });
+    let plan = TargetPlan { target: TargetId(0), groups: groups.collect() };
+    let (name, clusters) = ("target".to_owned(), vec![ClusterId(0)]);
+    Scene {
+        targets: vec![TargetScene { name, clusters, plan, spread: BTreeMap::new() }],
+        clusters: vec![ClusterScene::new("cluster", 8)],
+        costs: Costs::default(),
+        concurrency: Concurrency::default(),
+    }
+}
+
+impl Nights {
+    /// Writes the report of a target in the run of `age` days ago, and gives its summary.
+    fn target(&mut self, run: &Path, at: usize, age: u32, started: Timestamp) -> Value {
+        let (cni, mode) =
+            (["calico", "cilium", "flannel"][at / 3], ["ipvs", "iptables", "nftables"][at % 3]);
+        let name = format!("{cni}-{mode}");
+        let groups = self.scene.targets[0].plan.groups.iter();
+        let takes =
+            groups.map(|it| ((TargetId(0), it.id), it.expected.mul_f64(self.draw.log_normal(0.2))));
+        let course = play(&self.scene, &takes.collect()).unwrap();
+        let is_broken = age > 0 && self.draw.unit() < 0.02;
+        let time = |after: Duration| (started + after).to_string();
+        let specs = course.bars.iter().map(|bar| {
+            let (text, chance) = (&self.tests[bar.group.0 as usize].text, self.draw.unit());
+            let message = match bar.group.0 {
+                _ if is_broken && chance < 0.8 => "etcdserver: request timed out",
+                _ if mode == "ipvs" && age < 4 && text.contains("session affinity") => "the requests of one client went to 3 endpoints",
+                50 if (8..14).contains(&age) => "the webhook was not called",
+                test if test % 97 == 3 && chance < 0.05 => "timed out waiting for the pod to be ready",
+                _ => "",
+            };
+            json!({
+                "LeafNodeType": "It", "LeafNodeText": text, "ParallelProcess": bar.process.number.0,
+                "StartTime": time(bar.from), "EndTime": time(bar.to), "RunTime": bar.length().as_nanos(),
+                "State": if message.is_empty() { "passed" } else { "failed" }, "Failure": {"Message": message},
+            })
+        });
+        let specs: Vec<Value> = specs.collect();
+        let has_failed = specs.iter().any(|spec| spec["State"] == "failed");
+        fs::create_dir_all(run.join(&name)).unwrap();
+        let report = json!([{"SuiteDescription": "Kubernetes e2e suite", "SpecReports": specs}]);
+        fs::write(run.join(&name).join("report.json"), report.to_string()).unwrap();
+        json!({
+            "name": name, "dir": name, "labels": {"cni": cni, "kube-proxy": mode}, "clusters": [name],
+            "verdict": if has_failed { "failed" } else { "passed" },
+            "started": time(Duration::ZERO), "ended": time(course.end()),
+            "suite": {
+                "digest": "", "catalogDigest": "", "ginkgo": "2.34.0", "arguments": [],
+                "version": if age < 4 { "v1.37.1" } else { "v1.37.0" },
+            },
+            "failures": [], "sessions": [], "lostAttempts": [],
+        })
+    }
+}
