@@ -9,7 +9,7 @@ pub(crate) const SCRIPT: &str = include_str!("script/filter.js");
 /// selector. The text is kept in the address as `?id=text`.
 ///
 /// All text of a row counts, or only that of its elements with the attribute `data-find`. An element with
-/// the attribute `data-group` is hidden when all rows in it are.
+/// the attribute `data-group` is hidden when all rows in it are, and its value counts as text of each of them.
 #[must_use]
 pub fn filter(id: &str, label: &str, rows: &str) -> Markup {
     html! {

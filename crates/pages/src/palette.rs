@@ -35,7 +35,7 @@ pub(crate) fn css() -> String {
         let _ = write!(light, "--{name}:{on_light};");
         let _ = write!(dark, "--{name}:{on_dark};");
     }
-    format!(":root{{{light}}}\n@media (prefers-color-scheme:dark){{:root{{{dark}}}}}\n")
+    format!(":root{{{light}}}\n@media screen and (prefers-color-scheme:dark){{:root{{{dark}}}}}\n")
 }
 
 #[cfg(test)]

@@ -28,7 +28,8 @@ impl Column<'_> {
     }
 }
 
-/// A table. `rows` are `tr` elements; each begins with a `th scope="row"`, which stays in sight.
+/// A table. `rows` are `tr` elements; each begins with a `th scope="row"`, which stays in sight. With the class
+/// `short` it is a name that needs no wide column.
 #[must_use]
 pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
     let caption = visible(caption);

@@ -9,6 +9,7 @@ mod ticks;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::time::Duration;
 
 use maud::{Markup, PreEscaped, Render, html};
@@ -21,6 +22,10 @@ pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");
 
 /// Pixels of a row.
 const ROW: usize = 14;
+
+/// Pixels of a row with a plan below its bars, and the middle of that.
+const ROW_WITH_PLAN: usize = 22;
+const PLAN: usize = 16;
 
 /// Characters of a bar's text.
 const TEXT: usize = 500;
@@ -58,6 +63,8 @@ pub struct Row<'a> {
     pub name: String,
     /// What ran, in any order.
     pub bars: Vec<Bar<'a>>,
+    /// When something should have run, in order. It is a thin line below the bars.
+    pub planned: Vec<Range<Duration>>,
 }
 
 /// One thing that ran.
@@ -174,6 +181,15 @@ impl Timeline<'_> {
                             span data-kind=(class) { (word) }
                         }
                     }
+                    @if self.lanes.iter().any(Lane::has_plan) {
+                        li { svg aria-hidden="true" { g.bars { path d="M0 7h22" {} } } "planned" }
+                    }
+                    @if let Some(mark) = self.lanes.iter().flat_map(|lane| &lane.marks).next() {
+                        li {
+                            svg aria-hidden="true" { rect.mark.(mark.state.class()) width="22" height="14" {} }
+                            "trouble on the cluster"
+                        }
+                    }
                 }
                 fieldset.zoom {
                     legend { "Scale" }
@@ -230,21 +246,26 @@ impl Mark<'_> {
 }
 
 impl Lane<'_> {
+    fn has_plan(&self) -> bool {
+        self.rows.iter().any(|row| !row.planned.is_empty())
+    }
+
     fn draw(&self, end: Duration, width: u64, texts: &mut Texts) -> Markup {
-        let height = self.rows.len() * ROW;
+        let step = if self.has_plan() { ROW_WITH_PLAN } else { ROW };
+        let height = self.rows.len() * step;
         let names: Vec<String> = self.rows.iter().map(|row| line(&row.name, 12)).collect();
         html! {
             p.lane { span { (visible(self.name)) " " span.muted { (visible(&self.note)) } } }
-            div.names aria-hidden="true" { (names.join("\n")) }
+            div.names.with-plan[self.has_plan()] aria-hidden="true" { (names.join("\n")) }
             svg.rows viewBox={ "0 0 " (width) " " (height) } height=(height) preserveAspectRatio="none"
                 role="group" aria-label=(visible(self.name))
             {
                 (ticks::lines(end))
                 @for mark in &self.marks { (mark.draw(width)) }
                 @for (at, row) in self.rows.iter().enumerate() {
-                    g.bars transform={ "translate(0 " (at * ROW) ")" }
+                    g.bars transform={ "translate(0 " (at * step) ")" }
                         data-name={ (visible(self.name)) ", process " (names[at]) }
-                    { (row.draw(width, texts)) }
+                    { (row.draw(width, texts)) (row.plan(width)) }
                 }
             }
         }
@@ -252,6 +273,18 @@ impl Lane<'_> {
 }
 
 impl Row<'_> {
+    /// Two paths that take turns, so that neighbours have different shades.
+    fn plan(&self, width: u64) -> Markup {
+        let mut paths = [String::new(), String::new()];
+        for (at, planned) in self.planned.iter().enumerate() {
+            let (from, to) = (tenths(planned.start), tenths(planned.end).min(width));
+            if from < to {
+                let _ = write!(paths[at % 2], "M{from} {PLAN}h{}", to - from);
+            }
+        }
+        html! { @for steps in paths.iter().filter(|it| !it.is_empty()) { path d=(steps) {} } }
+    }
+
     fn draw(&self, width: u64, texts: &mut Texts) -> Markup {
         let mut bars: Vec<&Bar<'_>> = self.bars.iter().collect();
         bars.sort_by_key(|bar| (bar.from, bar.to));

@@ -1,6 +1,9 @@
 //! What the page of a run is made from.
 
+use std::collections::BTreeMap;
+
 use multibeam_compare::input::{Run as Outcomes, Target as TargetOutcomes};
+use multibeam_model::timeline::Timeline;
 use multibeam_results::RunJson;
 
 use crate::reading::Reported;
@@ -10,6 +13,8 @@ use crate::reading::Reported;
 pub struct Run {
     /// Its summary.
     pub summary: RunJson,
+    /// Its plan and when things went wrong; empty if that is not known.
+    pub timeline: Timeline,
     /// What is known of its targets, in the order of the summary.
     pub targets: Vec<Target>,
     /// The outcomes of earlier runs, which show since when something fails.
@@ -27,6 +32,8 @@ pub struct Target {
     pub certificate: Option<Certificate>,
     /// The version of Kubernetes that its suite belongs to, if that is known.
     pub version: Option<String>,
+    /// The tag of that version in Kubernetes' repository.
+    pub tag: Option<String>,
 }
 
 /// Commands that users can paste into a shell. Each ends where the name of a spec follows.
@@ -62,6 +69,17 @@ pub struct Certificate {
     pub passed: Option<usize>,
     /// What is wrong, the most serious first.
     pub problems: Vec<Problem>,
+    /// The list of conformance tests, by their texts with single spaces.
+    pub listed: BTreeMap<String, Listed>,
+}
+
+/// What the list of conformance tests says about one of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// The release that promoted it; empty if it is unknown.
+    pub since: String,
+    /// What it demands of a cluster; empty if it is unknown.
+    pub description: String,
 }
 
 /// A broken rule.

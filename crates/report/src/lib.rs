@@ -9,6 +9,7 @@
 pub mod causes;
 pub mod foreign;
 pub mod input;
+pub mod junit;
 pub mod log;
 pub mod moments;
 pub mod page;

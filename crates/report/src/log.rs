@@ -78,8 +78,7 @@ pub(crate) fn steps(report: &SpecReport) -> (Vec<Step>, usize) {
 }
 
 /// The events that the spec has printed, and how many more there are.
-pub(crate) fn events(report: &SpecReport) -> (Vec<Event>, usize) {
-    let output = &report.captured_ginkgo_writer_output;
+pub(crate) fn events(output: &str) -> (Vec<Event>, usize) {
     let mut found = EVENT.captures_iter(output).map(|found| Event {
         at: found["at"].to_owned(),
         object: found["object"].to_owned(),
@@ -129,7 +128,7 @@ fn place(text: &str, offset: i64, cursor: usize) -> usize {
 }
 
 /// Adds lines, without colours and without the rest of long ones.
-fn push(to: &mut String, text: &str) {
+pub(crate) fn push(to: &mut String, text: &str) {
     if !to.is_empty() && !to.ends_with('\n') && !text.is_empty() {
         to.push('\n');
     }
@@ -227,7 +226,7 @@ mod tests {
         let report = report(
             r#"{"CapturedGinkgoWriterOutput":"I0101 00:00:00.1 7 dump.go:53] At 2026-01-01 00:00:00 +0000 UTC - event for web-0: {kubelet node-1} Failed: no: image\nI0101 x] At 2026-01-01 00:00:01 +0000 UTC - event for web-0: {default-scheduler } Scheduled: ok\n"}"#,
         );
-        let (events, more) = events(&report);
+        let (events, more) = events(&report.captured_ginkgo_writer_output);
         assert_eq!((events.len(), more), (2, 0));
         let expected = Event {
             at: "2026-01-01 00:00:00 +0000 UTC".to_owned(),

@@ -6,7 +6,7 @@ use multibeam_compare::input::Target;
 use multibeam_compare::message::{normalise, without_colours};
 use multibeam_compare::report::{add, conclude, name};
 use multibeam_ginkgo::report::{
-    Location, NodeType, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
+    Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
 };
 use multibeam_ginkgo::spec::SpecState;
 use serde_json::value::RawValue;
@@ -129,17 +129,13 @@ impl Reading {
         self.position += 1;
         let read = SpecSummary::parse(raw.get().as_bytes()).and_then(|summary| {
             self.add(&summary, position);
-            match summary.state.is_failure() {
-                true => SpecReport::parse(raw.get().as_bytes()).map(Some),
-                false => Ok(None),
+            if summary.state.is_failure() {
+                self.add_failure(name(&summary), &SpecReport::parse(raw.get().as_bytes())?);
             }
+            Ok(())
         });
-        match read {
-            Ok(None) => {}
-            Ok(Some(report)) => self.add_failure(&report),
-            Err(error) => {
-                self.error.get_or_insert(error);
-            }
+        if let Err(error) = read {
+            self.error.get_or_insert(error);
         }
     }
 
@@ -166,13 +162,13 @@ impl Reading {
         self.reported.ran.push(ran);
     }
 
-    fn add_failure(&mut self, report: &SpecReport) {
+    fn add_failure(&mut self, name: String, report: &SpecReport) {
         let failure = &report.failure;
         let is_new = self.messages.insert(normalise(&failure.message));
         let with_log = self.logs < MANY_LOGS || is_new && self.logs < 2 * MANY_LOGS;
         let at = &failure.timeline_location.time;
         let mut found = Failure {
-            name: name_of(report),
+            name,
             state: report.state.to_string(),
             message: message(report),
             place: place(&failure.location),
@@ -184,22 +180,11 @@ impl Reading {
         };
         if with_log {
             (found.steps, found.more_steps) = steps(report);
-            (found.events, found.more_events) = events(report);
+            (found.events, found.more_events) = events(&report.captured_ginkgo_writer_output);
             found.log = log(report);
             self.logs += found.log.len();
         }
         self.reported.failures.push(found);
-    }
-}
-
-fn name_of(report: &SpecReport) -> String {
-    let text = multibeam_ginkgo::spec::match_text(
-        &report.container_hierarchy_texts,
-        &report.leaf_node_text,
-    );
-    match report.leaf_node_type {
-        NodeType::It => text,
-        node => format!("[{node}] {text}").trim_end().to_owned(),
     }
 }
 

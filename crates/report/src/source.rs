@@ -3,24 +3,6 @@
 /// The repository.
 const REPOSITORY: &str = "https://github.com/kubernetes/kubernetes/blob";
 
-/// The tag of a suite's version. Builds of vendors add something to it: `v1.36.2+k3s1`, `v1.36.2-gke.100`.
-#[must_use]
-pub fn tag(version: &str) -> Option<String> {
-    let version = version.trim().strip_prefix('v')?;
-    let end = version.find(['-', '+']).unwrap_or(version.len());
-    let (numbers, rest) = version.split_at(end);
-    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    if numbers.split('.').count() != 3 || !numbers.split('.').all(is_number) {
-        return None;
-    }
-    let early = ["-alpha.", "-beta.", "-rc."].into_iter().find_map(|word| {
-        let number: String =
-            rest.strip_prefix(word)?.chars().take_while(char::is_ascii_digit).collect();
-        is_number(&number).then(|| format!("{word}{number}"))
-    });
-    Some(format!("v{numbers}{}", early.unwrap_or_default()))
-}
-
 /// The address of a place such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in
 /// Kubernetes' repository.
 #[must_use]
@@ -47,21 +29,6 @@ pub fn address(place: &str, tag: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn builds_of_vendors_have_the_tag_that_they_are_based_on() {
-        for (version, expected) in [
-            ("v1.36.2", Some("v1.36.2")),
-            ("v1.36.2+k3s1", Some("v1.36.2")),
-            ("v1.36.2-gke.100", Some("v1.36.2")),
-            ("v1.38.0-beta.1.23+abc", Some("v1.38.0-beta.1")),
-            ("v1.36", None),
-            ("devel", None),
-            ("v1.36.x", None),
-        ] {
-            assert_eq!(tag(version).as_deref(), expected, "{version}");
-        }
-    }
 
     #[test]
     fn only_files_of_kubernetes_have_an_address() {

@@ -29,7 +29,7 @@ pub struct Lane<'a> {
     pub process: u32,
     /// What it ran, in order.
     pub ran: Vec<&'a Ran>,
-    /// What was lost with it. It is not known when these began.
+    /// What was lost with it.
     pub lost: Vec<&'a LostAttemptJson>,
 }
 

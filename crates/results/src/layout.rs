@@ -8,6 +8,9 @@ pub const RUN_JSON: &str = "run.json";
 /// The page of a run, which shows its failures and what ran when.
 pub const PAGE: &str = "index.html";
 
+/// The plan of a run and when things went wrong, as its coordinator has seen it.
+pub const TIMELINE: &str = "timeline.json";
+
 /// One JUnit file for all targets of a run, if the run file asks for it.
 pub const MATRIX_JUNIT: &str = "junit_matrix.xml";
 

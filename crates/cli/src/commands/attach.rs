@@ -38,13 +38,12 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
             let found = RunResults::open(results, Some(&served.run))?;
             let end = end_status(&found.summary, &status);
             let place = RunAt::Here(results);
-            let page = report::written(&found.directory);
-            let page = page.as_deref();
+            let written = report::written(&found);
             print_text(&end::text(
                 &end,
                 &found.summary,
                 &found.directory,
-                page,
+                &written,
                 place,
                 style(color),
             ))?;

@@ -11,6 +11,7 @@ use crate::results::find::{Found, look};
 use crate::results::paste::RunAt;
 use crate::results::read::RunResults;
 use crate::results::stored::Stored;
+use crate::results::timeline;
 use crate::running::end;
 use crate::terminal::{now, print_text, style};
 
@@ -21,6 +22,7 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
     let (written, directory, served) = match look(&args.location, args.run.as_deref()).await? {
         Found::Served(served) => {
             let directory = directory_of(&served.run);
+            timeline::fetch(&served, &directory).await;
             (fetch_all(&served.results, &served.run, &directory).await, directory, true)
         }
         // The run was done by services, which have its ledger. Only the files that were written are here.
@@ -45,7 +47,7 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         Some(_) => RunAt::There(&args.location),
         None => RunAt::Here(args.location.results()),
     };
-    let page = report::add(&directory, args.location.results(), place);
+    let written = report::add(&directory, args.location.results(), place);
     let text = if args.json {
         serde_json::to_string_pretty(&found).or_fail(Exit::ENVIRONMENT)? + "\n"
     } else {
@@ -53,7 +55,7 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         if served && found.ended.is_none() {
             status.updated = now();
         }
-        end::text(&status, &found, &directory, page.as_deref(), place, style(color))
+        end::text(&status, &found, &directory, &written, place, style(color))
     };
     print_text(&text)?;
     Ok(Exit::SUCCESS)

@@ -1,10 +1,13 @@
 //! Whether results prove conformance, as `multibeam verify` says it.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use multibeam_conformance::catalog::{Catalog, Test};
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
 use multibeam_conformance::{Checked, Evidence, Request, Verdict, input, verify};
-use multibeam_report::input::{Answer, Certificate, Problem};
+use multibeam_model::spec_text::squeeze;
+use multibeam_report::input::{Answer, Certificate, Listed, Problem};
 
 use crate::certification::releases::today;
 use crate::error::CliError;
@@ -17,10 +20,13 @@ pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, CliError>
     if !place.exists() {
         return Ok(None);
     }
-    let found = input::collect(&[place.to_owned()])?;
-    let evidence = found.iter().find(|evidence| is_about_conformance(evidence));
+    Ok(input::collect(&[place.to_owned()])?.iter().find_map(proven))
+}
+
+/// What results prove; `None` if no conformance test ran.
+pub(super) fn proven(evidence: &Evidence) -> Option<Certificate> {
     let request = Request { today: Some(today()), ..Request::default() };
-    Ok(evidence.map(|evidence| told(&verify(evidence, &request))))
+    is_about_conformance(evidence).then(|| told(evidence, &verify(evidence, &request)))
 }
 
 /// Whether a conformance test ran. A file that cannot be read could have some.
@@ -34,7 +40,7 @@ fn is_about_conformance(evidence: &Evidence) -> bool {
     }
 }
 
-fn told(checked: &Checked) -> Certificate {
+fn told(evidence: &Evidence, checked: &Checked) -> Certificate {
     let mut problems: Vec<Problem> = checked.outcomes.iter().filter_map(problem).collect();
     problems.sort_by_key(|problem| !problem.counts);
     Certificate {
@@ -47,7 +53,21 @@ fn told(checked: &Checked) -> Certificate {
         required: checked.required,
         passed: checked.passed,
         problems,
+        listed: listed(evidence, checked),
     }
+}
+
+/// What the list beside the results says about its tests, or else the built-in one.
+fn listed(evidence: &Evidence, checked: &Checked) -> BTreeMap<String, Listed> {
+    let built_in = || Catalog::built_in(checked.claim?.minor);
+    let Some(list) = evidence.read_required().cloned().or_else(built_in) else {
+        return BTreeMap::new();
+    };
+    let entry = |test: &Test| Listed {
+        since: test.promoted().map(|minor| minor.to_string()).unwrap_or_default(),
+        description: list.description(test).to_owned(),
+    };
+    list.tests().map(|test| (squeeze(&test.text), entry(test))).collect()
 }
 
 fn problem(outcome: &Outcome) -> Option<Problem> {
@@ -103,5 +123,10 @@ mod tests {
         std::fs::write(place.path().join("junit_01.xml"), junit).unwrap();
         let found = certificate(place.path()).unwrap().unwrap();
         assert_ne!(found.answer, Answer::Yes);
+        let list = "- codename: '[sig-a]  b [Conformance]'\n  release: v1.9, v1.18\n  description: It MUST.";
+        std::fs::write(place.path().join("conformance.yaml"), list).unwrap();
+        let found = certificate(place.path()).unwrap().unwrap();
+        let listed = &found.listed["[sig-a] b [Conformance]"];
+        assert_eq!((&*listed.since, &*listed.description), ("v1.9", "It MUST."));
     }
 }

@@ -3,11 +3,13 @@
 mod certificate;
 mod others;
 mod own;
+mod written;
 
 use std::path::{Path, PathBuf};
 
 use multibeam_report::page::page;
 use multibeam_results::layout::PAGE;
+pub(crate) use written::Written;
 
 use crate::error::CliError;
 use crate::files::write_file;
@@ -42,24 +44,24 @@ pub(crate) fn write(
 
 /// Writes the page of a run that has just ended. The run is not worse without it, so the user only gets a note if
 /// that fails. `place` is where commands find the run, and `results` has earlier runs.
-pub(crate) fn add(directory: &Path, results: &Path, place: RunAt<'_>) -> Option<PathBuf> {
+pub(crate) fn add(directory: &Path, results: &Path, place: RunAt<'_>) -> Written {
     let path = directory.join(PAGE);
-    let found = RunResults::of(directory)?;
-    let written = own::input(found, results, place)
-        .and_then(|input| write_file(&path, page(&input).as_bytes()));
-    match written {
-        Ok(()) => Some(path),
+    let Some(found) = RunResults::of(directory) else { return Written::default() };
+    let input = own::input(found.clone(), results, place)
+        .and_then(|input| write_file(&path, page(&input).as_bytes()).map(|()| input));
+    match input {
+        Ok(input) => Written::of(input, path),
         Err(error) => {
             let _ = error.print_now();
             note("the run has no page (hint: `multibeam report` writes it)");
-            None
+            Written::read(&found, None)
         }
     }
 }
 
-/// The page of a run, if it was written.
-pub(crate) fn written(directory: &Path) -> Option<PathBuf> {
-    Some(directory.join(PAGE)).filter(|path| path.is_file())
+/// What another program has written at the end of a run.
+pub(crate) fn written(found: &RunResults) -> Written {
+    Written::read(found, Some(found.directory.join(PAGE)).filter(|path| path.is_file()))
 }
 
 /// The page of the run in a directory, without writing it.

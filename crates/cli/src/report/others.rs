@@ -1,16 +1,23 @@
 //! What the page of another tool's results shows.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
+use multibeam_conformance::Evidence;
+use multibeam_conformance::log::Component;
+use multibeam_images::release_of;
+use multibeam_model::timeline::Timeline;
 use multibeam_report::foreign::{reported, summary};
 use multibeam_report::input::{Run, Target};
-use multibeam_report::reading::read;
+use multibeam_report::junit::add_details;
+use multibeam_report::reading::{Reported, read};
 
-use super::certificate::certificate;
+use super::certificate::proven;
 use crate::error::{CliError, Exit};
-use crate::results::outcomes::{is_foreign, outcomes};
+use crate::results::foreign;
+use crate::results::outcomes::is_foreign;
 
 /// Whether a path exists and is not a run of Multibeam.
 pub(super) fn is_other(results: &Path, path: &Path) -> bool {
@@ -35,20 +42,40 @@ pub(super) fn input(path: &Path) -> Result<Run, CliError> {
         let targets = all.into_iter().map(|reported| Target { reported, ..Target::default() });
         return Ok(Run {
             summary,
+            timeline: Timeline::default(),
             targets: targets.collect(),
             earlier: Vec::new(),
             commands: None,
         });
     }
-    let found = outcomes(Path::new("."), Some(&name))?;
+    let (found, evidence) = foreign::with_evidence(path)?;
     let all: Vec<_> = found.targets.into_iter().map(reported).collect();
     let summary = summary(&name, found.started, &all);
-    // A place with several directories of results has one certificate for each, which `verify` shows.
-    let mut proven = if all.len() == 1 { certificate(path)? } else { None };
-    let targets = all.into_iter().map(|reported| Target {
+    let targets = all.into_iter().zip(&evidence).map(|(reported, it)| target(reported, it));
+    Ok(Run {
+        targets: targets.collect(),
+        summary,
+        timeline: Timeline::default(),
+        earlier: Vec::new(),
+        commands: None,
+    })
+}
+
+/// A target with what its files say beyond the outcomes.
+fn target(mut reported: Reported, evidence: &Evidence) -> Target {
+    let cases = evidence.read_junit().into_iter().flat_map(|(_, junit)| &junit.cases);
+    let printed = cases.filter_map(|case| Some((foreign::name(case), case.printed.as_ref()?)));
+    let printed: BTreeMap<_, _> = printed.collect();
+    for failure in &mut reported.failures {
+        if let Some(it) = printed.get(&failure.name) {
+            add_details(failure, &it.failure.text, &it.output.text, it.output.left_out);
+        }
+    }
+    let version = foreign::version(evidence, Component::Suite);
+    Target {
         reported,
-        version: proven.as_ref().map(|proven| proven.release.clone()),
-        certificate: proven.take(),
-    });
-    Ok(Run { targets: targets.collect(), summary, earlier: Vec::new(), commands: None })
+        certificate: proven(evidence),
+        version: version.map(str::to_owned),
+        tag: version.and_then(release_of),
+    }
 }

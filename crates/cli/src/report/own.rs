@@ -3,6 +3,7 @@
 use std::io::BufReader;
 use std::path::Path;
 
+use multibeam_images::release_of;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::reading::{Reported, read};
 use multibeam_results::TargetJson;
@@ -13,6 +14,7 @@ use crate::error::{CliError, Exit};
 use crate::results::outcomes::earlier;
 use crate::results::paste::{RunAt, command};
 use crate::results::read::RunResults;
+use crate::results::timeline;
 
 /// Reads the results of a run. `results` has earlier runs, which show since when something fails.
 ///
@@ -21,10 +23,12 @@ use crate::results::read::RunResults;
 pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Result<Run, CliError> {
     let mut targets = Vec::new();
     for target in &found.summary.targets {
+        let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
         targets.push(Target {
             reported: reported(&found, target)?,
             certificate: certificate(&found.directory.join(&target.dir))?,
-            version: target.suite.as_ref().and_then(|suite| suite.version.clone()),
+            tag: version.as_deref().and_then(release_of),
+            version,
         });
     }
     let has_failed = targets.iter().any(|target| !target.reported.failures.is_empty());
@@ -32,10 +36,15 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
     let run = &found.summary.run;
     let of = |words: &[&str]| command(words, place) + " --spec";
     let commands = Commands { again: of(&["run", "--rerun-failed", run]), log: of(&["logs", run]) };
-    Ok(Run { summary: found.summary, targets, earlier, commands: Some(commands) })
+    let timeline = timeline::read(&found.directory, run);
+    Ok(Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) })
 }
 
-fn reported(found: &RunResults, target: &TargetJson) -> Result<Reported, CliError> {
+/// Reads the report of a target.
+///
+/// # Errors
+/// When it cannot be read.
+pub(super) fn reported(found: &RunResults, target: &TargetJson) -> Result<Reported, CliError> {
     let file = match found.file(target, REPORT) {
         Ok((file, _)) => file,
         // It was never discovered.

@@ -3,13 +3,13 @@
 pub(crate) mod export;
 pub(crate) mod fetch;
 pub(crate) mod find;
-mod foreign;
+pub(crate) mod foreign;
 pub(crate) mod list;
 pub(crate) mod outcomes;
 pub(crate) mod past;
 pub(crate) mod paste;
 pub(crate) mod read;
-pub(crate) mod reasons;
 pub(crate) mod rerun;
 pub(crate) mod status;
 pub(crate) mod stored;
+pub(crate) mod timeline;

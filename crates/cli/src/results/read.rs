@@ -10,7 +10,7 @@ use super::find::find;
 use crate::error::CliError;
 
 /// A run's results.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RunResults {
     /// Where they are.
     pub(crate) directory: PathBuf,

@@ -8,10 +8,9 @@ use multibeam_results::RunJson;
 use multibeam_results::status::end_status;
 
 use crate::error::{CliError, Exit};
-use crate::report;
+use crate::report::{self, Written};
 use crate::results::fetch::FetchError;
 use crate::results::paste::{RunAt, command};
-use crate::results::reasons::reasons;
 use crate::terminal::{Style, note, print_text, shown_path};
 use crate::view::{Look, Reason, Reported, full_summary};
 
@@ -34,10 +33,10 @@ pub(super) fn show(
     look: Look,
 ) -> Result<Exit, CliError> {
     // Others may want the page, even if nobody reads the summary.
-    let page = report::add(directory, directory.parent().unwrap_or(Path::new(".")), place);
+    let written = report::add(directory, directory.parent().unwrap_or(Path::new(".")), place);
     if !look.json {
         let end = end_status(found, watched);
-        print_text(&text(&end, found, directory, page.as_deref(), place, look.style()))?;
+        print_text(&text(&end, found, directory, &written, place, look.style()))?;
     }
     warn_of_mode(found.mode.as_ref());
     Ok(watched.verdict.map_or(Exit::INCOMPLETE, Exit::from))
@@ -49,27 +48,27 @@ pub(crate) fn text(
     status: &RunStatus,
     found: &RunJson,
     directory: &Path,
-    page: Option<&Path>,
+    written: &Written,
     place: RunAt<'_>,
     style: Style,
 ) -> String {
     let rerun = ["run", "--rerun-failed", &found.run];
     let mut reported = Reported::default();
     for (index, target) in found.targets.iter().enumerate() {
-        for (spec, failure) in reasons(directory, target) {
+        for (spec, failure) in written.failures(index, target) {
             let reason = Reason {
-                message: failure.message(),
-                place: failure.place(),
-                again: command(&[&rerun[..], &["--spec", &spec]].concat(), place),
+                message: failure.message.clone(),
+                place: failure.place.clone(),
+                again: command(&[&rerun[..], &["--spec", spec]].concat(), place),
             };
-            reported.reasons.insert((index, spec), reason);
+            reported.reasons.insert((index, spec.to_owned()), reason);
         }
     }
     if !reported.reasons.is_empty() {
         reported.logs = command(&["logs", &found.run, "--failed"], place);
         reported.again = command(&rerun, place);
     }
-    let page = page.map(|page| shown_path(&page.to_string_lossy()).into_owned());
+    let page = written.page.as_ref().map(|page| shown_path(&page.to_string_lossy()).into_owned());
     reported.page = page.unwrap_or_default();
     let directory = directory.to_string_lossy();
     full_summary(status, &reported, Some(&shown_path(&directory)), style)

@@ -14,6 +14,7 @@ use crate::error::{CliError, Exit};
 use crate::history::LocalHistory;
 use crate::results::fetch::fetch_all;
 use crate::results::paste::{RunAt, command};
+use crate::results::timeline;
 use crate::services::embedded::{Embedded, Start};
 use crate::terminal::say;
 use crate::view::Look;
@@ -51,6 +52,7 @@ pub(super) async fn run_here(
     let files = fetch_all(&served.results, run, directory.path());
     let brought_in = match followed.flatten() {
         Ok(status) => {
+            timeline::fetch(served, directory.path()).await;
             let all = async { (status, embedded.lessons().await, files.await) };
             embedded.unless_it_fails(all).await.map_err(|error| {
                 let hint = "the run has ended: fix this, then write its files with";

@@ -15,6 +15,7 @@ use crate::audit::spool::Spool;
 use crate::error::{CliError, Exit};
 use crate::results::fetch::fetch_all;
 use crate::results::paste::RunAt;
+use crate::results::timeline;
 use crate::services::connect::find_active;
 use crate::services::served::Served;
 use crate::terminal::say;
@@ -36,6 +37,7 @@ pub(super) async fn follow_there(
     let directory = results.join(&served.run);
     let spool = Spool::start(&directory).await?;
     let status = follow(served, look, CtrlC::Cancels).await?;
+    timeline::fetch(served, &directory).await;
     let written = fetch_all(&served.results, &served.run, &directory).await;
     let summary = written.map_err(|error| unwritten(&error, &served.run))?;
     spool.close(status.verdict.is_some()).await;

@@ -24,7 +24,7 @@ fn the_page_of_a_run_is_in_its_directory_and_knows_earlier_runs() {
         "new: passed in 1 earlier run",
         "kube-proxy=ipvs",
         "multibeam run --rerun-failed 20260101-000100-bbbb --spec serves",
-        "not a run of conformance tests",
+        "No conformance test ran",
     ] {
         assert!(page.contains(part), "{part}: {page}");
     }
@@ -58,6 +58,27 @@ fn the_page_of_other_results_is_beside_them() {
         2,
         "nothing was added there"
     );
+}
+
+#[test]
+fn a_junit_file_of_kubernetes_has_the_message_the_place_and_the_log() {
+    let home = tempfile::tempdir().unwrap();
+    let failed = "[FAILED] no pod&#xA;In [It] at: test/e2e/a.go:15 @ 01/01/26 00:00:01&#xA;";
+    let junit = format!(
+        "<testsuites><testsuite><testcase name=\"[It] [sig-a] x [sig-a]\"><failure message=\"\">{failed}</failure>\
+         <system-err>&gt; Enter [It] x - test/e2e/a.go:9 @ 01/01/26&#xA;STEP: wait&#xA;{failed}\
+         At noon - event for web: {{kubelet}} Killing: stop</system-err></testcase></testsuite></testsuites>"
+    );
+    fs::write(home.path().join("junit_01.xml"), junit).unwrap();
+    fs::write(home.path().join("e2e.log"), "I0101 e2e.go:1] e2e test version: v1.36.2+k3s1\n")
+        .unwrap();
+    assert_eq!(run(home.path(), &[".", "-o", "page.html"]).0, 0);
+    let page = fs::read_to_string(home.path().join("page.html")).unwrap();
+    for part in
+        ["1. no pod<", "v1.36.2/test/e2e/a.go#L15", "a.go#L9", "STEP: wait", "stop (kubelet)"]
+    {
+        assert!(page.contains(part), "{part}: {page}");
+    }
 }
 
 #[test]

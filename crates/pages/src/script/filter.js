@@ -5,6 +5,7 @@ for (const filter of document.querySelectorAll('.filter')) {
   const words = (row) => {
     const parts = row.querySelectorAll('[data-find]');
     const texts = parts.length ? Array.from(parts, (part) => part.textContent) : [row.textContent];
+    texts.push(row.closest('[data-group]')?.dataset.group ?? '');
     return texts.join('\n').toLowerCase();
   };
   // The text of thousands of rows is read once, when it is needed.
@@ -23,6 +24,9 @@ for (const filter of document.querySelectorAll('.filter')) {
       if (group) groups.set(group, groups.get(group) || !row.hidden);
     }
     for (const [group, isShown] of groups) group.hidden = !isShown;
+    // Whoever has narrowed it down so far wants to read it, for example after a click in the grid.
+    const few = wanted.length && left <= 10 ? rows.filter(([row]) => !row.hidden) : [];
+    for (const [row] of few) row.closest('details')?.setAttribute('open', '');
     shown.textContent = wanted.length ? `${left} of ${rows.length}` : '';
   };
   const remember = () => {
@@ -36,14 +40,17 @@ for (const filter of document.querySelectorAll('.filter')) {
   input.value = new URL(location.href).searchParams.get(input.id) ?? '';
   if (input.value) apply();
   filter.hidden = document.querySelectorAll(filter.dataset.rows).length < 2;
-  // A link to a hidden row shows all rows again.
-  window.addEventListener('hashchange', () => {
-    const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+  // A link to a row opens it. If it is hidden, all rows are shown again.
+  const reveal = () => {
+    const target = document.getElementById(location.hash.slice(1));
+    if (target?.matches('details')) target.open = true;
     if (input.value && target?.closest('[hidden]')) {
       input.value = '';
       apply();
       remember();
       target.scrollIntoView();
     }
-  });
+  };
+  window.addEventListener('hashchange', reveal);
+  reveal();
 }

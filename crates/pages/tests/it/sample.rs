@@ -89,6 +89,7 @@ fn timeline(text: &str) -> Timeline<'_> {
         note: "12 processes".to_owned(),
         rows: (0..12)
             .map(|process| Row {
+                planned: Vec::new(),
                 name: (process + 1).to_string(),
                 bars: (0..100).map(|at| bar(process, at)).collect(),
             })

@@ -1,5 +1,7 @@
 //! Whether the results prove conformance.
 
+use std::collections::BTreeMap;
+
 use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visible};
 
 use super::Links;
@@ -10,25 +12,27 @@ use crate::input::{Answer, Certificate, Problem, Run};
 const MOST_FINDINGS: usize = 100;
 
 pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
-    let targets: Vec<(&str, &Certificate)> = run
-        .summary
-        .targets
-        .iter()
-        .zip(&run.targets)
-        .filter_map(|(summary, target)| Some((summary.name.as_str(), target.certificate.as_ref()?)))
-        .collect();
-    if targets.is_empty() {
-        return html! { p { "This is not a run of conformance tests, so there is nothing to certify." } };
+    if run.targets.iter().all(|target| target.certificate.is_none()) {
+        return html! {
+            p { "No conformance test ran, so there is nothing to certify." }
+            (others(run))
+        };
     }
+    let nothing = nothing();
+    let targets = run.summary.targets.iter().zip(&run.targets);
+    let targets: Vec<(&str, &Certificate)> = targets
+        .map(|(summary, target)| (&*summary.name, target.certificate.as_ref().unwrap_or(&nothing)))
+        .collect();
     let (answer, words) = whole(run, &targets);
     let rows = html! {
         @for (name, certificate) in &targets {
             tr {
-                th scope="row" { (visible(name)) }
+                th.short scope="row" { (visible(name)) }
                 td { (self::answer(certificate.answer)) }
                 td { (visible(&certificate.release)) }
                 td.number {
                     @match certificate.passed {
+                        Some(0) if certificate.required == 0 => "none",
                         Some(passed) => { (passed) " of " (certificate.required) },
                         None => "unknown",
                     }
@@ -46,9 +50,23 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
         (verdict(answer, &words))
         (table("What each target proves", &columns, &rows))
         @for (name, certificate) in &targets {
-            @for problem in &certificate.problems { (one(name, targets.len() > 1, problem, links)) }
+            @for (at, problem) in certificate.problems.iter().enumerate() {
+                (one((targets.len() > 1).then_some(name), problem, at == 0, links))
+            }
         }
         (others(run))
+    }
+}
+
+/// What a target proves in which no conformance test ran.
+fn nothing() -> Certificate {
+    Certificate {
+        answer: Answer::No,
+        release: String::new(),
+        required: 0,
+        passed: Some(0),
+        problems: Vec::new(),
+        listed: BTreeMap::new(),
     }
 }
 
@@ -64,7 +82,7 @@ fn whole(run: &Run, targets: &[(&str, &Certificate)]) -> (State, String) {
             true => (State::Passed, "Yes. All required tests passed.".to_owned()),
             false => (
                 State::Flaky,
-                "All required tests passed, but the run was not made for a certificate.".to_owned(),
+                "All required tests passed, but something else prevents a certificate.".to_owned(),
             ),
         };
     }
@@ -75,12 +93,12 @@ fn whole(run: &Run, targets: &[(&str, &Certificate)]) -> (State, String) {
         return (State::Failed, "No.".to_owned());
     }
     let mut parts = Vec::new();
-    for (word, names) in [("Yes for", yes), ("no for", no), ("unknown for", unknown)] {
+    for (word, names) in [("Yes for", yes), ("No for", no), ("Unknown for", unknown)] {
         if !names.is_empty() {
             parts.push(format!("{word} {}", list(&names)));
         }
     }
-    (State::Failed, parts.join("; ") + ".")
+    (State::Failed, parts.join(". ") + ".")
 }
 
 fn answer(answer: Answer) -> Markup {
@@ -91,12 +109,13 @@ fn answer(answer: Answer) -> Markup {
     }
 }
 
-fn one(target: &str, with_name: bool, problem: &Problem, links: &Links<'_>) -> Markup {
+/// Only the first problem of a target is open. The others mostly follow from it.
+fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_>) -> Markup {
     let number = problem.findings.len();
     html! {
-        details open[problem.counts && number <= 10] {
+        details open[is_first && problem.counts && number <= 10] {
             summary {
-                @if with_name { (visible(target)) ": " }
+                @if let Some(target) = target { (visible(target)) ": " }
                 (visible(&problem.title)) " (" (number) ")"
                 @if !problem.counts { span.muted { " does not prevent a certificate" } }
             }
@@ -121,20 +140,13 @@ fn linked(finding: &str, links: &Links<'_>) -> Markup {
     }
 }
 
-/// What the run itself says, except that its targets failed.
+/// What the run itself says.
 fn others(run: &Run) -> Markup {
     let summary = &run.summary;
-    let is_verdict = |reason: &&String| {
-        summary.targets.iter().any(|target| {
-            let verdict = target.verdict.map_or("has not ended".to_owned(), |it| it.to_string());
-            **reason == format!("{}: {verdict}", target.name)
-        })
-    };
-    let reasons: Vec<&String> =
-        summary.not_certifiable.iter().filter(|it| !is_verdict(it)).collect();
+    let reasons = &summary.not_certifiable;
     html! {
         @if !reasons.is_empty() {
-            p { "What else prevents a certificate:" }
+            p { "What prevents a certificate, according to the run:" }
             ul.problems { @for reason in reasons { li { (visible(reason)) } } }
         }
         @if !summary.notes.is_empty() {

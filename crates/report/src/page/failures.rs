@@ -21,52 +21,51 @@ const MOST_CAUSES: usize = 100;
 /// With no more failures than this, the details of each are open.
 const OPEN: usize = 2;
 
-/// How the failures compare with other targets and earlier runs.
-struct Comparisons(Option<Comparison>);
+/// About so many bytes of markup are around the name of a failure.
+const AROUND_NAME: usize = 120;
 
-pub(super) fn section(run: &Run, causes: &[Cause<'_>]) -> Markup {
+/// `others` is the size of the other sections in bytes.
+pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup {
     let members = causes.iter().map(|cause| cause.members.len()).sum::<usize>();
     if members == 0 {
         return html! { p { "Everything that ran has passed or skipped itself." } };
     }
-    let comparisons = Comparisons(compare(&[run.outcomes()], &run.earlier, None).ok());
-    let failures =
-        causes.iter().flat_map(|cause| &cause.members).map(|member| member.failures.len());
-    let mut room = Room::new(failures.sum());
-    let mut cards = Vec::new();
+    let comparison = compare(&[run.outcomes()], &run.earlier, None).ok();
+    let comparisons = by_name(comparison.as_ref());
+    let all = || causes.iter().flat_map(|cause| &cause.members);
+    let names: usize = all().map(|member| member.name.len() + AROUND_NAME).sum();
+    let mut room = Room::new(all().map(|member| member.failures.len()).sum(), others + names);
     let mut last = 0;
-    for (cause, number) in causes.iter().zip(1..).take(MOST_CAUSES) {
-        let mut content = about(run, cause).0;
-        content.push_str("<div class=\"failures\">");
-        for member in &cause.members {
-            let failing = comparisons.of(member.name);
-            let is_open = members <= OPEN;
+    let mut shown = |cause: &Cause<'_>, room: &mut Room, told: Option<&str>| {
+        let all = cause.members.iter().map(|member| {
             last += 1;
-            let shown =
-                details::member(run, cause, member, failing, (&id(last), is_open), &mut room);
-            content.push_str(&shown.0);
-        }
-        content.push_str("</div>");
+            let failing = comparisons.get(member.name).copied();
+            details::member(run, told, member, failing, (&id(last), members <= OPEN), room).0
+        });
+        PreEscaped(all.collect::<String>())
+    };
+    let mut cards = Vec::new();
+    for (cause, number) in causes.iter().zip(1..).take(MOST_CAUSES) {
+        let is_shared = cause.is_one_message && cause.members.len() > 1 && room.is_left();
+        let told = is_shared.then_some(cause.first().message.as_str());
+        let about = about(run, cause, told);
+        room.took(about.0.len());
+        let content = html! { (about) div.failures { (shown(cause, &mut room, told)) } };
         let heading = format!("{number}. {}", heading(cause));
-        cards.push(card(
-            &format!("cause-{number}"),
-            state(cause.kind),
-            &heading,
-            &PreEscaped(content),
-        ));
+        cards.push(card(&format!("cause-{number}"), state(cause.kind), &heading, &content));
+    }
+    if let Some(rest) = causes.get(MOST_CAUSES..).filter(|rest| !rest.is_empty()) {
+        let content =
+            html! { div.failures { @for cause in rest { (shown(cause, &mut room, None)) } } };
+        cards.push(card("other-causes", State::Failed, &count(rest.len(), "more cause"), &content));
     }
     html! {
         (overview(causes))
         (outages(run, causes))
         (filter("find", "Show only failures with", ".failure"))
         @for card in &cards { div data-group="" { (card) } }
-        @if causes.len() > MOST_CAUSES {
-            p { "Each of the others has a message of its own:" }
-            ul {
-                @for (member, number) in causes[MOST_CAUSES..].iter().flat_map(|cause| &cause.members).zip(last + 1..) {
-                    li id=(id(number)) { (visible(member.name)) }
-                }
-            }
+        @if !room.is_left() {
+            p { "The page has no room for the details of all failures. They are in the e2e.log of each target." }
         }
     }
 }
@@ -175,8 +174,8 @@ fn first_line(message: &str) -> String {
     }
 }
 
-/// What all failures of a cause have in common.
-fn about(run: &Run, cause: &Cause<'_>) -> Markup {
+/// What all failures of a cause have in common. `message` is one that stands for all.
+fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
     let targets: BTreeSet<usize> = cause
         .members
         .iter()
@@ -189,20 +188,21 @@ fn about(run: &Run, cause: &Cause<'_>) -> Markup {
     html! {
         @if let Some(sign) = cause.sign { p { (sign.advice) } }
         @if has_others { p.muted { "In " (visible(&list(&names))) } }
-        @if cause.is_one_message && cause.members.len() > 1 && cause.kind != Kind::Cancelled {
-            (code("The message of one of them", &cause.first().message))
+        @if let Some(message) = message.filter(|_| cause.kind != Kind::Cancelled) {
+            (code("The message of one of them", message))
         }
     }
 }
 
-// === impl Comparisons ===
-
-impl Comparisons {
-    fn of(&self, name: &str) -> Option<(&Group, &FailingSpec)> {
-        let groups = self.0.iter().flat_map(|found| &found.groups);
-        let mut all = groups.flat_map(|group| group.specs.iter().map(move |spec| (group, spec)));
-        all.find(|(_, spec)| {
-            spec.spec == name || spec.other_names.iter().any(|other| other == name)
-        })
+/// How each failure compares with other targets and earlier runs, by each of its names.
+fn by_name(comparison: Option<&Comparison>) -> BTreeMap<&str, (&Group, &FailingSpec)> {
+    let mut found = BTreeMap::new();
+    for group in comparison.iter().flat_map(|it| &it.groups) {
+        for spec in &group.specs {
+            for name in spec.other_names.iter().chain([&spec.spec]) {
+                found.entry(name.as_str()).or_insert((group, spec));
+            }
+        }
     }
+    found
 }

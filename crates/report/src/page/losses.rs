@@ -3,7 +3,7 @@
 use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
 
-use super::words::count;
+use super::words::{clock, count};
 use crate::input::Run;
 
 /// So many lost attempts are listed for each target.
@@ -11,11 +11,12 @@ const MOST: usize = 200;
 
 pub(super) fn section(run: &Run) -> Markup {
     let targets = run.summary.targets.iter();
-    let parts: Vec<Markup> = targets.map(one).filter(|part| !part.0.is_empty()).collect();
+    let parts: Vec<Markup> =
+        targets.map(|target| one(run, target)).filter(|part| !part.0.is_empty()).collect();
     html! { @for part in &parts { (part) } }
 }
 
-fn one(target: &TargetJson) -> Markup {
+fn one(run: &Run, target: &TargetJson) -> Markup {
     let not_run = target.specs.as_ref().map_or(0, |specs| specs.not_run) as usize;
     html! {
         @if not_run > 0 || target.cause.is_some() {
@@ -25,7 +26,7 @@ fn one(target: &TargetJson) -> Markup {
                 @if let Some(cause) = &target.cause { "Why: " (visible(cause)) "." }
             }
         }
-        @if !target.lost_attempts.is_empty() { (lost(target)) }
+        @if !target.lost_attempts.is_empty() { (lost(run, target)) }
         @for refused in &target.refused_workers {
             p {
                 strong { (visible(&target.name)) ": " }
@@ -36,7 +37,7 @@ fn one(target: &TargetJson) -> Markup {
     }
 }
 
-fn lost(target: &TargetJson) -> Markup {
+fn lost(run: &Run, target: &TargetJson) -> Markup {
     let number = target.lost_attempts.len();
     let rows = html! {
         @for lost in target.lost_attempts.iter().take(MOST) {
@@ -46,6 +47,7 @@ fn lost(target: &TargetJson) -> Markup {
                     @if lost.last { (badge(State::Lost, "no attempt was left")) }
                     @else { (badge(State::Passed, "ran again")) }
                 }
+                td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (clock(loss.to.0)) } }
                 td { (visible(lost.cluster.as_deref().unwrap_or_default())) " " (visible(&lost.process)) }
                 td { (visible(&lost.worker)) }
                 td { (visible(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default())) }
@@ -56,6 +58,7 @@ fn lost(target: &TargetJson) -> Markup {
         true => format!("{}: {number} lost attempts, the first {MOST} of them", target.name),
         false => format!("{}: {}", target.name, count(number, "lost attempt")),
     };
-    let columns = ["Specs", "What became of them", "Process", "Worker", "Why"].map(Column::Text);
+    let columns = ["Specs", "What became of them", "When (UTC)", "Process", "Worker", "Why"]
+        .map(Column::Text);
     table(&caption, &columns, &rows)
 }

@@ -22,6 +22,9 @@ use words::{clock_with_date, count, span};
 /// What only this page needs.
 const STYLE: &str = include_str!("style.css");
 
+/// So many failures are linked to. Each link in a chart repeats the name of its spec.
+const MOST_LINKS: usize = 500;
+
 /// Links to the parts of the page that are about a failure, by its name.
 type Links<'a> = BTreeMap<&'a str, String>;
 
@@ -30,21 +33,24 @@ type Links<'a> = BTreeMap<&'a str, String>;
 pub fn page(run: &Run) -> String {
     let causes = causes(run);
     let mut links = Links::new();
-    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..) {
+    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MOST_LINKS) {
         // If it has several causes in several targets, the first one is linked.
         links.entry(member.name).or_insert_with(|| format!("#{}", id(number)));
     }
     let summary = &run.summary;
     let name = if summary.name.is_empty() { &summary.run } else { &summary.name };
+    let (certificate, losses) = (certificate::section(run, &links), losses::section(run));
+    let times = times::section(run, &links);
+    let others = certificate.0.len() + losses.0.len() + times.0.len();
     Page::new(&format!("{name}: {}", summary.run))
         .heading(name)
         .style(STYLE)
         .wide()
         .introduction(introduction(run))
-        .section("certificate", "Can this be certified?", certificate::section(run, &links))
-        .section("failures", &title(&causes), failures::section(run, &causes))
-        .section("losses", "Lost, cancelled, and left out", losses::section(run))
-        .section("times", "What ran when", times::section(run, &links))
+        .section("certificate", "Can this be certified?", certificate)
+        .section("failures", &title(&causes), failures::section(run, &causes, others))
+        .section("losses", "Lost, cancelled, and left out", losses)
+        .section("times", "What ran when", times)
         .section("targets", "Targets", targets::section(run))
         .render()
 }

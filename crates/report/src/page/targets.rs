@@ -15,7 +15,7 @@ pub(super) fn section(run: &Run) -> Markup {
         @for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
             @let count = |state| summary.specs.as_ref().and_then(|specs| specs.states.get(&state)).copied();
             tr {
-                th scope="row" { (visible(&summary.name)) }
+                th.short scope="row" { (visible(&summary.name)) }
                 td { @if let Some(verdict) = summary.verdict { (badge(state(verdict), &verdict.to_string())) } }
                 td.number { (count(SpecState::Passed).unwrap_or_default()) }
                 td.number { (failed(summary)) }

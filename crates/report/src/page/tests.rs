@@ -1,12 +1,14 @@
 //! The whole page, out of runs that are made here.
 
 use multibeam_compare::input::{Outcome, Target as Outcomes};
+use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
+use multibeam_model::timeline::Timeline;
 use serde_json::json;
 
 use super::page;
 use crate::foreign::{reported, summary};
-use crate::input::{Answer, Certificate, Commands, Problem, Run, Target};
+use crate::input::{Answer, Certificate, Commands, Listed, Problem, Run, Target};
 use crate::log::{Event, Log, Step};
 use crate::reading::{How, Ran, Reported};
 
@@ -41,7 +43,13 @@ fn run(targets: Vec<Target>) -> Run {
     let reported: Vec<Reported> = targets.iter().map(|target| target.reported.clone()).collect();
     let summary = summary("20260101-000000-aaaa", SECOND, &reported);
     let commands = Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() };
-    Run { summary, targets, earlier: Vec::new(), commands: Some(commands) }
+    Run {
+        summary,
+        timeline: Timeline::default(),
+        targets,
+        earlier: Vec::new(),
+        commands: Some(commands),
+    }
 }
 
 /// The text of a page without its markup.
@@ -58,7 +66,7 @@ fn text(page: &str) -> String {
 fn failures_with_one_message_have_one_cause_and_others_their_own() {
     let old = target("v1.35", &["[sig-a] x", "[sig-a] y"], &["z"], "timed out after 30s");
     let mut new = target("v1.36", &["z"], &["[sig-a] x"], "Expected\n    1\nto equal\n    2");
-    new.version = Some("v1.36.2+k3s1".to_owned());
+    new.tag = Some("v1.36.2".to_owned());
     let failure = &mut new.reported.failures[0];
     failure.place = "k8s.io/kubernetes/test/e2e/a.go:7".to_owned();
     failure.at = 5 * SECOND;
@@ -99,6 +107,8 @@ fn whatever_a_suite_prints_stays_text() {
         release: HOSTILE.to_owned(),
         required: 1,
         passed: Some(0),
+        listed: [(HOSTILE.into(), Listed { since: HOSTILE.into(), description: HOSTILE.into() })]
+            .into(),
         problems: vec![Problem {
             title: HOSTILE.to_owned(),
             advice: HOSTILE.to_owned(),
@@ -137,23 +147,29 @@ fn many_causes_at_one_moment_are_an_outage_and_one_cause_is_not() {
     assert!(text.contains(hint) && text.contains("5 of the 5 specs"), "{text}");
 }
 
-#[test]
-fn a_run_that_passed_says_so() {
-    let mut target = target("t", &[], &["a"], "");
-    target.certificate = Some(Certificate {
+/// All that is required is the test `a`.
+fn proven() -> Certificate {
+    let listed = Listed { since: "v1.9".to_owned(), description: "It MUST work.".to_owned() };
+    Certificate {
         answer: Answer::Yes,
         release: "v1.36".to_owned(),
         required: 1,
         passed: Some(1),
         problems: Vec::new(),
-    });
+        listed: [("a".to_owned(), listed)].into(),
+    }
+}
+
+#[test]
+fn a_run_that_passed_says_so() {
+    let target = Target { certificate: Some(proven()), ..target("t", &[], &["a"], "") };
     let text = text(&page(&run(vec![target])));
     assert!(text.contains("Yes. All required tests passed."), "{text}");
     assert!(text.contains("Nothing failed") && text.contains("1 of 1"), "{text}");
 }
 
-#[test]
-fn a_large_run_gives_a_small_page() {
+/// The page of three targets with 7,500 specs each, of which so many fail.
+fn large(failures: usize) -> String {
     const SPECS: usize = 7_500;
     let names: Vec<String> = (0..SPECS)
         .map(|number| {
@@ -161,10 +177,10 @@ fn a_large_run_gives_a_small_page() {
         })
         .collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let (failing, passing) = names.split_at(300);
+    let (failing, passing) = names.split_at(failures);
     let targets = ["v1.35", "v1.36", "v1.37"].map(|name| {
         let mut target = target(name, failing, passing, "timed out waiting for the condition");
-        for failure in &mut target.reported.failures {
+        for failure in target.reported.failures.iter_mut().take(300) {
             let log = "I0101 00:00:00.000000 1 util.go:1] waiting for <nil> \"pod\"\n".repeat(500);
             failure.log = Log { before: log.clone(), after: log, left_before: 1, left_after: 9 };
         }
@@ -173,8 +189,89 @@ fn a_large_run_gives_a_small_page() {
         }
         target
     });
-    let page = page(&run(targets.into()));
+    page(&run(targets.into()))
+}
+
+#[test]
+fn if_everything_fails_the_page_is_small_and_the_first_failures_have_details() {
+    let page = large(7_500);
+    assert!(page.len() < 5_000_000, "{}", page.len());
+    assert!(page.contains("<details class=\"failure\" id=\"failure-1\""));
+    assert!(page.contains("id=\"failure-7500\"") && page.contains("no room for the details"));
+}
+
+#[test]
+fn a_large_run_gives_a_small_page() {
+    let page = large(300);
     assert!(page.len() < 5_000_000, "{}", page.len());
     // Every failure has a part of its log.
     assert_eq!(page.matches("all of it is in").count() + page.matches("left out]").count(), 1800);
+}
+
+#[test]
+fn the_reason_for_no_certificate_is_always_there() {
+    let good = Target { certificate: Some(proven()), ..target("good", &[], &["a"], "") };
+    let mut run = run(vec![good, target("down", &[], &[], "")]);
+    run.summary.not_certifiable = vec!["down: incomplete".to_owned()];
+    let both = text(&page(&run));
+    assert!(
+        both.contains("Yes for good. No for down.") && both.contains("down: incomplete"),
+        "{both}"
+    );
+    run.targets[0].certificate = None;
+    assert!(text(&page(&run)).contains("down: incomplete"));
+}
+
+#[test]
+fn a_spec_has_its_description_and_own_message_and_a_suite_node_has_no_commands() {
+    let mut target = target("t", &["a", "[BeforeSuite]"], &[], "late after 3s");
+    target.certificate = Some(proven());
+    target.reported.outcomes.suite_nodes.insert("[BeforeSuite]".to_owned());
+    target.reported.failures[1].message = "late after 7s".to_owned();
+    let text = text(&page(&run(vec![target])));
+    for part in
+        ["Required since v1.9 What it demands It MUST work.", "late after 7s", "again --spec a"]
+    {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert_eq!(text.matches("again --spec").count(), 1);
+}
+
+#[test]
+fn the_chart_has_the_plan_and_when_things_went_wrong() {
+    let mut run = run(vec![target("t", &[], &["a", "b", "c", "d"], "")]);
+    run.summary.targets[0].started = Some(GoTime::from_unix_nanos(0));
+    run.summary.targets[0].lost_attempts = serde_json::from_value(json!([{
+        "attempt": "t0g0#1", "specs": ["d"], "process": "s0p2", "worker": "w", "cluster": "t",
+        "cause": "gone", "reported": [], "final": false,
+    }]))
+    .unwrap();
+    run.timeline = serde_json::from_value(json!({
+        "planned": [
+            {"target": "t", "cluster": "t", "process": 1, "specs": ["a", "b"], "fromMs": 0, "toMs": 500},
+            {"target": "t", "cluster": "t", "process": 3, "specs": ["c"], "fromMs": 1000, "toMs": 60_000},
+        ],
+        "lostAttempts": {"t0g0#1": {"from": SECOND, "to": 3 * SECOND}},
+        "troubles": [
+            {"cluster": "t", "kind": "outage", "from": 2 * SECOND, "detail": "<503>"},
+            {"cluster": "t", "kind": "worker-left", "from": 3 * SECOND, "detail": "w"},
+            {"cluster": "idle", "kind": "given-up", "from": SECOND, "detail": ""},
+        ],
+    }))
+    .unwrap();
+    let page = page(&run);
+    for part in ["<rect x=10 width=20 class=l />", "d=\"M0 16h5\"", "d=\"M10 16h50\""] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    let text = text(&page);
+    for part in [
+        "4.0s, against 1m00s in the plan, which goes on beyond the chart",
+        "t, 2s to 4s: the API server was not ready (&lt;503&gt;)",
+        "t, 3s: a worker was gone (w)",
+        "idle, 00:00:01 UTC: the cluster was given up",
+        "ran again 00:00:03",
+        "a (and 1 more) 2.0s 0.5s",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
 }

@@ -1,14 +1,16 @@
 //! When everything ran, and why it took so long.
 
-use std::borrow::Cow;
+mod chart;
+mod plan;
+
 use std::collections::BTreeSet;
 
-use multibeam_pages::{
-    Bar, Column, Kind, Lane, Markup, Row, State, Timeline, html, table, visible,
-};
+use multibeam_model::timeline::Loss;
+use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_results::TargetJson;
 
 use super::Links;
-use super::words::{clock, count, span, time};
+use super::words::span;
 use crate::input::Run;
 use crate::reading::{How, Ran};
 use crate::timeline::{Phases, Session, sessions};
@@ -21,7 +23,7 @@ const MOST: usize = 10;
 
 /// A session and its target.
 struct One<'a> {
-    target: &'a str,
+    target: &'a TargetJson,
     session: Session<'a>,
     /// Whether its target ended with it.
     is_last: bool,
@@ -32,10 +34,9 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
         let sessions = sessions(summary, &target.reported.ran);
         let end = sessions.iter().map(|session| session.to).max();
-        let name = summary.name.as_str();
         all.extend(sessions.into_iter().map(|session| {
             let is_last = Some(session.to) == end;
-            One { target: name, session, is_last }
+            One { target: summary, session: with_losses(run, session), is_last }
         }));
     }
     // A session that ran no spec, because there was none left for it, only takes room.
@@ -45,13 +46,36 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
                 || lane.ran.iter().any(|ran| !ran.is_node || ran.how == How::Failed)
         })
     });
+    // Of a session that was lost with all its reports, no time may be known.
+    all.retain(|one| one.session.to > 0);
     if all.is_empty() {
-        return html! {};
+        return chart::unplaced(run, &[]);
     }
+    let parts = parts(&all);
     html! {
-        @for (part, number) in parts(&all).into_iter().zip(1..) { (chart(&part, number, links)) }
+        @for (part, number) in parts.iter().zip(1..) { (chart::chart(run, part, number, links)) }
+        (chart::unplaced(run, &parts))
         (phases(&all))
         (critical(&all, links))
+        (plan::late(run, links))
+    }
+}
+
+/// A session whose times include those of its lost attempts.
+fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
+    let lost = session.lanes.iter().flat_map(|lane| &lane.lost);
+    for Loss { from, to } in lost.filter_map(|it| run.timeline.lost_attempts.get(&it.attempt)) {
+        session.from = if session.to == 0 { from.0 } else { session.from.min(from.0) };
+        session.to = session.to.max(to.0);
+    }
+    session
+}
+
+/// The name of something that ran, with a link if it failed.
+fn linked(ran: &Ran, links: &Links<'_>) -> Markup {
+    match links.get(&*ran.name).filter(|_| ran.how == How::Failed) {
+        Some(link) => html! { a href=(link) { (visible(&ran.name)) } },
+        None => html! { (visible(&ran.name)) },
     }
 }
 
@@ -76,72 +100,10 @@ fn parts<'a, 's>(all: &'s [One<'a>]) -> Vec<Vec<&'s One<'a>>> {
     parts.iter().map(|(_, starts)| own(starts)).collect()
 }
 
-fn chart(part: &[&One<'_>], number: usize, links: &Links<'_>) -> Markup {
-    let from = part.iter().map(|one| one.session.from).min().unwrap_or_default();
-    let to = part.iter().map(|one| one.session.to).max().unwrap_or_default();
-    let names: Vec<String> = part.iter().map(|one| name(one)).collect();
-    let lanes = part.iter().zip(&names).map(|(one, name)| lane(one, name, from, links));
-    let id = format!("timeline-{number}");
-    let timeline = Timeline {
-        id: &id,
-        label: "What ran when, by cluster and process",
-        end: time(to - from),
-        lanes: lanes.collect(),
-    };
-    html! {
-        p { "From " (clock(from)) " to " (clock(to)) " UTC. Point at a bar, or use the arrow keys, to see what it is." }
-        (timeline)
-    }
-}
-
 /// The cluster, with its target unless both are called the same.
 fn name(one: &One<'_>) -> String {
-    let (target, cluster) = (one.target, &one.session.cluster);
+    let (target, cluster) = (one.target.name.as_str(), &one.session.cluster);
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
-}
-
-fn lane<'a>(one: &'a One<'a>, name: &'a str, start: i64, links: &Links<'_>) -> Lane<'a> {
-    let session = &one.session;
-    let critical: BTreeSet<usize> = match one.is_last {
-        true => session.phases.critical.iter().map(|ran| ran.position).collect(),
-        false => BTreeSet::new(),
-    };
-    let rows = session.lanes.iter().map(|lane| Row {
-        name: lane.process.to_string(),
-        bars: lane
-            .ran
-            .iter()
-            .map(|ran| bar(ran, start, critical.contains(&ran.position), links))
-            .collect(),
-    });
-    let processes = session.lanes.len();
-    let mut note = format!("{processes} {}", if processes == 1 { "process" } else { "processes" });
-    if session.lost {
-        note += ", lost";
-    }
-    // The results do not say when an attempt was lost, so it has no place on the time axis.
-    let lost: usize = session.lanes.iter().map(|lane| lane.lost.len()).sum();
-    if lost > 0 {
-        note += &format!(", {} lost", count(lost, "attempt"));
-    }
-    Lane { name, note, rows: rows.collect(), marks: Vec::new() }
-}
-
-fn bar<'a>(ran: &'a Ran, start: i64, is_critical: bool, links: &Links<'_>) -> Bar<'a> {
-    let state = match ran.how {
-        How::Passed => State::Passed,
-        How::Skipped => State::Skipped,
-        How::Failed => State::Failed,
-    };
-    let is_calm = ran.is_node && ran.how != How::Failed;
-    Bar {
-        from: time(ran.from - start),
-        to: time(ran.to - start),
-        kind: if is_calm { Kind::Setup } else { Kind::Spec(state) },
-        is_critical,
-        text: Cow::Borrowed(&ran.name),
-        link: links.get(&*ran.name).filter(|_| ran.how == How::Failed).cloned(),
-    }
 }
 
 /// Where the time of each cluster went.
@@ -150,7 +112,7 @@ fn phases(all: &[One<'_>]) -> Markup {
         @for one in all {
             @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &one.session.phases;
             tr {
-                th scope="row" { (visible(&name(one))) }
+                th.short scope="row" { (visible(&name(one))) }
                 td.number { (span(one.session.to - one.session.from)) }
                 td.number { (span(*start)) }
                 td.number { (span(*parallel)) }
@@ -180,17 +142,14 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
     let mut specs: Vec<(&One<'_>, &Ran)> = last
         .flat_map(|one| one.session.phases.critical.iter().map(move |ran| (one, *ran)))
         .collect();
-    specs.sort_by_key(|(one, ran)| (std::cmp::Reverse(ran.to - ran.from), &*ran.name, one.target));
+    specs.sort_by_key(|(one, ran)| {
+        (std::cmp::Reverse(ran.to - ran.from), &*ran.name, &one.target.name)
+    });
     specs.truncate(MOST);
     let rows = html! {
         @for (one, ran) in &specs {
             tr {
-                th scope="row" {
-                    @match links.get(&*ran.name).filter(|_| ran.how == How::Failed) {
-                        Some(link) => a href=(link) { (visible(&ran.name)) },
-                        None => (visible(&ran.name)),
-                    }
-                }
+                th scope="row" { (linked(ran, links)) }
                 td.number { (span(ran.to - ran.from)) }
                 td { (visible(&name(one))) }
             }

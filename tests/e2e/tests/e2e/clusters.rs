@@ -103,6 +103,14 @@ fn the_api_server_of_one_of_three_clusters_dies_halfway() {
         assert_eq!(attempt["cluster"], "lab-b", "{attempt}");
         assert_eq!(attempt["cause"], "the API server of cluster lab-b did not answer");
     }
+    let page = results.read("index.html");
+    assert!(page.contains("the API server was not ready"), "the page lacks the outage");
+    assert_eq!(page.matches("class=l />").count(), lost.len(), "a bar for each lost attempt");
+    // A busy machine may not get to the forecast.
+    assert!(
+        summary["planned"].is_null() || page.contains(" in the plan"),
+        "the page lacks the plan"
+    );
     // According to the suites, everything passed exactly once, and failed at most once, on lab-b.
     let mut passed = BTreeMap::new();
     for cluster in &clusters {

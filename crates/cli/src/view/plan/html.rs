@@ -29,7 +29,7 @@ fn figures(targets: &[(&str, &TargetForecast)]) -> Markup {
         @for (name, target) in targets {
             @let (low, high) = target.range;
             tr {
-                th scope="row" { (visible(name)) }
+                th.short scope="row" { (visible(name)) }
                 td.number { (short(target.expected)) " (" (short(low)) " to " (short(high)) ")" }
                 td.number { (short(target.limit)) }
                 td.number { (short(target.with_cluster)) }
@@ -65,6 +65,7 @@ fn timeline<'a>(planned: &'a Planned<'_>) -> Timeline<'a> {
                 .map(|(row, number): (_, u32)| Row {
                     name: number.to_string(),
                     bars: row.bars.iter().map(bar).collect(),
+                    planned: Vec::new(),
                 })
                 .collect(),
             marks: Vec::new(),

@@ -2,9 +2,10 @@
 
 use multibeam_compare::show::words::{explanation, history};
 use multibeam_compare::{FailingSpec, Group};
+use multibeam_model::spec_text::squeeze;
 use multibeam_pages::{Markup, State, badge, code, facts, html, visible};
 
-use crate::causes::{Cause, Member};
+use crate::causes::Member;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
 use crate::page::room::Room;
@@ -12,10 +13,10 @@ use crate::page::words::{clock, kilobytes, list, span};
 use crate::reading::Failure;
 use crate::source;
 
-/// A failure with its details, as far as there is room.
+/// A failure with its details, as far as there is room. `told` is a message that stands above it already.
 pub(super) fn member(
     run: &Run,
-    cause: &Cause<'_>,
+    told: Option<&str>,
     member: &Member<'_>,
     comparison: Option<(&Group, &FailingSpec)>,
     (id, is_open): (&str, bool),
@@ -24,8 +25,7 @@ pub(super) fn member(
     let mut parts = Vec::new();
     for (index, failure) in &member.failures {
         let Some(share) = room.next() else { continue };
-        let part =
-            one(run, *index, failure, cause.is_one_message && cause.members.len() > 1, share);
+        let part = one(run, *index, failure, told == Some(failure.message.as_str()), share);
         room.took(part.0.len());
         parts.push((*index, part));
     }
@@ -33,20 +33,37 @@ pub(super) fn member(
     if parts.is_empty() {
         return html! { p.failure id=(id) { (state) " " span data-find="" { (visible(member.name)) } } };
     }
+    let (index, _) = member.failures[0];
+    let before = html! {
+        (listed(&run.targets[index], member.name))
+        @if let Some((group, spec)) = comparison { (compared(run, group, spec)) }
+    };
+    let after = commands(run, &run.targets[index], member.name);
+    room.took(before.0.len() + after.0.len());
     let with_names = run.targets.len() > 1;
     html! {
         details.failure id=(id) open[is_open] {
             summary { (state) " " span data-find="" { (visible(member.name)) } }
             div {
-                @if let Some((group, spec)) = comparison { (compared(run, group, spec)) }
+                (before)
                 @for (index, part) in &parts {
                     @if with_names { h4 { (visible(&run.summary.targets[*index].name)) } }
                     (part)
                 }
-                (commands(run, member.name))
+                (after)
             }
         }
     }
+}
+
+/// What the list of conformance tests says about a spec.
+fn listed(target: &Target, name: &str) -> Markup {
+    let listed = target.certificate.as_ref().and_then(|it| it.listed.get(&squeeze(name)));
+    let Some(listed) = listed else { return html! {} };
+    facts(&[
+        ("Required since", html! { (visible(&listed.since)) }),
+        ("What it demands", html! { (visible(&listed.description)) }),
+    ])
 }
 
 /// The same spec in the other targets and in earlier runs.
@@ -80,22 +97,24 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
         ("Described at", place(&failure.source, target)),
         ("When", lasted),
     ]);
-    let message = &failure.message[..failure.message.floor_char_boundary(share / 3)];
+    let directory = &run.summary.targets[index].dir;
+    let (kept, left) = failure.message.split_at(failure.message.floor_char_boundary(share / 3));
+    let message =
+        shown(&Log { after: kept.to_owned(), left_after: left.len(), ..Log::default() }, directory);
     let mut log = failure.log.clone();
     log.shrink(share / 4);
     html! {
         (about)
-        @if !is_told && !message.is_empty() { (code("Message", message)) }
+        @if !is_told && !message.is_empty() { (code("Message", &message)) }
         (steps(failure, share))
         (events(&failure.events, failure.more_events, share))
-        @if !log.is_empty() { (code("Log", &shown(&log, &run.summary.targets[index].dir))) }
+        @if !log.is_empty() { (code("Log", &shown(&log, directory))) }
     }
 }
 
 /// A file and line, with a link if it is in Kubernetes' source.
 fn place(place: &str, target: &Target) -> Markup {
-    let tag = target.version.as_deref().and_then(source::tag);
-    match tag.and_then(|tag| source::address(place, &tag)) {
+    match target.tag.as_deref().and_then(|tag| source::address(place, tag)) {
         Some(address) => html! { a href=(address) { (visible(place)) } },
         None => html! { (visible(place)) },
     }
@@ -165,10 +184,12 @@ fn shown(log: &Log, directory: &str) -> String {
     text
 }
 
-fn commands(run: &Run, name: &str) -> Markup {
+fn commands(run: &Run, target: &Target, name: &str) -> Markup {
     let Some(commands) = &run.commands else { return html! {} };
     // Suite nodes cannot run by themselves, and no shell can take a zero byte.
-    let quoted = shlex::try_quote(name).ok().filter(|_| !name.starts_with("[ReportAfterSuite]"));
+    let quoted = shlex::try_quote(name)
+        .ok()
+        .filter(|_| !target.reported.outcomes.suite_nodes.contains(name));
     let Some(quoted) = quoted else { return html! {} };
     html! {
         (code("Run only this again", &format!("{} {quoted}", commands.again)))

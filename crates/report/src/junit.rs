@@ -1,0 +1,69 @@
+//! What Ginkgo writes about a failure into a JUnit file, which is all that Sonobuoy and Hydrophone keep.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::log::{MOST_LOG, events, push};
+use crate::reading::Failure;
+
+/// How Ginkgo begins a failure.
+const STATES: [&str; 5] =
+    ["[FAILED] ", "[PANICKED] ", "[TIMEDOUT] ", "[INTERRUPTED] ", "[ABORTED] "];
+
+/// The line after a message, and the line with which a spec's own code begins.
+static PLACES: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+    [r"(?m)^In \[[^\n]*\] at: (\S+:\d+).*\n?", r"(?m)^> Enter \[It\] .* - (\S+:\d+) @ "].map(
+        |pattern| Regex::new(pattern).expect("the pattern is a constant, and a test compiles it"),
+    )
+});
+
+/// The message in the text of a `failure` element. A text that Ginkgo has not written is a message as a whole.
+#[must_use]
+pub fn message(text: &str) -> String {
+    let text = text.trim();
+    let Some(rest) = STATES.iter().find_map(|state| text.strip_prefix(state)) else {
+        return text.to_owned();
+    };
+    let Some(place) = PLACES[0].find(rest) else { return rest.to_owned() };
+    let message = rest[..place.start()].trim_end();
+    // What a panic has said follows its place, before the stack.
+    match rest[place.end()..].split_once("\nFull Stack Trace") {
+        Some((said, _)) if text.starts_with("[PANICKED]") => format!("{message}\n{}", said.trim()),
+        _ => message.to_owned(),
+    }
+}
+
+/// Adds what the text of a `failure` element and the log of its case say. `left_out` bytes follow the log.
+pub fn add_details(failure: &mut Failure, text: &str, log: &str, left_out: usize) {
+    let [failed, entered] = &*PLACES;
+    let place = |pattern: &Regex, text| pattern.captures(text).map(|found| found[1].to_owned());
+    failure.place = place(failed, text).unwrap_or_default();
+    failure.source = place(entered, log).unwrap_or_default();
+    (failure.events, failure.more_events) = events(log);
+    let (before, after) = log.split_at(failed.find(log).map_or(log.len(), |line| line.end()));
+    push(&mut failure.log.before, before);
+    push(&mut failure.log.after, after);
+    failure.log.left_after = left_out;
+    failure.log.shrink(MOST_LOG);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_without_its_state_place_and_stack() {
+        for (text, expected) in [
+            ("[FAILED] a\n\nb\nIn [It] at: x.go:1 @ 12/18/26 15:38:30.709\n", "a\n\nb"),
+            (
+                "[PANICKED] P\nIn [It] at: x.go:1 @ 1\n\nnil map\n\nFull Stack Trace\n  f()",
+                "P\nnil map",
+            ),
+            ("[TIMEDOUT] cut of", "cut of"),
+            (" [sig-a] of another tool\n", "[sig-a] of another tool"),
+        ] {
+            assert_eq!(message(text), expected);
+        }
+    }
+}

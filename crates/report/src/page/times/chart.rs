@@ -1,0 +1,193 @@
+//! The chart of what ran when, with the plan, lost attempts, and the troubles of each cluster.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use multibeam_model::timeline::{Trouble, TroubleKind};
+use multibeam_pages::{Bar, Kind, Lane, Mark, Markup, Row, State, Timeline, html, visible};
+use multibeam_results::run_json::{LostAttemptJson, timestamp};
+
+use super::plan::{self, Plan};
+use super::{One, name};
+use crate::input::Run;
+use crate::page::Links;
+use crate::page::words::{clock, count, span, time};
+use crate::reading::{How, Ran};
+
+/// The chart of the sessions between two long pauses.
+pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'_>) -> Markup {
+    let (from, to) = times(part);
+    // A cluster has one plan for each target, however many sessions it needed. A resumed run has no new one.
+    let mut seen = BTreeSet::new();
+    let plans = part.iter().map(|one| {
+        let is_first = number == 1 && seen.insert((&one.target.name, &one.session.cluster));
+        if is_first { plan::of(run, one) } else { Plan::new() }
+    });
+    let plans: Vec<Plan> = plans.collect();
+    let planned = || plans.iter().flat_map(Plan::values).flatten();
+    let planned_end = planned().map(|(_, to)| *to).max();
+    // A plan that is far off must not squeeze what really ran.
+    let margin = (to - from).max(0) / 2;
+    let start = planned().map(|(from, _)| *from).fold(from, i64::min).max(from - margin);
+    let end = planned_end.unwrap_or(to).clamp(to, to.saturating_add(margin));
+    let names: Vec<String> = part.iter().map(|one| name(one)).collect();
+    let lanes = part.iter().zip(&names).zip(&plans).map(|((one, name), plan)| Lane {
+        name,
+        note: note(one),
+        rows: rows(run, one, plan.clone(), start, links),
+        marks: marks(run, part, one, start),
+    });
+    let id = format!("timeline-{number}");
+    let timeline = Timeline {
+        id: &id,
+        label: "What ran when, by cluster and process",
+        end: time(end - start),
+        lanes: lanes.collect(),
+    };
+    html! {
+        p {
+            "From " (clock(start)) " to " (clock(to)) " UTC: " (span(to - start))
+            @if let Some(planned) = planned_end {
+                ", against " (span(planned - start)) " in the plan"
+                @if planned > end { ", which goes on beyond the chart" }
+            }
+            ". " span.on-screen { "Point at a bar, or use the arrow keys, to see what it is." }
+        }
+        (timeline)
+    }
+}
+
+/// The troubles that no chart shows, because nothing ran at their time or on their cluster.
+pub(super) fn unplaced(run: &Run, parts: &[Vec<&One<'_>>]) -> Markup {
+    let is_placed =
+        |trouble: &Trouble| parts.iter().any(|part| place(run, part, trouble).is_some());
+    let rest: Vec<&Trouble> = run.timeline.troubles.iter().filter(|it| !is_placed(it)).collect();
+    html! {
+        @if !rest.is_empty() {
+            ul.problems {
+                @for trouble in rest {
+                    li {
+                        (visible(&trouble.cluster)) ", " (clock(trouble.from.0))
+                        @if let Some(to) = trouble.to { " to " (clock(to.0)) }
+                        " UTC: " (visible(&words(trouble)))
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// When the first session began and the last one ended.
+fn times(part: &[&One<'_>]) -> (i64, i64) {
+    let from = part.iter().map(|one| one.session.from).min().unwrap_or_default();
+    (from, part.iter().map(|one| one.session.to).max().unwrap_or_default())
+}
+
+/// The session that shows a trouble: the nearest one on its cluster.
+fn place<'s, 'a>(run: &Run, part: &[&'s One<'a>], trouble: &Trouble) -> Option<&'s One<'a>> {
+    let ((from, to), at) = (times(part), trouble.from.0);
+    if at > to || end_of(run, trouble).unwrap_or(at) < from {
+        return None;
+    }
+    let own = part.iter().copied().filter(|one| one.session.cluster == trouble.cluster);
+    own.min_by_key(|one| one.session.from.saturating_sub(at).max(at.saturating_sub(one.session.to)))
+}
+
+/// The end of an outage. If nobody saw it, the outage is shown until the run was resumed, or for ever.
+fn end_of(run: &Run, trouble: &Trouble) -> Option<i64> {
+    let resumed = || run.summary.resumed.iter().map(timestamp).find(|at| *at > trouble.from);
+    (trouble.kind == TroubleKind::Outage)
+        .then(|| trouble.to.or_else(resumed).map_or(i64::MAX, |to| to.0))
+}
+
+fn marks<'a>(run: &Run, part: &[&One<'a>], one: &One<'a>, start: i64) -> Vec<Mark<'static>> {
+    let is_here =
+        |trouble: &&Trouble| place(run, part, trouble).is_some_and(|it| std::ptr::eq(it, one));
+    let mark = |trouble: &Trouble| Mark {
+        from: time(trouble.from.0.saturating_sub(start)),
+        to: end_of(run, trouble).map(|to| time(to.min(times(part).1) - start)),
+        state: State::Lost,
+        text: Cow::Owned(words(trouble)),
+    };
+    run.timeline.troubles.iter().filter(is_here).map(mark).collect()
+}
+
+fn words(trouble: &Trouble) -> String {
+    let what = match trouble.kind {
+        TroubleKind::Outage => "the API server was not ready",
+        TroubleKind::WorkerLeft => "a worker was gone",
+        TroubleKind::GivenUp => "the cluster was given up",
+    };
+    if trouble.detail.is_empty() { what.to_owned() } else { format!("{what} ({})", trouble.detail) }
+}
+
+fn note(one: &One<'_>) -> String {
+    let session = &one.session;
+    let processes = session.lanes.len();
+    let mut note = format!("{processes} {}", if processes == 1 { "process" } else { "processes" });
+    if session.lost {
+        note += ", lost";
+    }
+    let lost: usize = session.lanes.iter().map(|lane| lane.lost.len()).sum();
+    if lost > 0 {
+        note += &format!(", {} lost", count(lost, "attempt"));
+    }
+    note
+}
+
+/// A row for each process that ran or was planned.
+fn rows<'a>(
+    run: &Run,
+    one: &One<'a>,
+    mut plan: Plan,
+    start: i64,
+    links: &Links<'_>,
+) -> Vec<Row<'a>> {
+    let critical = one.session.phases.critical.iter().filter(|_| one.is_last);
+    let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
+    let mut rows = Vec::new();
+    for lane in &one.session.lanes {
+        let ran =
+            lane.ran.iter().map(|ran| bar(ran, start, critical.contains(&ran.position), links));
+        let bars = ran.chain(lane.lost.iter().filter_map(|it| lost(run, it, start))).collect();
+        rows.push((lane.process, bars, plan.remove(&lane.process).unwrap_or_default()));
+    }
+    rows.extend(plan.into_iter().map(|(process, planned)| (process, Vec::new(), planned)));
+    rows.sort_by_key(|(process, ..)| *process);
+    let rows = rows.into_iter().map(|(process, bars, planned)| Row {
+        name: process.to_string(),
+        bars,
+        planned: planned.iter().map(|(from, to)| time(from - start)..time(to - start)).collect(),
+    });
+    rows.collect()
+}
+
+/// The bar of a lost attempt, if its times are known.
+fn lost<'a>(run: &Run, attempt: &'a LostAttemptJson, start: i64) -> Option<Bar<'a>> {
+    let loss = run.timeline.lost_attempts.get(&attempt.attempt)?;
+    Some(Bar {
+        from: time(loss.from.0 - start),
+        to: time(loss.to.0 - start),
+        kind: Kind::Spec(State::Lost),
+        is_critical: false,
+        text: Cow::Borrowed(attempt.specs.first().unwrap_or(&attempt.attempt)),
+        link: Some("#losses".to_owned()),
+    })
+}
+
+fn bar<'a>(ran: &'a Ran, start: i64, is_critical: bool, links: &Links<'_>) -> Bar<'a> {
+    let state = match ran.how {
+        How::Passed => State::Passed,
+        How::Skipped => State::Skipped,
+        How::Failed => State::Failed,
+    };
+    let is_calm = ran.is_node && ran.how != How::Failed;
+    Bar {
+        from: time(ran.from - start),
+        to: time(ran.to - start),
+        kind: if is_calm { Kind::Setup } else { Kind::Spec(state) },
+        is_critical,
+        text: Cow::Borrowed(&ran.name),
+        link: links.get(&*ran.name).filter(|_| ran.how == How::Failed).cloned(),
+    }
+}

@@ -1,0 +1,79 @@
+//! What was planned, beside what happened.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use multibeam_model::spec_text::squeeze;
+use multibeam_model::timeline::PlannedGroup;
+use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_results::run_json::timestamp;
+
+use super::{MOST, One, linked};
+use crate::input::Run;
+use crate::page::Links;
+use crate::page::words::span;
+use crate::reading::Ran;
+
+const MILLISECOND: i64 = 1_000_000;
+
+/// A spec is late if it takes at least so much longer than planned.
+const LATE: i64 = 1000 * MILLISECOND;
+
+/// When each process should have run a group, in nanoseconds since 1970.
+pub(super) type Plan = BTreeMap<u32, Vec<(i64, i64)>>;
+
+/// What was planned for the target of a session on its cluster.
+pub(super) fn of(run: &Run, one: &One<'_>) -> Plan {
+    let mut plan = Plan::new();
+    let Some(started) = one.target.started else { return plan };
+    let at = |ms: u32| timestamp(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
+    for group in groups(run, &one.target.name).filter(|it| it.cluster == one.session.cluster) {
+        plan.entry(group.process).or_default().push((at(group.from_ms), at(group.to_ms)));
+    }
+    plan
+}
+
+fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedGroup> {
+    run.timeline.planned.iter().filter(move |group| group.target == target)
+}
+
+/// The specs that were furthest beyond their planned duration.
+pub(super) fn late(run: &Run, links: &Links<'_>) -> Markup {
+    let mut late = Vec::new();
+    for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
+        let ran: BTreeMap<String, &Ran> =
+            target.reported.ran.iter().map(|ran| (squeeze(&ran.name), ran)).collect();
+        for group in groups(run, &summary.name) {
+            let specs = group.specs.iter().filter_map(|spec| ran.get(&squeeze(spec)).copied());
+            let specs: Vec<&Ran> = specs.collect();
+            let took: i64 = specs.iter().map(|ran| ran.to - ran.from).sum();
+            let planned = i64::from(group.to_ms.saturating_sub(group.from_ms)) * MILLISECOND;
+            if took - planned >= LATE {
+                late.push((took, planned, specs, &summary.name));
+            }
+        }
+    }
+    if late.is_empty() {
+        return html! {};
+    }
+    late.sort_by_key(|(took, planned, ..)| Reverse(took - planned));
+    let rows = html! {
+        @for (took, planned, specs, target) in late.iter().take(MOST) {
+            tr {
+                th scope="row" {
+                    (linked(specs[0], links)) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }
+                }
+                td.number { (span(*took)) }
+                td.number { (span(*planned)) }
+                td { (visible(target)) }
+            }
+        }
+    };
+    let columns = [
+        Column::Text("Spec"),
+        Column::Number("Took"),
+        Column::Number("Planned"),
+        Column::Text("Target"),
+    ];
+    table("What took longer than planned", &columns, &rows)
+}
