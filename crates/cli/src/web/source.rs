@@ -1,5 +1,6 @@
 //! Where the pages get their runs from: a results directory, or a coordinator.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use axum::body::Body;
@@ -21,9 +22,9 @@ use crate::results::find::{Found, look};
 use crate::results::list::{Row, list, list_served};
 use crate::results::paste::RunAt;
 use crate::results::read::RunResults;
-use crate::results::reasons::reasons;
 use crate::results::status::current;
 use crate::results::stored::Stored;
+use crate::results::timeline;
 use crate::services::connect;
 use crate::services::served::Served;
 use crate::suites::cache;
@@ -105,11 +106,14 @@ impl Source {
     ) -> Result<RunStatus, CliError> {
         let Found::Left(directory) = self.find(run).await? else { return Ok(status) };
         let Some(found) = RunResults::of(directory.path()) else { return Ok(status) };
-        for (target, written) in status.targets.iter_mut().zip(&found.summary.targets) {
-            let reasons = tokio::task::block_in_place(|| reasons(directory.path(), written));
+        let written = tokio::task::block_in_place(|| report::written(&found));
+        for (index, (target, summary)) in
+            status.targets.iter_mut().zip(&found.summary.targets).enumerate()
+        {
+            let reported = BTreeMap::from_iter(written.failures(index, summary));
             for failure in &mut target.failures {
-                if let Some(reason) = reasons.get(&failure.spec) {
-                    failure.message = reason.message();
+                if let Some(reported) = reported.get(failure.spec.as_str()) {
+                    failure.message.clone_from(&reported.message);
                 }
             }
         }
@@ -141,6 +145,7 @@ impl Source {
             Found::Served(served) => {
                 // The files can be too large for a /tmp that is in memory.
                 let files = tempfile::tempdir_in(cache::directory()).or_fail(Exit::ENVIRONMENT)?;
+                timeline::fetch(&served, files.path()).await;
                 fetch_all(&served.results, &served.run, files.path()).await?;
                 page(files.path())
             }
