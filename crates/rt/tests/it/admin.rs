@@ -16,9 +16,14 @@ fn start(readiness: &Readiness) -> Admin {
 fn ask(address: SocketAddr, head: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-    write!(stream, "{head} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
+    // The server answers a request that is too long and closes the connection without reading the rest. That
+    // resets it, which either call may notice. The answer has arrived before the reset.
+    let request = format!("{head} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    let written = stream.write_all(request.as_bytes());
+    let mut answer = Vec::new();
+    let read = stream.read_to_end(&mut answer);
+    let answer = String::from_utf8(answer).unwrap();
+    assert!(answer.contains("\r\n\r\n"), "no answer: {written:?}, {read:?}");
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
     (status, body.to_owned())
@@ -87,8 +92,11 @@ fn other_requests_are_refused() {
     assert_eq!(ask(admin.address(), "POST /live").0, 405);
     assert_eq!(ask(admin.address(), "GET /").0, 404);
     assert_eq!(ask(admin.address(), "HEAD /live"), (200, String::new()));
-    let long = format!("GET /{}", "x".repeat(20 << 10));
-    assert!((400..500).contains(&ask(admin.address(), &long).0));
+    // The second one does not fit into the buffers of a connection.
+    for length in [20 << 10, 16 << 20] {
+        let long = format!("GET /{}", "x".repeat(length));
+        assert!((400..500).contains(&ask(admin.address(), &long).0));
+    }
 }
 
 #[test]
