@@ -92,6 +92,11 @@ pub enum ProcessEnd {
     NotStarted,
 }
 
+impl ProcessEnd {
+    /// It ended after SIGINT, as the processes of a worker that shuts down do.
+    pub const INTERRUPTED: Self = Self::Signal(2);
+}
+
 impl fmt::Display for ProcessEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

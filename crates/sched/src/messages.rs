@@ -30,8 +30,12 @@ pub enum Input {
         /// The target.
         target: TargetId,
     },
-    /// A worker is gone with its processes: its lease and the margin have passed, or it has shut down
-    /// cleanly.
+    /// A worker has interrupted its processes, waited for their end, and shut down.
+    WorkerStopped {
+        /// The worker.
+        worker: WorkerId,
+    },
+    /// A worker is gone with its processes: its lease and the margin have passed.
     WorkerLost {
         /// The worker.
         worker: WorkerId,

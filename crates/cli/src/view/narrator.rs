@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::event::{Event, Phase, What};
 use multibeam_model::ids::{ClusterId, SessionId, TargetId};
-use multibeam_model::outcome::{SpecState, Verdict};
+use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
 use multibeam_model::time::Timestamp;
 
@@ -45,7 +45,10 @@ impl Narrator {
             self.sessions.entry(*id).or_insert((session.target, session.cluster));
         }
         match &event.what {
-            What::WorkerLeft { .. } | What::AttemptLost { .. } | What::SessionClosed { .. }
+            What::WorkerLeft { .. }
+            | What::AttemptLost { .. }
+            | What::ProcessEnded { .. }
+            | What::SessionClosed { .. }
                 if self.stopping =>
             {
                 return Vec::new();
@@ -134,7 +137,11 @@ impl Narrator {
             What::ProcessEnded { process, end, complete: false } => {
                 let (target, cluster) = of_session(&process.session).unwrap_or_else(unknown);
                 let number = process.number;
-                passing(&target, format!("process {number} on {cluster} ended early: {end}"))
+                let how = match *end {
+                    ProcessEnd::INTERRUPTED => "was interrupted".to_owned(),
+                    end => format!("ended early: {end}"),
+                };
+                passing(&target, format!("process {number} on {cluster} {how}"))
             }
             What::SpecDone {
                 attempt,
@@ -348,39 +355,4 @@ pub(crate) fn cluster_name(status: &RunStatus, id: ClusterId) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::view::fixture::Story;
-
-    #[test]
-    fn a_clean_up_that_fails_is_kept_in_sight() {
-        let told = |lines: &[&str]| {
-            let lines: Vec<String> = lines.iter().map(|line| (*line).to_owned()).collect();
-            let note = cleaned_up("a", &lines);
-            (note.lasting, note.text, note.more)
-        };
-        let (removed, stuck) = ("removed namespace x: old", "could not remove namespace y: stuck");
-        let (lasting, text, _) = told(&[removed, removed]);
-        assert_eq!((lasting, &*text), (false, "removed 2 objects that lost specs left behind"));
-        let (lasting, text, more) = told(&[removed, stuck]);
-        assert!(lasting && text.ends_with("(1 removed, 1 not)"), "{text}");
-        assert_eq!(more, [stuck, removed]);
-        let (lasting, text, _) = told(&["could not clean up: no answer"]);
-        let all = "could not remove everything that lost specs left behind";
-        assert_eq!((lasting, &*text), (true, all));
-    }
-
-    #[test]
-    fn a_worker_joins_once_however_many_coordinators_it_joins() {
-        let mut story = Story::new(&[("t", &["a"])]);
-        story.joined(0, 2).joined(0, 2);
-        let (worker, cluster) = ("w0".to_owned(), ClusterId(0));
-        story.tell(What::WorkerLeft { worker, cluster, reason: "not heard from".to_owned() });
-        story.joined(0, 2);
-        let (status, mut narrator) = (story.status(), Narrator::default());
-        let notes = story.events.iter().flat_map(|event| narrator.tell(&status, event));
-        let texts: Vec<String> = notes.map(|note| note.text).collect();
-        let joined = texts.iter().filter(|text| text.contains("joined")).count();
-        assert_eq!(joined, 2, "{texts:?}");
-    }
-}
+mod tests;

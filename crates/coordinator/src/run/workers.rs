@@ -74,7 +74,12 @@ impl ActiveRun {
             // The other workers may be able to reach the cluster.
             self.readiness(cluster, "", now);
         }
-        self.schedule(Input::WorkerLost { worker: worker.clone() }, now);
+        let worker = worker.clone();
+        let gone = match successor {
+            Some(_) => Input::WorkerStopped { worker },
+            None => Input::WorkerLost { worker },
+        };
+        self.schedule(gone, now);
     }
 
     pub(crate) fn cluster_ready(

@@ -168,7 +168,8 @@ impl Run {
         workers.find(|id| is_prepared(id) || has_processes(id)).cloned()
     }
 
-    pub(super) fn worker_lost(&mut self, id: &WorkerId) {
+    /// A worker is gone, and its processes have ended in this way.
+    pub(super) fn worker_gone(&mut self, id: &WorkerId, end: ProcessEnd) {
         self.workers.remove(id);
         for cluster in self.clusters.values_mut() {
             cluster.workers.remove(id);
@@ -180,7 +181,7 @@ impl Run {
         let gone: Vec<ProcessId> = here.map(|(_, process)| process.id).collect();
         for id in gone {
             let cluster = self.sessions.get(&id.session).map(|session| session.cluster);
-            let Some(process) = self.remove(id, ProcessEnd::LeaseExpired, false) else {
+            let Some(process) = self.remove(id, end, false) else {
                 continue;
             };
             // News may have been lost with the worker, so any of its attempts may have begun.

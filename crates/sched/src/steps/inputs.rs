@@ -1,6 +1,7 @@
 //! What each input changes. Nothing is decided here that a pass can decide.
 
 use multibeam_model::event::What;
+use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{Cause, Moment};
 
 use super::passes::routine;
@@ -53,7 +54,8 @@ impl Run {
                     worker.prepared.insert(target);
                 }
             }
-            Input::WorkerLost { worker } => self.worker_lost(&worker),
+            Input::WorkerLost { worker } => self.worker_gone(&worker, ProcessEnd::LeaseExpired),
+            Input::WorkerStopped { worker } => self.worker_gone(&worker, ProcessEnd::INTERRUPTED),
             Input::Adopt { worker, processes } => self.adopt(&worker, processes),
             Input::TargetPrepared(plan) => {
                 let id = plan.target;

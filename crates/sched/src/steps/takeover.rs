@@ -282,7 +282,7 @@ impl Run {
     pub(super) fn lose_missing_workers(&mut self) {
         if self.adoption.as_ref().is_some_and(|adoption| adoption.until <= self.now) {
             for worker in self.missing_workers().cloned().collect::<Vec<_>>() {
-                self.worker_lost(&worker);
+                self.worker_gone(&worker, ProcessEnd::LeaseExpired);
             }
         }
     }

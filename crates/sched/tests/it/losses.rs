@@ -288,3 +288,15 @@ fn a_process_that_was_promised_a_sealed_group_goes_on() {
     rig.tell(Input::CommitRefused { refused });
     rig.wants(["no more s1p1", "serial s1p1 []"]);
 }
+
+#[test]
+fn a_stopped_worker_has_not_lost_its_lease() {
+    let mut rig = Rig::new(&[&[0]], 1);
+    rig.worker("a", 0, 1);
+    rig.plan(0, vec![parallel(0, 5)]);
+    rig.tell(Input::WorkerStopped { worker: WorkerId::from("a") });
+    assert_eq!(rig.end, Some(ProcessEnd::INTERRUPTED));
+    rig.worker("b", 0, 1);
+    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
+    assert_eq!(rig.end, Some(ProcessEnd::LeaseExpired));
+}

@@ -37,6 +37,8 @@ pub(crate) struct Rig {
     unanswered: Option<Vec<AttemptId>>,
     /// The last phase of a session that began.
     pub(crate) phase: Option<Phase>,
+    /// How the last process ended.
+    pub(crate) end: Option<ProcessEnd>,
 }
 
 pub(crate) fn parallel(id: u32, secs: u64) -> GroupPlan {
@@ -104,6 +106,7 @@ impl Rig {
             cut: false,
             unanswered: None,
             phase: None,
+            end: None,
         }
     }
 
@@ -326,6 +329,7 @@ impl Rig {
                 self.out.push(format!("given up c{cluster}"))
             }
             Output::Event(What::PhaseBegan { phase, .. }) => self.phase = Some(phase),
+            Output::Event(What::ProcessEnded { end, .. }) => self.end = Some(end),
             Output::Event(_) | Output::AttemptLost { .. } => {}
             Output::TargetEnded { target, verdict, .. } => {
                 self.out.push(format!("end t{target} {verdict}"))
