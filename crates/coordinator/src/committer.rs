@@ -18,6 +18,7 @@ use tracing::{Instrument as _, Span};
 use crate::ledger::Ledger;
 use crate::messages::ToHub;
 use crate::reconcile::{self, LedgerReplies};
+use crate::workers::Farewell;
 
 /// How many decisions go into one request. With more, the first ones would only have to wait.
 const BATCH: usize = 256;
@@ -33,6 +34,8 @@ pub(crate) struct Effect {
     pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
     /// Events to show after that.
     pub(crate) events: Vec<What>,
+    /// Held back until then, too.
+    pub(crate) farewell: Option<Arc<Farewell>>,
     /// The span that it is traced under.
     pub(crate) span: Option<Span>,
 }
@@ -240,6 +243,7 @@ fn perform(batch: Vec<Effect>, replies: Vec<Reply>) -> (Performed, LedgerReplies
             performed.sends.extend(effect.sends);
         }
         performed.events.extend(effect.events);
+        drop(effect.farewell);
     }
     (performed, answers)
 }

@@ -2,6 +2,7 @@
 //! there are no locks, and all events have one order.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_model::inventory::ListedProcess;
@@ -22,7 +23,7 @@ use crate::messages::ToHub;
 use crate::metrics::CoordinatorMetrics;
 use crate::run::{ActiveRun, Begin};
 use crate::survivors::PendingResumes;
-use crate::workers::{ToStream, Workers};
+use crate::workers::{Farewell, ToStream, Workers};
 
 /// How many ended runs can still be watched. The ledger has all of them.
 const ENDED_RUNS: usize = 32;
@@ -211,10 +212,10 @@ impl Task {
                 let confirmed = self.confirmed.as_ref().map(|confirmed| *confirmed.borrow());
                 // A lease is granted only while no other coordinator can be active.
                 if confirmed.is_none_or(|at| at.elapsed() < CONFIRMED) {
-                    self.workers.send_now(worker, CoordinatorMessage::HeartbeatAck { sent_at });
-                    if leaves {
-                        self.worker_leaves(worker, now);
+                    if leaves && let Some(farewell) = self.workers.leave(worker, sent_at) {
+                        return self.worker_leaves(worker, farewell, now);
                     }
+                    self.workers.send_now(worker, CoordinatorMessage::HeartbeatAck { sent_at });
                 }
             }
             WorkerMessage::Prepared { run, target, result } => {
@@ -419,12 +420,12 @@ impl Task {
 
     /// A worker has shut down cleanly. None of its processes is alive, so there is no need to wait for the
     /// end of its lease.
-    fn worker_leaves(&mut self, worker: &WorkerId, now: Moment) {
-        let Some(gone) = self.workers.leave(worker) else { return };
-        tracing::info!(worker = %gone.worker, cluster = gone.cluster, "worker left");
+    fn worker_leaves(&mut self, worker: &WorkerId, farewell: Farewell, now: Moment) {
+        tracing::info!(%worker, cluster = farewell.cluster(), "worker left");
         self.pending_resumes.resolve(now, &self.workers);
         let until = now + self.patience();
-        self.with_every_run(|run| run.worker_stopped(&gone.worker, until, now));
+        let farewell = Arc::new(farewell);
+        self.with_every_run(|run| run.worker_stopped(worker, &farewell, until, now));
     }
 
     fn update_forecasts(&mut self) {

@@ -49,6 +49,26 @@ pub(crate) struct Worker {
     processes: BTreeSet<(RunId, ProcessId)>,
 }
 
+/// The answer to a worker that shuts down. It is sent when this is dropped, and the stream ends.
+#[derive(Debug)]
+pub(crate) struct Farewell {
+    worker: Worker,
+    sent_at: Moment,
+}
+
+impl Farewell {
+    /// The cluster of the worker.
+    pub(crate) fn cluster(&self) -> &str {
+        &self.worker.hello.cluster
+    }
+}
+
+impl Drop for Farewell {
+    fn drop(&mut self) {
+        self.worker.put(CoordinatorMessage::HeartbeatAck { sent_at: self.sent_at }, Vec::new(), 0);
+    }
+}
+
 impl Workers {
     /// The number of workers with a lease.
     pub(crate) fn count(&self) -> usize {
@@ -235,12 +255,12 @@ impl Workers {
 
     /// A worker shuts down, and all its processes have ended. If it has not sent its inventory, the message
     /// may be for an earlier coordinator, and the worker stays.
-    pub(crate) fn leave(&mut self, worker: &WorkerId) -> Option<Hello> {
+    pub(crate) fn leave(&mut self, worker: &WorkerId, sent_at: Moment) -> Option<Farewell> {
         if !self.has_inventory(worker) {
             return None;
         }
         self.lost.insert(worker.clone(), None);
-        Some(self.known.remove(worker)?.hello)
+        Some(Farewell { worker: self.known.remove(worker)?, sent_at })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The workers of a run: which have joined or left, and whether they can reach their cluster.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use multibeam_model::event::What;
 use multibeam_model::link::Hello;
@@ -9,6 +10,8 @@ use multibeam_model::{ClusterId, Moment, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
+use crate::committer::Effect;
+use crate::workers::Farewell;
 
 impl ActiveRun {
     /// A worker has joined. `unready` is the last answer of its cluster, if the cluster is not ready.
@@ -49,8 +52,20 @@ impl ActiveRun {
     }
 
     /// A worker has shut down cleanly. It may come back until this time.
-    pub(crate) fn worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
-        self.worker_gone(worker, "it was stopped", Some(until), now);
+    ///
+    /// It gets its answer when the ledger has the attempts that it gave back. The coordinator may end right after
+    /// its workers, and a resumed run counts attempts that are still live as lost.
+    pub(crate) fn worker_stopped(
+        &mut self,
+        worker: &WorkerId,
+        farewell: &Arc<Farewell>,
+        until: Moment,
+        now: Moment,
+    ) {
+        if self.workers.contains_key(worker) {
+            self.worker_gone(worker, "it was stopped", Some(until), now);
+            self.effect(Effect { farewell: Some(Arc::clone(farewell)), ..Effect::default() });
+        }
     }
 
     fn worker_gone(

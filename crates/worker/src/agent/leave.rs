@@ -40,8 +40,10 @@ impl Agent {
             tracing::warn!("suite processes did not end in time");
             return;
         }
+        // The same in all tries, so that a late answer counts: it has to wait for the ledger.
+        // One microsecond sets it apart from the heartbeats before it, whose times are whole milliseconds.
+        let sent_at = lease::now() + Duration::from_micros(1);
         for _ in 0..LEAVE_TRIES {
-            let sent_at = lease::now();
             let leaves = WorkerMessage::Heartbeat { sent_at, leaves: true };
             let answer = async {
                 outgoing.send(leaves).await.ok()?;

@@ -163,7 +163,9 @@ async fn a_worker_that_has_shut_down_cleanly_is_not_waited_for() {
     assert!(may_live(&hub));
     let _ = sent(&mut stream);
     say(&mut hub, "a-1", 0, farewell);
-    assert_eq!(sent(&mut stream), heard, "it waits for the answer");
     assert_eq!((here(&mut hub), may_live(&hub)), (0, false));
+    assert_eq!(sent(&mut stream), [], "the answer comes after the decisions of its run");
+    let answer = stream.recv().await.unwrap().unwrap();
+    assert_eq!([CoordinatorMessage::try_from(answer).unwrap()], heard);
     assert!(stream.is_closed());
 }
