@@ -142,6 +142,12 @@ impl Scratch {
         trace::read(&self.path.join(format!("{cluster}.trace")))
     }
 
+    /// Waits until a spec of the zoo hangs on a cluster. Ginkgo skips one that is interrupted before its body.
+    pub fn wait_for_a_hang(&self, cluster: &str) {
+        let hangs = |line: &Line| line.note == "hanging";
+        wait_for("a spec to hang", || self.trace(cluster).iter().any(hangs).then_some(()));
+    }
+
     /// Waits until a spec has begun on a cluster.
     pub fn wait_for_a_spec(&self, cluster: &str) {
         let begun = |line: &Line| line.event == "start";

@@ -38,6 +38,7 @@ var _ = Describe("[sig-zoo] Dangerous", func() {
 
 	It("hangs and does not listen [Disruptive]", func(ctx SpecContext) {
 		for on(switchHang) {
+			trace.Note("hanging")
 			time.Sleep(time.Hour)
 		}
 	})
@@ -45,6 +46,7 @@ var _ = Describe("[sig-zoo] Dangerous", func() {
 	It("hangs and listens [Disruptive]", func(ctx SpecContext) {
 		if on(switchHangPolite) {
 			DeferCleanup(func() { trace.Note("cleanup ran") })
+			trace.Note("hanging")
 			<-ctx.Done()
 			trace.Note("context ended")
 		}

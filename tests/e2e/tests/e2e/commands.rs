@@ -30,6 +30,7 @@ fn status(scratch: &Scratch) -> Option<Value> {
 /// Waits until only the hanging spec is running, and nothing is left of the parallel phase except for groups
 /// that are queued after it.
 fn wait_until_only(scratch: &Scratch, spec: &str) -> Value {
+    scratch.wait_for_a_hang("a");
     wait_for("all other specs to end", || {
         let status = status(scratch)?;
         let sessions = status["sessions"].as_object()?.values();
@@ -160,7 +161,7 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     // According to the suite, the spec was interrupted and cleaned up, and nothing began after that.
     let lines = scratch.trace("a");
     let notes = lines.iter().filter(|line| line.event == "note").map(|line| line.note.as_str());
-    assert_eq!(notes.collect::<Vec<_>>(), ["context ended", "cleanup ran"]);
+    assert_eq!(notes.collect::<Vec<_>>(), ["hanging", "context ended", "cleanup ran"]);
     let late = lines.iter().find(|l| l.event == "start" && i128::from(l.time) > at.cast_signed());
     assert!(late.is_none(), "this began after the cancellation: {late:?}");
     let executions = trace::executions(&lines);
@@ -240,12 +241,15 @@ fn one_ctrl_c_lets_specs_clean_up_and_leaves_no_mark_on_the_run() {
     let ended = run.wait().expect(2);
     let lines = scratch.trace("a");
     let notes = lines.iter().filter(|line| line.event == "note").map(|line| line.note.as_str());
-    assert_eq!(notes.collect::<Vec<_>>(), ["context ended", "cleanup ran"]);
+    assert_eq!(notes.collect::<Vec<_>>(), ["hanging", "context ended", "cleanup ran"]);
 
     let results = scratch.results();
     let hint = format!("continue with `multibeam run --resume {}`", results.run());
     assert!(ended.stderr.contains(&hint), "{}", ended.stderr);
-    assert!(!ended.stdout.contains("lost") && !ended.stdout.contains("left"), "{}", ended.stdout);
+    // Not "left" alone: a slow run says how much time is left.
+    for mark in ["lost", " left: ", "ended early"] {
+        assert!(!ended.stdout.contains(mark), "{}", ended.stdout);
+    }
     let summary = results.summary();
     assert_eq!((&summary["ended"], &summary["cancelledBy"]), (&Value::Null, &Value::Null));
     let target = results.target("zoo");

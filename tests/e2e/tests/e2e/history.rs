@@ -69,7 +69,7 @@ fn forecasts_are_shown_next_to_real_durations() {
     let file = scratch.run_file("run.yaml", file);
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     run.wait_for_output("planned: ");
-    scratch.wait_for_a_spec("a");
+    scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let ended = run.wait().expect(2);
     assert!(ended.stdout.contains("\nplanned "), "{}", ended.stdout);

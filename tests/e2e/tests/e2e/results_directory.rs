@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, wait_for, zoo};
+use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, zoo};
 
 /// A run with one spec, which can be made to hang.
 fn one() -> RunFile {
@@ -86,7 +86,7 @@ fn a_run_under_way_cannot_be_resumed() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    wait_for("a spec to run", || (!scratch.trace("a").is_empty()).then_some(()));
+    scratch.wait_for_a_hang("a");
     let refused = scratch.run(["run", "--resume", &scratch.results().run()]).expect(3);
     assert!(refused.stderr.contains("is under way"), "{}", refused.stderr);
     let _ = scratch.run(["cancel"]).expect(0);
@@ -98,7 +98,7 @@ fn results_that_cannot_be_written_can_go_elsewhere() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    wait_for("a spec to run", || (!scratch.trace("a").is_empty()).then_some(()));
+    scratch.wait_for_a_hang("a");
     let results = scratch.results();
     fs::write(results.path().join("zoo"), "where a directory should be").unwrap();
     let _ = scratch.run(["cancel"]).expect(0);
