@@ -35,6 +35,8 @@ pub struct Takeover {
     /// Live attempts that cannot have begun ([`RunRecord::queued`]): they are returned, not lost, if their
     /// workers do not come back.
     pub queued: BTreeSet<AttemptId>,
+    /// Dead processes whose clean-up may not have been finished, with the attempts that they had.
+    pub uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run is cancelled: whether by force.
     pub cancelled: Option<bool>,
     /// Whether somebody has resumed the run, which gives groups without attempts left another one.
@@ -123,11 +125,36 @@ impl Recovered {
                 .collect(),
             served: sessions.map(|(&id, it)| ((it.target, it.cluster), id)).collect(),
             queued: record.queued(),
+            uncleaned: uncleaned(record),
             cancelled: record.cancelled.as_ref().map(|cancelled| cancelled.force),
             resumed: !record.resumed.is_empty(),
         };
         Self { takeover: Some(takeover), ..Self::from_record(record) }
     }
+}
+
+/// The ledger does not say which clean-ups are done. So those are repeated whose groups have no result yet.
+fn uncleaned(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
+    let place = |id: AttemptId, attempt: &AttemptRecord| {
+        let session = record.sessions.get(&attempt.process.session)?;
+        // The coordinator may have died between the loss and the end of the process.
+        let has_died = matches!(
+            attempt.state,
+            AttemptState::Lost(LossCause::ProcessDied { .. } | LossCause::WorkerLost { .. })
+        );
+        let is_dead = has_died || session.processes.get(&attempt.process)?.ended == Some(false);
+        let is_open = record.group(id.target, id.group)?.sealed().is_none();
+        // One that was returned may have begun, if the news of that was lost with its worker.
+        let is_over = attempt.state != AttemptState::Live;
+        (is_dead && is_open && is_over).then_some((session.cluster, attempt.process))
+    };
+    let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (id, attempt) in record.attempts() {
+        if let Some(place) = place(id, attempt) {
+            found.entry(place).or_default().push(id);
+        }
+    }
+    found
 }
 
 impl RecoveredSession {

@@ -120,7 +120,7 @@ impl Run {
 
     /// Has a worker remove what a dead process may have left in the cluster with these attempts: its own worker,
     /// or the next that can.
-    fn clean_up(
+    pub(super) fn clean_up(
         &mut self,
         process: ProcessId,
         cluster: ClusterId,

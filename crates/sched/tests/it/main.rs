@@ -1,6 +1,7 @@
 //! The scheduler is told what happens and asked what it wants done.
 
 mod before_suites;
+mod clean_ups;
 mod concurrency;
 mod deferred_passes;
 mod giving_up;

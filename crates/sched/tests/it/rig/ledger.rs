@@ -93,6 +93,7 @@ impl Ledger {
             patience: shape.limits.patience(),
             sessions: self.sessions.clone(),
             served: BTreeMap::new(),
+            uncleaned: BTreeMap::new(),
             queued: self.queued.clone(),
             cancelled,
             resumed: self.resumed,

@@ -23,7 +23,7 @@ use multibeam_sched::{
 };
 
 pub(crate) struct Rig {
-    shape: RunShape,
+    pub(crate) shape: RunShape,
     sched: Scheduler,
     now: Moment,
     out: Vec<String>,
@@ -94,7 +94,7 @@ impl Rig {
         Self::with(shape, None)
     }
 
-    fn with(shape: RunShape, past: Option<Recovered>) -> Self {
+    pub(crate) fn with(shape: RunShape, past: Option<Recovered>) -> Self {
         Self {
             sched: Scheduler::new(shape.clone(), past),
             shape,

@@ -38,7 +38,7 @@ pub(crate) struct Ledger {
     assigned_to: BTreeMap<AttemptId, (ProcessId, WorkerId)>,
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     facts: BTreeMap<SessionId, Vec<SessionFact>>,
-    processes: BTreeMap<ProcessId, ProcessRecord>,
+    pub(crate) processes: BTreeMap<ProcessId, ProcessRecord>,
     /// Whether somebody has resumed the run, which may give groups another attempt.
     pub(crate) resumed: bool,
     /// Every hand-out, in order.

@@ -23,6 +23,8 @@ impl World {
         self.doomed = None;
         self.processes.clear();
         self.running.clear();
+        // Workers that start again clean up by themselves.
+        self.leftovers.clear();
         let old: Vec<_> = std::mem::take(&mut self.workers).into_values().collect();
         self.forget_what_was_under_way();
         let ended = self.ended.iter().map(|(&id, (verdict, _))| (id, *verdict)).collect();
@@ -110,7 +112,9 @@ impl World {
             )
         };
         self.queue.retain(|_, event| keep(event));
-        self.leftovers.clear();
+        // The next one repeats the clean-ups after processes whose end is in the ledger.
+        let processes = &self.ledger.processes;
+        self.leftovers.retain(|id, _| processes.get(id).is_some_and(|it| it.ended == Some(false)));
     }
 
     pub(crate) fn become_active(&mut self, epoch: u64) {

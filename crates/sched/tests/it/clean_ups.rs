@@ -1,0 +1,69 @@
+//! A coordinator dies before the clean-up after a lost attempt is done.
+
+use std::time::Duration;
+
+use multibeam_model::record::{
+    AttemptRecord, AttemptState, GroupRecord, ProcessRecord, RunRecord, SessionRecord, TargetRecord,
+};
+use multibeam_model::{ClusterId, Epoch, GroupId, LossCause, SessionId, TargetId, Timestamp};
+use multibeam_sched::{Input, Recovered};
+
+use crate::rig::{Rig, parallel, process};
+
+/// Takes over a run whose only attempt was lost with its worker. `ended` is what the ledger has of its process.
+fn take_over(ended: Option<bool>) -> Rig {
+    let attempt = AttemptRecord {
+        number: 1,
+        process: process("s1p1"),
+        worker: "gone".into(),
+        epoch: Epoch(1),
+        handed_out: 1,
+        reports: 1,
+        state: AttemptState::Lost(LossCause::WorkerLost { worker: "gone".to_owned() }),
+        received: Default::default(),
+        late: Default::default(),
+    };
+    let groups = [(GroupId(0), GroupRecord { attempts: vec![attempt], given_up: None })].into();
+    let first = ProcessRecord { worker: "gone".into(), total: 2, share: Vec::new(), ended };
+    let session = SessionRecord {
+        target: TargetId(0),
+        cluster: ClusterId(0),
+        closed: ended,
+        facts: Vec::new(),
+        processes: [(process("s1p1"), first)].into(),
+        nodes: Default::default(),
+    };
+    let record = RunRecord {
+        run: "r".into(),
+        spec: Vec::new(),
+        seed: 1,
+        created: Timestamp(0),
+        cancelled: None,
+        resumed: Vec::new(),
+        ended: None,
+        targets: [(TargetId(0), TargetRecord { groups, ..TargetRecord::default() })].into(),
+        sessions: [(SessionId(1), session)].into(),
+        cleaned: Vec::new(),
+        parts: Default::default(),
+    };
+    let past = Recovered::take_over(&record, Duration::from_secs(71));
+    let mut rig = Rig::with(Rig::new(&[&[0]], 1).shape, Some(past));
+    rig.plan(0, vec![parallel(0, 5)]);
+    rig
+}
+
+#[test]
+fn the_next_coordinator_has_it_repeated_before_the_next_attempt() {
+    let mut rig = take_over(Some(false));
+    rig.worker("w", 0, 1);
+    rig.wants(["clean up s1p1"]);
+    rig.tell(Input::CleanedUp { process: process("s1p1") });
+    rig.wants(["open s2 t0 c0", "start s2p1 on w total 2"]);
+}
+
+#[test]
+fn the_loss_alone_shows_that_the_process_is_dead() {
+    let mut rig = take_over(None);
+    rig.worker("w", 0, 1);
+    rig.wants(["clean up s1p1"]);
+}
