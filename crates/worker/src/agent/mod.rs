@@ -182,6 +182,9 @@ impl Agent {
         let mut told = self.runs.epoch();
         // Output gets too old even if no run ends.
         let mut tidying = tokio::time::interval(TIDYING);
+        tidying.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        // A coordinator names the runs that are under way before it answers the first heartbeat.
+        let mut knows_its_runs = false;
         tokio::pin!(shutdown);
         let end = loop {
             // A new run may need more frequent heartbeats than the earlier ones.
@@ -196,6 +199,7 @@ impl Agent {
                             message,
                             CoordinatorMessage::Welcome { .. } | CoordinatorMessage::Process { .. }
                         );
+                        knows_its_runs |= matches!(message, CoordinatorMessage::HeartbeatAck { .. });
                         self.runs.handle(message, contexts).await;
                         if changes {
                             hello_tx.send_replace(self.hello());
@@ -224,7 +228,7 @@ impl Agent {
                         permit.send(self.runs.inventory());
                     }
                 },
-                _ = tidying.tick() => self.runs.tidy(),
+                _ = tidying.tick(), if knows_its_runs => self.runs.tidy(),
                 () = tokio::time::sleep_until(next_beat) => {
                     last_beat = Some(tokio::time::Instant::now());
                     let beat = WorkerMessage::Heartbeat { sent_at: lease::now(), leaves: false };

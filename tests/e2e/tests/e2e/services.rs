@@ -279,7 +279,7 @@ fn ctrl_c_without_a_ledger() {
 }
 
 #[test]
-fn a_worker_that_starts_removes_output_that_is_too_old() {
+fn a_worker_removes_old_output_once_it_knows_its_runs() {
     let scratch = Scratch::new();
     let process = scratch.path().join("w/20260101-000000-0001/s1p1");
     std::fs::create_dir_all(&process).unwrap();
@@ -294,8 +294,13 @@ fn a_worker_that_starts_removes_output_that_is_too_old() {
     let port = ClosedPort::new();
     let nobody = format!("http://{}", port.address());
     let args = ["worker", "--plaintext", "--cluster", "a", "--data", "w", "--keep-days", "1"];
-    let _worker =
+    let alone =
         scratch.start([&args[..], &["--coordinator", &nobody, "--aggregator", &nobody]].concat());
+    wait_for("two tries", || (alone.stderr().matches("trying again").count() >= 2).then_some(()));
+    drop(alone);
+    assert!(old.exists(), "its run may be under way");
+    let system = System::start(&scratch);
+    let _worker = system.worker_with("a", "a", "w", &["--keep-days", "1"]);
     wait_for("the old output to go", || (!old.exists()).then_some(()));
     assert!(process.exists(), "a resume has to know which processes there were");
     assert!(new.join("output").exists());
