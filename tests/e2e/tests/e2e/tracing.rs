@@ -243,3 +243,29 @@ fn variables_of_the_host_never_make_a_run_fail() {
     let _ = run(&[(VARIABLE, ""), ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", url)]);
     assert!(!collector.spans().is_empty());
 }
+
+#[test]
+fn traces_go_over_https_only_to_a_collector_that_is_trusted() {
+    let scratch = Scratch::new();
+    scratch.certificates(&[]);
+    let collector = Collector::with_tls(&scratch.path().join("pki"));
+    let file = zoo(suites::KUBERNETES).set(&["suite", "focus"], ["States passes"]);
+    let _ = scratch.run_file("run.yaml", file.processes(1).target("one", &["a"]));
+    let run = |authority: &str| {
+        let mut command = scratch.multibeam(["run", "--plain", "-f", "run.yaml"]);
+        command.envs([
+            (VARIABLE, collector.url()),
+            ("OTEL_EXPORTER_OTLP_CERTIFICATE", authority),
+            ("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", "pki/user-me.pem"),
+            ("OTEL_EXPORTER_OTLP_CLIENT_KEY", "pki/user-me.key"),
+        ]);
+        Program::start(command).wait().expect(0)
+    };
+    let warned = run("missing.pem");
+    assert!(warned.stderr.contains("CERTIFICATE: cannot read missing.pem"), "{}", warned.stderr);
+    // The authorities of the system.
+    let _ = run("");
+    assert_eq!(collector.spans(), []);
+    let ended = run("pki/ca.pem");
+    assert_eq!(named(&collector.spans(), "run").len(), 1, "{}", ended.stderr);
+}

@@ -1,5 +1,6 @@
 //! A trace collector that stores all spans.
 
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
@@ -12,6 +13,7 @@ use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value::Value};
 use opentelemetry_proto::tonic::trace::v1::status::StatusCode;
 use tokio::runtime::Runtime;
 use tokio_stream::wrappers::TcpListenerStream;
+use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
 use tonic::{Request, Response, Status};
 
 /// A span, with ids as text.
@@ -53,11 +55,24 @@ struct Kept(Arc<Mutex<Vec<Span>>>);
 
 impl Collector {
     pub(crate) fn start() -> Self {
+        Self::serve("http", Server::builder())
+    }
+
+    /// One with TLS that demands a certificate, from the files of `Scratch::certificates`.
+    pub(crate) fn with_tls(pki: &Path) -> Self {
+        let read = |name| std::fs::read(pki.join(name)).unwrap();
+        let tls = ServerTlsConfig::new()
+            .identity(Identity::from_pem(read("aggregator-one.pem"), read("aggregator-one.key")))
+            .client_ca_root(Certificate::from_pem(read("ca.pem")));
+        Self::serve("https", Server::builder().tls_config(tls).unwrap())
+    }
+
+    fn serve(scheme: &str, mut server: Server) -> Self {
         let runtime = Runtime::new().unwrap();
         let kept = Kept::default();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let server = tonic::transport::Server::builder()
+        let url = format!("{scheme}://{}", listener.local_addr().unwrap());
+        let server = server
             .add_service(TraceServiceServer::new(kept.clone()))
             .serve_with_incoming(TcpListenerStream::new(listener));
         runtime.spawn(async move { server.await.unwrap() });
