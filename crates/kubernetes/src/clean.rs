@@ -29,6 +29,8 @@ use plan::Looked;
 pub struct Leftover {
     /// When it was made, if that is known.
     pub made: Option<Timestamp>,
+    /// Whether it is a namespace whose deletion has just begun, so that it will probably go by itself.
+    pub(crate) is_going: bool,
     step: Step,
 }
 

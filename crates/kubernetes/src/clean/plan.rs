@@ -20,6 +20,9 @@ const PROTECTED: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube
 /// suite has probably ended.
 const RECENT: SignedDuration = SignedDuration::from_mins(60);
 
+/// A namespace that takes longer than this to go is probably stuck.
+const DELETION: SignedDuration = SignedDuration::from_mins(5);
+
 /// What the decision is based on.
 #[derive(Debug, Default)]
 pub(super) struct Looked {
@@ -31,6 +34,8 @@ pub(super) struct Looked {
     ages: BTreeMap<String, Timestamp>,
     /// The UIDs of the objects that suites have surely made.
     made_by_suites: BTreeSet<String>,
+    /// The UIDs of the namespaces whose deletion has just begun.
+    going: BTreeSet<String>,
     /// Whether to believe that a suite is Kubernetes' own because of its name.
     by_name: bool,
     /// Suites that may still be running.
@@ -83,8 +88,13 @@ impl Looked {
         let tools = lists.namespaces.iter().filter_map(tool).collect();
         let now = lists.taken.as_ref().map(|time| time.0).unwrap_or_default();
         let recent = recent(&lists.namespaces, now);
+        let going = lists.namespaces.iter().filter_map(|Namespace { metadata, .. }| {
+            let since = metadata.deletion_timestamp.as_ref()?.0;
+            metadata.uid.clone().filter(|_| now.duration_since(since) < DELETION)
+        });
+        let going = going.collect();
         let state = Snapshot::of(lists);
-        Self { tools, others, ages, made_by_suites, by_name, recent, now, state }
+        Self { tools, others, ages, made_by_suites, going, by_name, recent, now, state }
     }
 
     /// The programs that run suites in pods, each with its namespace.
@@ -209,8 +219,9 @@ impl Looked {
             Action::Delete { uid, .. } | Action::DeleteOther { uid, .. } => self.ages.get(uid),
             _ => None,
         };
+        let is_going = matches!(&action, Action::Delete { uid, .. } if self.going.contains(uid));
         let step = Step { action, why: Why::Leftover(why) };
-        survey.leftovers.push(Leftover { made: made.copied(), step });
+        survey.leftovers.push(Leftover { made: made.copied(), is_going, step });
     }
 }
 

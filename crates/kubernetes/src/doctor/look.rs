@@ -108,7 +108,8 @@ pub(super) async fn look(cluster: &Cluster) -> Result<Seen, ClusterError> {
         .and_then(|service| service.spec?.ip_families)
         .unwrap_or_default();
     if let Some(survey) = seen.note("leftovers", survey) {
-        seen.leftovers = survey.leftovers.iter().map(Leftover::name).collect();
+        let staying = survey.leftovers.iter().filter(|leftover| !leftover.is_going);
+        seen.leftovers = staying.map(Leftover::name).collect();
         seen.busy = survey.busy;
     }
 

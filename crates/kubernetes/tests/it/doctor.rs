@@ -176,3 +176,17 @@ async fn a_server_that_cannot_be_used_is_an_error() {
     let error = diagnose(&cluster, &Wanted::default()).await.unwrap_err();
     assert!(error.is_unreachable(), "{error}");
 }
+
+#[tokio::test]
+async fn a_namespace_that_is_being_deleted_is_a_leftover_only_if_it_is_stuck() {
+    let server = healthy().await;
+    for (name, minutes) in [("going", 0), ("stuck", 60)] {
+        let since = (Timestamp::now() - SignedDuration::from_mins(minutes)).to_string();
+        let metadata = json!({"labels": {"e2e-run": "1"}, "deletionTimestamp": since});
+        let path = format!("/api/v1/namespaces/{name}");
+        server.objects(|objects| objects.put(&path, json!({"metadata": metadata})));
+    }
+    let diagnosis = examine(&server).await;
+    let found = diagnosis.findings.iter().find(|finding| finding.check == "leftovers").unwrap();
+    assert!(found.what.contains("stuck") && !found.what.contains("going"), "{found:?}");
+}
