@@ -36,7 +36,7 @@ pub(crate) fn resolve(raw: RawRun, sink: &mut Sink<'_>) -> (RunFile, Mentions) {
     }
     for target in &raw.targets {
         let suite = target.suite.over(&raw.suite);
-        suite::check_once(&suite, target, raw.run.certified, &mut out);
+        suite::check_once(&suite, target, &raw.run, &mut out);
         let known = scope::check(&raw, target, &suite, &mut out);
         let Some(rows) = rows(target, &mut out).filter(|_| known) else {
             continue;
@@ -92,7 +92,7 @@ fn one(
         labels.insert(key.value.clone(), out.write(value, row, 0));
     }
     let raw_suite = suite;
-    let mut suite = suite::resolve(suite, row, raw.run.certified, out);
+    let mut suite = suite::resolve(suite, row, &raw.run, out);
     if let (Some(mode), Some(suite)) = (raw.run.mode, &mut suite) {
         mode.apply(raw_suite, suite, out);
     }

@@ -36,6 +36,13 @@ impl RunFile {
         self
     }
 
+    /// Leaves `suite.binary` out.
+    #[must_use]
+    pub fn without_binary(mut self) -> Self {
+        self.0["suite"].as_object_mut().unwrap().remove("binary");
+        self
+    }
+
     /// Sets an environment variable of the suite.
     #[must_use]
     pub fn env(self, name: &str, value: &str) -> Self {

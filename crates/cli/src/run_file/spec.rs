@@ -58,10 +58,10 @@ fn text(directory: &Path, path: &str) -> String {
 
 fn suite(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
     SuiteSpec {
-        binary: match suite.release {
-            // Until it is fetched, this is the path in the official image, where workers have it.
-            Some(_) => IN_IMAGE.to_owned(),
-            None => text(directory, &suite.binary),
+        binary: match suite.binary.as_str() {
+            // The path in the official image, where workers have it. A release that is fetched replaces it.
+            "" => IN_IMAGE.to_owned(),
+            path => text(directory, path),
         },
         args: suite.args.clone(),
         env: suite.env.clone(),

@@ -83,7 +83,13 @@ pub(crate) async fn discover_all(
                 let names: Vec<&str> =
                     targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
                 let place = names.first().and_then(|first| origin.binary(first));
-                wrong.push((place, format!("{}: {error}", naming(&names))));
+                let hint = match run.pods {
+                    Some(_) => {
+                        "; this command does not use pods, so it needs suite.release or suite.binary"
+                    }
+                    None => "",
+                };
+                wrong.push((place, format!("{}: {error}{hint}", naming(&names))));
             }
         }
     }

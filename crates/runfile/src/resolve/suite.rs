@@ -9,6 +9,7 @@ use crate::label_filter;
 use crate::mode::Mode;
 use crate::pattern;
 use crate::settings::args::{self, Conflict};
+use crate::settings::run::RunFile;
 use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
 use crate::template::{Row, Template};
@@ -17,10 +18,12 @@ use crate::template::{Row, Template};
 pub(super) fn check_once(
     suite: &RawSuite,
     target: &RawTarget,
-    certified: bool,
+    run: &RunFile,
     out: &mut Writer<'_, '_>,
 ) {
-    if !suite.names_suite {
+    let certified = run.certified;
+    // Pods have the suite in their image.
+    if !suite.names_suite && run.pods.is_none() {
         let message = "the target has no suite.binary".to_owned();
         let hint = "write the path of the test binary in the suite of the run or of the target, or a release such as v1.36.2";
         out.once(Code::MissingKey, target.span, message, Some(hint.to_owned()));
@@ -54,13 +57,14 @@ pub(super) fn check_once(
     }
 }
 
-/// The suite for one row of the matrix; `None` if it has neither a binary nor a release.
+/// The suite for one row of the matrix; `None` without a binary, a release, or pods.
 pub(super) fn resolve(
     suite: &RawSuite,
     row: &Row,
-    certified: bool,
+    run: &RunFile,
     out: &mut Writer<'_, '_>,
 ) -> Option<Suite> {
+    let certified = run.certified;
     let mut written = Vec::new();
     for template in suite.args.iter().flat_map(|list| &list.value) {
         let arg = out.write(template, row, 0);
@@ -109,8 +113,8 @@ pub(super) fn resolve(
     let registry = suite.registry.as_ref().map(|t| filled("suite.registry", t, row, out));
     let binary = match (&suite.binary, &release) {
         (Some(binary), _) => filled("suite.binary", binary, row, out),
-        (None, Some(_)) => String::new(),
-        (None, None) => return None,
+        (None, None) if run.pods.is_none() => return None,
+        (None, _) => String::new(),
     };
     let sha256 = suite.sha256.as_ref().map(|template| digest(template, row, out));
     Some(Suite {

@@ -39,7 +39,7 @@ pub(crate) static SUITE: Object = Object {
         optional(
             "binary",
             Ty::Text,
-            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target.",
+            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run has pods.",
         ),
         optional(
             "release",
@@ -98,7 +98,8 @@ pub(crate) static SUITE: Object = Object {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Suite {
-    /// The path as written; the caller resolves it relative to the run file. Empty if there is a release.
+    /// The path as written; the caller resolves it relative to the run file. Empty if a release or
+    /// the image of pods brings the suite.
     pub binary: String,
     /// The release of Kubernetes whose suite this is, such as `v1.36.2`, if the file names no binary.
     #[serde(default, skip_serializing_if = "Option::is_none")]

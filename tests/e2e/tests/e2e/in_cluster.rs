@@ -17,7 +17,7 @@ const FOCUS: &str = r"\[sig-(auth|cli|instrumentation|scheduling)\]";
 /// A run in pods whose image has the shaped suite. There is none on the user's side.
 fn file(scale: u32, clusters: &[&Cluster<'_>]) -> RunFile {
     shaped(scale)
-        .set(&["suite", "binary"], "/nowhere/e2e.test")
+        .without_binary()
         .set(&["suite", "focus"], json!([FOCUS]))
         .set(&["pods"], json!({"suite": suites::shaped(suites::KUBERNETES), "patience": "30s"}))
         .set(&["limits"], json!({"grace": "2s", "lease": "10s", "heartbeat": "1s"}))
@@ -156,6 +156,8 @@ fn a_pod_that_cannot_start_is_named_and_nothing_is_left() {
     let scratch = Scratch::new();
     // A program that does not run there.
     let file = file(60, &[&east]).set(&["pods", "program"], "/bin/false");
+    // Nobody looks for this one.
+    let file = file.set(&["suite", "binary"], "/nowhere/e2e.test");
     let ended = start_with(&scratch, file).wait().expect(4);
     for text in ["cluster `east`", "registry.k8s.io/conformance:v1.36.2", "linked statically"] {
         assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
