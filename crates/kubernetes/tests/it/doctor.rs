@@ -190,3 +190,13 @@ async fn a_namespace_that_is_being_deleted_is_a_leftover_only_if_it_is_stuck() {
     let found = diagnosis.findings.iter().find(|finding| finding.check == "leftovers").unwrap();
     assert!(found.what.contains("stuck") && !found.what.contains("going"), "{found:?}");
 }
+
+#[tokio::test]
+async fn one_node_is_not_enough_for_a_certificate() {
+    let server = healthy().await;
+    server.objects(|objects| objects.all.remove("/api/v1/nodes/b"));
+    let diagnosis = examine(&server).await;
+    let found = diagnosis.findings.iter().find(|finding| finding.check == "nodes").unwrap();
+    assert_eq!(found.severity, Severity::Error);
+    assert!(found.what.contains('1') && found.why.contains("two"), "{found:?}");
+}

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::process::Command;
 
+use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, RunFile, Scratch, program_path, suites, trace, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::json;
@@ -180,4 +181,25 @@ fn a_run_that_is_interrupted_while_its_pods_start_leaves_nothing() {
     assert!(ended.stderr.contains("interrupted"), "{}", ended.stderr);
     assert_eq!(objects(&east), [""; 0]);
     assert!(scratch.trace(east.name).is_empty(), "a spec has run");
+}
+
+#[test]
+fn a_user_without_rights_is_told_so_and_nothing_is_left() {
+    for kind in ["/namespaces", "/clusterrolebindings", "/pods"] {
+        let lab = Lab::new();
+        let east = lab.cluster("east");
+        east.server.run_pods();
+        east.server.on(move |asked, _| {
+            let is_refused = asked.method == "POST" && asked.path.ends_with(kind);
+            is_refused.then(|| Reply::failure(403, "Forbidden", "not you"))
+        });
+        let scratch = Scratch::new();
+        let file = file(60, &[&east]).set(&["pods", "program"], "/bin/false");
+        let ended = start_with(&scratch, file).wait().expect(4);
+        for text in ["cluster `east`", "not allowed to", "not you", "hint: "] {
+            assert!(ended.stderr.contains(text), "{kind}: {text:?} in {}", ended.stderr);
+        }
+        assert_eq!(objects(&east), [""; 0], "{kind}");
+        assert!(scratch.runs().is_empty(), "{kind}");
+    }
 }
