@@ -161,10 +161,8 @@ impl Source<'_> {
         data: Option<&str>,
         file: Option<&str>,
     ) -> Result<Option<Vec<u8>>, ClusterError> {
-        // kubectl accepts base64 with line breaks.
-        let data: String = data.unwrap_or_default().split_ascii_whitespace().collect();
-        if !data.is_empty() {
-            return STANDARD.decode(data).map(Some).map_err(|_| {
+        if let Some(data) = data.filter(|data| !data.trim_ascii().is_empty()) {
+            return decode(data).map(Some).ok_or_else(|| {
                 self.unusable(format!("`{name}-data` is not base64 (hint: `base64 -w0 FILE`)"))
             });
         }
@@ -185,4 +183,9 @@ impl Source<'_> {
     pub(crate) fn unusable(&self, detail: String) -> ClusterError {
         ClusterError::Credentials { cluster: self.cluster.to_owned(), detail }
     }
+}
+
+/// Decodes a `-data` field of a kubeconfig. kubectl accepts line breaks in its base64.
+fn decode(data: &str) -> Option<Vec<u8>> {
+    STANDARD.decode(data.split_ascii_whitespace().collect::<String>()).ok()
 }

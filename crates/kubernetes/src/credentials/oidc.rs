@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Request, Uri};
@@ -142,10 +142,8 @@ async fn renew(
     let trust = match (field("idp-certificate-authority-data"), field("idp-certificate-authority"))
     {
         (Some(data), _) => {
-            // kubectl accepts line breaks in it.
-            let data: String = data.split_ascii_whitespace().collect();
-            let data = STANDARD.decode(data);
-            Trust::Authorities(data.map_err(|_| "`idp-certificate-authority-data` is not base64")?)
+            let data = super::decode(data);
+            Trust::Authorities(data.ok_or("`idp-certificate-authority-data` is not base64")?)
         }
         (None, Some(file)) => Trust::Authorities(
             std::fs::read(file).map_err(|error| format!("cannot read {file} ({error})"))?,
