@@ -74,6 +74,8 @@ pub enum CliError {
     Failed(Failure),
     /// Mistakes in a file that the user wrote. The text shows each one with its line.
     Findings(String),
+    /// One error, and others after it. The first one decides the exit status.
+    Several(Box<Self>, Vec<Self>),
     /// The reader of the output is gone (`| head`). This is not printed, and the status is success.
     Unread,
     /// Already printed by [`CliError::print_now`].
@@ -141,19 +143,32 @@ impl CliError {
         self
     }
 
+    /// Adds an error that happened after this one.
+    #[must_use]
+    pub(crate) fn and(self, later: Self) -> Self {
+        match self {
+            Self::Several(first, mut others) => {
+                others.push(later);
+                Self::Several(first, others)
+            }
+            first => Self::Several(Box::new(first), vec![later]),
+        }
+    }
+
     /// The exit status that it leads to.
     #[must_use]
     pub fn exit(&self) -> Exit {
         match self {
             Self::Failed(failure) => failure.exit,
             Self::Findings(_) => Exit::INPUT,
+            Self::Several(first, _) => first.exit(),
             Self::Unread => Exit::SUCCESS,
             Self::Printed(exit) => *exit,
         }
     }
 
-    /// Prints the error before the command ends. This is for errors that are followed by a clean-up, which
-    /// may take long or fail as well. The error is not printed again at the end.
+    /// Prints the error before the command ends. This is for errors that are followed by a clean-up that
+    /// may take long. The error is not printed again at the end.
     #[must_use]
     pub(crate) fn print_now(self) -> Self {
         print_error(&self);
@@ -168,6 +183,10 @@ impl fmt::Display for CliError {
         match self {
             Self::Failed(failure) => f.write_str(&clean_lines(&failure.to_string())),
             Self::Findings(text) => f.write_str(text),
+            Self::Several(first, others) => {
+                write!(f, "{first}")?;
+                others.iter().try_for_each(|other| write!(f, "{other}"))
+            }
             Self::Unread | Self::Printed(_) => Ok(()),
         }
     }
@@ -256,6 +275,17 @@ impl<T, E: Error> OrFail<T> for Result<T, E> {
     }
 }
 
+/// The result of some work and of what had to follow it in any case. No error is dropped.
+pub(crate) fn both<T>(
+    work: Result<T, CliError>,
+    after: Result<(), CliError>,
+) -> Result<T, CliError> {
+    match (work, after) {
+        (Err(first), Err(later)) => Err(first.and(later)),
+        (work, after) => after.and(work),
+    }
+}
+
 /// An error and its causes in one line.
 pub(crate) fn with_causes(error: &dyn Error) -> String {
     chain(error).join(": ")
@@ -287,6 +317,18 @@ mod tests {
         Silent(#[source] io::Error),
         #[error("cannot connect: {0}")]
         Repeating(#[source] io::Error),
+    }
+
+    #[test]
+    fn an_error_of_a_clean_up_does_not_hide_the_one_before_it() {
+        let (wrong, full) = (|| CliError::input("wrong"), || CliError::environment("full"));
+        let error = both::<()>(Err(wrong()), Err(full())).unwrap_err();
+        assert_eq!(
+            (error.exit(), &*error.to_string()),
+            (Exit::INPUT, "error: wrong\nerror: full\n")
+        );
+        assert_eq!(both(Ok(1), Err(full())).unwrap_err().exit(), Exit::ENVIRONMENT);
+        assert_eq!(both::<()>(Err(wrong()), Ok(())).unwrap_err().exit(), Exit::INPUT);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::releases::{latest, today};
 pub(crate) use super::submission::Made;
 use super::submission::{Writer, checksums, write_checksums};
 use crate::args::{BundleArgs, ColorChoice};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrFail as _, both};
 use crate::results::read::RunResults;
 use crate::terminal::{clean, note};
 
@@ -55,9 +55,9 @@ pub(crate) fn bundle(args: &BundleArgs, color: ColorChoice) -> Result<Vec<Made>,
         let (run, directory) = (&runs[submission.run], &directories[submission.run]);
         writer.make(submission, run, directory, &mut sums)
     });
-    let made = made.collect::<Result<_, CliError>>().map_err(CliError::print_now);
+    let made = made.collect::<Result<_, CliError>>();
     // Even when one of them failed: the submissions before it have changed.
-    write_checksums(&args.to, sums)?;
+    let made = both(made, write_checksums(&args.to, sums));
     if fresh {
         // This removes only an empty directory, which is left when everything was refused.
         let _ = std::fs::remove_dir(&args.to);

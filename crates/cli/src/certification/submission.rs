@@ -16,7 +16,7 @@ use multibeam_results::{Input, RunJson};
 
 use super::evidence::ask;
 use crate::args::BundleArgs;
-use crate::error::CliError;
+use crate::error::{CliError, both};
 use crate::files::{unwritten, write_whole};
 
 /// The directory for texts of pull requests. They are not part of a submission, which has exactly four files.
@@ -74,9 +74,7 @@ impl Writer<'_> {
             }
             Ok(Made { checked, directory: Some(place) })
         });
-        let made = made.map_err(CliError::print_now);
-        gone(&staging, fs::remove_dir_all(&staging))?;
-        made
+        both(made, gone(&staging, fs::remove_dir_all(&staging)))
     }
 
     /// Writes the files, and gives the tests that the target's suite says are required.

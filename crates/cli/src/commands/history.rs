@@ -9,9 +9,9 @@ use multibeam_model::spec_text::fold;
 use crate::args::{
     ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs, HistoryListArgs,
 };
-use crate::error::{CliError, Exit, OrFail as _, with_causes};
+use crate::error::{CliError, Exit, OrFail as _, both, with_causes};
 use crate::files::write_file;
-use crate::history::{Imported, Memory, import};
+use crate::history::{ImportError, Imported, Memory, import};
 use crate::terminal::{count, print, say, style, warn};
 use crate::view::history::{Wanted, json, text};
 
@@ -59,16 +59,20 @@ async fn add(args: HistoryImportArgs) -> Result<Exit, CliError> {
             warn(format_args!("{}: and {} more like these", path.display(), problems.more()));
         }
     }
-    for (path, error) in &found.failed {
-        let what = format!("{}: {}", path.display(), with_causes(error));
-        let _ = CliError::input(what).print_now();
-    }
     let new = found.history();
-    if !new.is_empty() {
-        Memory::at(&args.location, args.location.results()).await?.learn(&new).await?;
-    }
-    say(summary(&found, &new));
-    Ok(if found.failed.is_empty() { Exit::SUCCESS } else { Exit::INPUT })
+    let stored = async {
+        if !new.is_empty() {
+            Memory::at(&args.location, args.location.results()).await?.learn(&new).await?;
+        }
+        say(summary(&found, &new));
+        Ok(Exit::SUCCESS)
+    };
+    let stored = stored.await;
+    let failed = found.failed.into_iter().map(|(path, error)| match error {
+        ImportError::Run(error) => error,
+        error => CliError::input(format!("{}: {}", path.display(), with_causes(&error))),
+    });
+    both(stored, failed.reduce(CliError::and).map_or(Ok(()), Err))
 }
 
 fn summary(found: &Imported, new: &History) -> String {

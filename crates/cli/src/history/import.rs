@@ -18,6 +18,7 @@ use multibeam_results::run_json::timestamp;
 use sha2::{Digest, Sha256};
 
 use super::local::history_of;
+use crate::error::CliError;
 use crate::results::read::{RunResults, is_run};
 
 /// How many levels of subdirectories are searched for results.
@@ -50,9 +51,9 @@ pub(crate) enum ImportError {
     /// It is not a report.
     #[error("not a JSON report of Ginkgo")]
     Report(#[from] ReportError),
-    /// The run's results cannot be read. The reason has been printed.
-    #[error("its run.json cannot be used")]
-    Run,
+    /// The run's results cannot be read. The error names the file.
+    #[error("{0}")]
+    Run(CliError),
     /// Its name has none of the known endings.
     #[error(
         "expected a CSV file (.csv), a JUnit file (.xml), a Ginkgo report (.json), or a directory with such files"
@@ -113,9 +114,7 @@ impl Import<'_> {
         let results = match RunResults::open(path, path.to_str()) {
             Ok(results) => results,
             Err(error) => {
-                // The other files are still read.
-                let _ = error.print_now();
-                return self.found.failed.push((path.to_owned(), ImportError::Run));
+                return self.found.failed.push((path.to_owned(), ImportError::Run(error)));
             }
         };
         for target in &results.summary.targets {

@@ -15,7 +15,7 @@ use crate::error::{CliError, Exit, OrFail as _};
 use crate::runtime::block_on;
 use crate::services::connect;
 
-pub(crate) use import::{Imported, import};
+pub(crate) use import::{ImportError, Imported, import};
 pub(crate) use local::LocalHistory;
 
 /// Where durations are stored.

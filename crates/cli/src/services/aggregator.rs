@@ -25,7 +25,7 @@ use super::lifecycle::{
 };
 use super::{connect, roles};
 use crate::args::AggregatorServeArgs;
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrFail as _, both};
 
 /// How many events of other members may wait for the thread that owns the ledger.
 const EVENTS: usize = 1024;
@@ -115,11 +115,11 @@ pub(crate) async fn serve(args: AggregatorServeArgs) -> Result<(), CliError> {
     let finished = match &cause {
         Cause::Asked(_) => {
             let finished = ledger.shutdown().await;
-            finished.map_err(|error| CliError::of(Exit::ENVIRONMENT, &*error).print_now())
+            finished.map_err(|error| CliError::of(Exit::ENVIRONMENT, &*error))
         }
         Cause::Over(_) => Ok(()),
     };
-    let ended = end(cause, signals, &serving, tasks).await.and(finished);
+    let ended = both(finished, end(cause, signals, &serving, tasks).await);
     if let Some(admin) = admin {
         admin.shutdown();
     }

@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 
 use super::lifecycle::signals;
 use super::served::Served;
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrFail as _, both};
 use crate::terminal::{count, say, warn};
 
 /// The worker pods of a run.
@@ -150,7 +150,7 @@ impl Pods {
     }
 }
 
-/// Starts the workers of all clusters. Of several errors, the first one is returned and the others are printed.
+/// Starts the workers of all clusters. The error has those of all that failed.
 async fn begin_all(
     clusters: &[ClusterSpec],
     common: &Arc<Common>,
@@ -161,16 +161,12 @@ async fn begin_all(
         let (cluster, common, served) = (cluster.clone(), Arc::clone(common), served.clone());
         starts.spawn(async move { begin(id, &cluster, common, served).await });
     }
-    let mut all = Ok(Vec::new());
+    let (mut members, mut all) = (Vec::new(), Ok(()));
     while let Some(begun) = starts.join_next().await {
-        match (begun.or_fail(Exit::ENVIRONMENT).flatten(), &mut all) {
-            (Ok(more), Ok(members)) => members.extend(more),
-            (Err(error), Ok(_)) => all = Err(error),
-            (Err(error), Err(_)) => drop(error.print_now()),
-            (Ok(_), Err(_)) => {}
-        }
+        let begun = begun.or_fail(Exit::ENVIRONMENT).flatten();
+        all = both(all, begun.map(|more| members.extend(more)));
     }
-    all
+    all.map(|()| members)
 }
 
 /// Starts the workers of a cluster.
