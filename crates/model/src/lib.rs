@@ -4,6 +4,7 @@
 //! says what things *are*, not what to do with them. `proto` converts them for the wire, and
 //! [`command::Envelope`] for the ledger.
 
+pub mod cleanup;
 pub mod command;
 pub mod counted;
 pub mod event;

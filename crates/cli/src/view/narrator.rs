@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_model::cleanup;
 use multibeam_model::event::{Event, Phase, What};
 use multibeam_model::ids::{ClusterId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
@@ -259,7 +260,7 @@ impl Note {
 /// What a clean-up did: a line for each object, also for those that it could not remove.
 fn cleaned_up(subject: &str, lines: &[String]) -> Note {
     let (failed, removed): (Vec<&str>, Vec<&str>) =
-        lines.iter().map(String::as_str).partition(|line| line.starts_with("could not "));
+        lines.iter().map(String::as_str).partition(|line| cleanup::is_failure(line));
     if failed.is_empty() {
         let objects = count(removed.len(), "object");
         let text = format!("removed {objects} that lost specs left behind");

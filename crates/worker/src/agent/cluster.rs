@@ -11,8 +11,8 @@ use multibeam_kubernetes::{
     Access, Baseline, Cluster, ClusterError, LockError, LockSettings, Member, Policy, Readiness,
     RunLock, Scope, Server, SuiteMark, Timeouts,
 };
-use multibeam_model::RunId;
 use multibeam_model::link::{ClusterIdentity, PrepareError};
+use multibeam_model::{RunId, cleanup};
 use tokio::time::Instant;
 
 /// How a cluster's readiness is checked.
@@ -267,13 +267,13 @@ impl ClusterLink {
         let report = match clean_up(&self.cluster, baseline, &scope, CLEAN_UP_AT_MOST).await {
             Ok(report) => report,
             Err(error) => {
-                let failed = vec![format!("could not clean up: {error}")];
+                let failed = vec![cleanup::not_begun(&error)];
                 let is_cut_short = error.is_transient();
                 return Cleaned { failed, is_cut_short, ..Cleaned::default() };
             }
         };
-        let removed = report.removed.iter().map(|entry| format!("removed {}", line(entry)));
-        let failed = report.failed.iter().map(|entry| format!("could not remove {}", line(entry)));
+        let removed = report.removed.iter().map(|entry| cleanup::removed(&line(entry)));
+        let failed = report.failed.iter().map(|entry| cleanup::not_removed(&line(entry)));
         for entry in &report.kept {
             tracing::warn!(cluster = self.name(), "left in the cluster: {}", line(entry));
         }
