@@ -3,11 +3,15 @@
 //! If a flag is repeated, Go's flag package uses the last value, and it stops at the first word that is not
 //! a flag. So our own flags come first, and users cannot set them again.
 
+mod patterns;
+
 use std::time::Duration;
 
 use thiserror::Error;
 
 use crate::catalog::Filters;
+
+pub use patterns::{quote_meta, skip_exactly};
 
 /// Most bytes of an argument. Linux accepts 128 KiB, including the final zero byte; this leaves some room.
 pub const MAX_ARGUMENT: usize = 100 * 1024;
@@ -346,52 +350,6 @@ impl SuiteOptions {
         }
         out
     }
-}
-
-/// Patterns for `--ginkgo.skip` that match exactly the specs with these texts (those that filters match).
-/// There are as few patterns as the length of an argument allows.
-///
-/// # Errors
-/// [`ArgvError::TooLong`] if a single text is too long for an argument.
-pub fn skip_exactly<'a>(
-    suite_description: &str,
-    texts: impl IntoIterator<Item = &'a str>,
-) -> Result<Vec<String>, ArgvError> {
-    let room = MAX_ARGUMENT - "--ginkgo.skip=".len();
-    let mut patterns: Vec<String> = Vec::new();
-    for text in texts {
-        let pattern = format!("^{}$", quote_meta(&format!("{suite_description} {text}")));
-        if pattern.len() > room {
-            return Err(too_long(&pattern));
-        }
-        match patterns.last_mut() {
-            Some(last) if last.len() + 1 + pattern.len() <= room => {
-                last.push('|');
-                last.push_str(&pattern);
-            }
-            _ => patterns.push(pattern),
-        }
-    }
-    Ok(patterns)
-}
-
-/// Go's `regexp.QuoteMeta`, with two additions. A zero byte becomes an escape, because arguments cannot
-/// contain it. U+FFFD becomes a pattern for any character, because JSON has it in place of each invalid
-/// byte of a text.
-pub fn quote_meta(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 16);
-    for character in text.chars() {
-        match character {
-            '\0' => out.push_str(r"\x00"),
-            '\u{fffd}' => out.push_str("(?s:.)"),
-            '\\' | '.' | '+' | '*' | '?' | '(' | ')' | '|' | '[' | ']' | '{' | '}' | '^' | '$' => {
-                out.push('\\');
-                out.push(character);
-            }
-            _ => out.push(character),
-        }
-    }
-    out
 }
 
 fn repeat(args: &mut Vec<String>, name: &str, values: &[String]) {

@@ -1,6 +1,8 @@
 //! Commands that change the ledger. A command contains everything that its effect depends on, including the
 //! time, the order, and ids, so that each replica that applies it gets the same state.
 
+mod encoding;
+
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{
@@ -13,6 +15,8 @@ use crate::link::SessionFact;
 use crate::outcome::{Cause, LossCause, SpecState, Verdict};
 use crate::plan::Planned;
 use crate::time::Timestamp;
+
+pub use encoding::{COMMAND_FORMAT, DecodeError};
 
 /// A change of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -384,149 +388,4 @@ pub enum Refusal {
     /// Something else was recorded under this id before.
     #[error("something else was recorded under this id before")]
     Conflict,
-}
-
-/// The newest format of commands that this build reads. It writes each command in the oldest format that has
-/// it, so that a group can still read it if not all of its members are upgraded.
-pub const COMMAND_FORMAT: u8 = 3;
-
-/// The format of the first version. Replies still have it.
-const FIRST_FORMAT: u8 = 1;
-
-/// A command cannot be read.
-#[derive(Debug, thiserror::Error)]
-pub enum DecodeError {
-    /// The bytes have a format that this build does not know. A node that gets such a command stops, because
-    /// its state would differ from that of the others if it skipped the command.
-    #[error(
-        "command format {found} is unknown, expected at most {COMMAND_FORMAT} (hint: upgrade this node)"
-    )]
-    Format {
-        /// The format found.
-        found: u8,
-    },
-    /// The command needs a later format than its bytes state. It could therefore reach nodes that cannot read
-    /// it.
-    #[error("a command of format {needed} is marked as one of format {stated}")]
-    Misstated {
-        /// The format that the bytes state.
-        stated: u8,
-        /// The first format that has such a command.
-        needed: u8,
-    },
-    /// The bytes are damaged.
-    #[error("damaged command")]
-    Damaged(#[source] postcard::Error),
-    /// There are no bytes.
-    #[error("empty command")]
-    Empty,
-}
-
-impl Command {
-    /// The oldest format that has this command.
-    #[must_use]
-    pub fn format(&self) -> u8 {
-        match self {
-            Self::Learn(_) | Self::Plan { .. } => 2,
-            Self::Note { incident, .. } => incident.format(),
-            Self::Claim { .. }
-            | Self::CreateRun { .. }
-            | Self::Expire { .. }
-            | Self::Witness { .. }
-            | Self::Raise { .. }
-            | Self::Run { .. } => FIRST_FORMAT,
-        }
-    }
-
-    /// The bytes that the ledger's log and the wire carry: a format number, then postcard.
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        encode(self.format(), self)
-    }
-
-    /// Reads what [`Command::encode`] wrote, in this or an earlier version.
-    ///
-    /// # Errors
-    /// An unknown format or damaged bytes.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (stated, command): (u8, Self) = decode(bytes, COMMAND_FORMAT)?;
-        match command.format() {
-            needed if needed > stated => Err(DecodeError::Misstated { stated, needed }),
-            _ => Ok(command),
-        }
-    }
-}
-
-impl Reply {
-    /// The bytes that the wire carries: a format number, then postcard.
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        encode(FIRST_FORMAT, self)
-    }
-
-    /// Reads what [`Reply::encode`] wrote.
-    ///
-    /// # Errors
-    /// An unknown format or damaged bytes.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode(bytes, FIRST_FORMAT).map(|(_, reply)| reply)
-    }
-}
-
-fn encode<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![format])
-        .expect("writing to memory cannot fail and every type has a known shape")
-}
-
-fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], newest: u8) -> Result<(u8, T), DecodeError> {
-    let (format, body) = bytes.split_first().ok_or(DecodeError::Empty)?;
-    if !(FIRST_FORMAT..=newest).contains(format) {
-        return Err(DecodeError::Format { found: *format });
-    }
-    let value = postcard::from_bytes(body).map_err(DecodeError::Damaged)?;
-    Ok((*format, value))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn commands_and_replies_survive_their_encoding() {
-        let cause = LossCause::ProcessDied {
-            end: crate::outcome::ProcessEnd::Exit(7),
-            last_output: "bye".to_owned(),
-        };
-        let target = TargetId(1);
-        let decision = Decision::GiveUp { target, group: GroupId(4), cause };
-        let change = Change::Decide { epoch: Epoch(3), decision };
-        let command = Command::Run { run: RunId::from("r"), change };
-        assert_eq!(Command::decode(&command.encode()).unwrap(), command);
-        let reply = Reply::Refused(Refusal::WrongNumber { expected: 2 });
-        assert_eq!(Reply::decode(&reply.encode()).unwrap(), reply);
-    }
-
-    #[test]
-    fn a_command_is_written_in_the_oldest_format_that_has_it() {
-        let old = Command::Raise { format: COMMAND_FORMAT };
-        let new = Command::Learn(Lesson::default());
-        assert_eq!((old.encode()[0], new.encode()[0]), (1, 2));
-        let mut bytes = new.encode();
-        assert_eq!(Command::decode(&bytes).unwrap(), new);
-        // It must not reach nodes of an earlier version.
-        bytes[0] = 1;
-        let refused = Command::decode(&bytes);
-        assert!(matches!(refused, Err(DecodeError::Misstated { stated: 1, needed: 2 })));
-    }
-
-    #[test]
-    fn another_format_is_refused_and_never_skipped() {
-        let mut bytes = Reply::Done.encode();
-        bytes[0] = FIRST_FORMAT + 1;
-        assert!(matches!(Reply::decode(&bytes), Err(DecodeError::Format { .. })));
-        let unknown = Command::decode(&[COMMAND_FORMAT + 1]);
-        assert!(matches!(unknown, Err(DecodeError::Format { .. })));
-        assert!(matches!(Command::decode(&[]), Err(DecodeError::Empty)));
-        assert!(matches!(Command::decode(&[COMMAND_FORMAT, 250]), Err(DecodeError::Damaged(_))));
-    }
 }

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use multibeam_model::inventory::ListedProcess;
-use multibeam_model::link::{ORDER_FORMAT, ProcessOrder};
+use multibeam_model::link::{Hello, ORDER_FORMAT, ProcessOrder, WorkerMessage};
 use multibeam_model::record::{CatalogRecord, PayloadRef, RunRecord, TargetRecord};
-use multibeam_model::run::{ClusterSpec, ImageSource, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::{
-    AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp,
+    AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp, WorkerId,
 };
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_server::Coordinator as _;
@@ -26,7 +26,7 @@ use tonic::transport::Endpoint;
 
 use super::*;
 use crate::CoordinatorService;
-use crate::election::Hub;
+use crate::election::{CONFIRMED, Hub};
 use crate::messages::Watched;
 
 /// A hub whose ledger never answers.

@@ -15,6 +15,7 @@ mod silent;
 mod spans;
 mod suite;
 mod unconfirmed;
+mod watchers;
 mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_model::timeline::Recorder;
 use multibeam_model::{
-    AttemptId, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
+    ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
 use multibeam_sched::{Input, Recovered, RunShape, Scheduler, TargetShape};
 use silent::SilentWorkers;
@@ -42,7 +43,6 @@ use suite::Found;
 use tokio::sync::broadcast;
 use unconfirmed::Unconfirmed;
 
-use crate::clock::event;
 use crate::committer::{Effect, Effects};
 use crate::expected::Expected;
 use crate::messages::{SentCatalog, Watched};
@@ -372,60 +372,6 @@ impl ActiveRun {
     fn effect(&self, mut effect: Effect) {
         effect.span = Some(self.spans.run().clone());
         self.effects.send(effect);
-    }
-
-    /// Shows all watchers something that happens now.
-    fn show(&mut self, what: What) {
-        self.show_event(event(what));
-    }
-
-    /// Shows all watchers an event.
-    fn show_event(&mut self, event: Event) {
-        match &event.what {
-            What::TargetEnded { target, verdict, .. } => {
-                tracing::info!(run = %self.id, %target, %verdict, "target ended");
-                self.spans.target_ended(*target, *verdict);
-            }
-            What::RunEnded { verdict } => {
-                tracing::info!(run = %self.id, %verdict, "run ended");
-                self.spans.run_ended(*verdict);
-            }
-            _ => {}
-        }
-        self.status.apply(&event);
-        self.recorder.apply(&event);
-        // There may be no watcher.
-        let _ = self.events.send(event);
-    }
-
-    /// The trace contexts of a message.
-    pub(crate) fn contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
-        self.spans.contexts(message)
-    }
-
-    /// Closes the spans of attempts whose loss or return is in the ledger.
-    pub(crate) fn trace_ended(&mut self, decisions: &[Decision]) {
-        for decision in decisions {
-            self.spans.ended(decision);
-        }
-    }
-
-    fn trace(&mut self, news: &ProcessNews) {
-        match news {
-            ProcessNews::Started { attempt } => {
-                self.spans.started(*attempt, || self.first_spec(*attempt));
-            }
-            ProcessNews::Sealed { attempt, failed } => self.spans.sealed(*attempt, *failed),
-            _ => {}
-        }
-    }
-
-    /// The name of the first selected spec of an attempt's group.
-    fn first_spec(&self, attempt: AttemptId) -> String {
-        let Some(catalog) = self.catalog_of(attempt.target) else { return String::new() };
-        let specs = events::specs_of(catalog, attempt.group);
-        let first = specs.iter().find(|spec| catalog.spec(**spec).is_selected());
-        first.map(|spec| catalog.full_text(*spec)).unwrap_or_default()
     }
 
     fn catalog_of(&self, target: TargetId) -> Option<&Catalog> {

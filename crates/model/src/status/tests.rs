@@ -1,4 +1,5 @@
 use super::*;
+use crate::event::{Event, What};
 use crate::ids::{GroupId, ProcessNumber, RunId};
 use crate::outcome::LossCause;
 

@@ -1,6 +1,8 @@
 //! The shell around one suite process: its server, its guard, and the tasks that send its reports to the
 //! ledger. The [`Driver`] decides how its requests are answered.
 
+mod stop;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::PathBuf;
@@ -10,9 +12,7 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_kubernetes::SuiteMark;
 use multibeam_model::incident::OutputCut;
-use multibeam_model::link::{
-    ProcessNews, ProcessOrder, SessionFact, StartProcess, StopHow, WorkerMessage,
-};
+use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StartProcess, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -33,9 +33,6 @@ use crate::memory::MemoryWatch;
 use crate::spool::Loss;
 use crate::suite::process::{Control, GuardProgram};
 use crate::suite::server::Incoming;
-
-/// How long before the interrupt of a hung spec a progress report is requested.
-const PROGRESS_REPORT: Duration = Duration::from_secs(2);
 
 /// How long a process may take to notice that it should abort, after it has read that answer. It only has to
 /// take a lock in its own memory.
@@ -373,35 +370,5 @@ impl Shell {
                 }
             }
         }
-    }
-
-    /// Sends the signals that an order requires.
-    async fn stop(&mut self, order: &ProcessOrder) {
-        let ProcessOrder::Stop(how) = order else { return };
-        match how {
-            // The answers that the process gets bring it to its end.
-            StopHow::Recall => {}
-            StopHow::Interrupt => {
-                self.interrupted = true;
-                self.control.signal(Signal::Interrupt).await;
-            }
-            StopHow::Kill => {
-                self.killed = true;
-                self.control.kill().await;
-            }
-            StopHow::Hung => {
-                self.interrupted = true;
-                self.control.signal(Signal::Progress).await;
-                self.later(PROGRESS_REPORT, StopStep::Interrupt);
-                self.later(PROGRESS_REPORT + self.grace, StopStep::Kill);
-            }
-        }
-    }
-
-    fn later(&mut self, after: Duration, step: StopStep) {
-        self.waits.spawn(async move {
-            tokio::time::sleep(after).await;
-            Done::Step(step)
-        });
     }
 }

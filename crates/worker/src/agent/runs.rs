@@ -1,5 +1,7 @@
 //! What a worker has for its runs: prepared targets, suite processes, and locks on the cluster.
 
+mod pace;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -22,6 +24,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument as _, Span, debug_span, info_span};
 
+use self::pace::Pace;
 use super::ahead::Ahead;
 use super::holds::{Holds, directories_of_processes, mark_of};
 use super::prepare::Workshop;
@@ -35,9 +38,6 @@ use crate::retention::{self, Keep};
 
 /// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
 const ORDER_QUEUE: usize = 256;
-
-/// The shortest interval between heartbeats.
-const SHORTEST_HEARTBEAT: Duration = Duration::from_millis(100);
 
 /// Everything that a worker takes care of.
 #[derive(Debug)]
@@ -60,14 +60,6 @@ pub(super) struct Runs {
     /// Run locks that are being released. These tasks are never aborted.
     releases: JoinSet<()>,
     monitored: bool,
-}
-
-/// How often a run needs heartbeats, and how long it waits for them.
-#[derive(Clone, Copy, Debug)]
-struct Pace {
-    lease: Duration,
-    heartbeat: Duration,
-    grace: Duration,
 }
 
 impl Runs {
@@ -225,43 +217,6 @@ impl Runs {
         while let Some(done) = self.tasks.join_next().await {
             propagate(done);
         }
-    }
-
-    fn renew(&mut self, sent_at: Moment) {
-        self.heard = self.heard.max(sent_at);
-        self.set_lease();
-    }
-
-    /// Tells the guards when the lease ends. That can become earlier if a new run has a shorter lease.
-    fn set_lease(&self) {
-        let deadline = lease::deadline(self.heard, self.pace().lease);
-        self.shared.config.metrics.lease_until(deadline);
-        self.lease.send_if_modified(|current| std::mem::replace(current, deadline) != deadline);
-    }
-
-    fn pace(&self) -> Pace {
-        let default = Limits::default();
-        let lease = self.paces.values().map(|pace| pace.lease).min();
-        let heartbeat = self.paces.values().map(|pace| pace.heartbeat).min();
-        let grace = self.paces.values().map(|pace| pace.grace).max();
-        Pace {
-            lease: lease.unwrap_or(default.lease),
-            heartbeat: heartbeat.unwrap_or(default.heartbeat),
-            grace: grace.unwrap_or(default.grace),
-        }
-    }
-
-    /// How long a coordinator may be silent before the worker looks for another one. It has to find that one
-    /// before the lease is over.
-    pub(super) fn silence(&self) -> Duration {
-        (self.pace().lease / 4).max(self.heartbeat() * 2)
-    }
-
-    /// How often this worker has to send a heartbeat.
-    pub(super) fn heartbeat(&self) -> Duration {
-        let Pace { lease, heartbeat, .. } = self.pace();
-        // There are always at least three within a lease, even if the run file asks for fewer.
-        heartbeat.min(lease / 3).max(SHORTEST_HEARTBEAT)
     }
 
     fn give(&mut self, to: &(RunId, ProcessId), message: ToProcess) {

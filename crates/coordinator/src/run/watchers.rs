@@ -1,0 +1,65 @@
+//! Passes what happens in a run on to its watchers, the log, and its trace.
+
+use multibeam_model::AttemptId;
+use multibeam_model::command::Decision;
+use multibeam_model::event::{Event, What};
+use multibeam_model::link::{CoordinatorMessage, ProcessNews};
+
+use super::{ActiveRun, events};
+use crate::clock::event;
+
+impl ActiveRun {
+    /// Shows all watchers something that happens now.
+    pub(super) fn show(&mut self, what: What) {
+        self.show_event(event(what));
+    }
+
+    /// Shows all watchers an event.
+    pub(super) fn show_event(&mut self, event: Event) {
+        match &event.what {
+            What::TargetEnded { target, verdict, .. } => {
+                tracing::info!(run = %self.id, %target, %verdict, "target ended");
+                self.spans.target_ended(*target, *verdict);
+            }
+            What::RunEnded { verdict } => {
+                tracing::info!(run = %self.id, %verdict, "run ended");
+                self.spans.run_ended(*verdict);
+            }
+            _ => {}
+        }
+        self.status.apply(&event);
+        self.recorder.apply(&event);
+        // There may be no watcher.
+        let _ = self.events.send(event);
+    }
+
+    /// The trace contexts of a message.
+    pub(crate) fn contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
+        self.spans.contexts(message)
+    }
+
+    /// Closes the spans of attempts whose loss or return is in the ledger.
+    pub(crate) fn trace_ended(&mut self, decisions: &[Decision]) {
+        for decision in decisions {
+            self.spans.ended(decision);
+        }
+    }
+
+    pub(super) fn trace(&mut self, news: &ProcessNews) {
+        match news {
+            ProcessNews::Started { attempt } => {
+                self.spans.started(*attempt, || self.first_spec(*attempt));
+            }
+            ProcessNews::Sealed { attempt, failed } => self.spans.sealed(*attempt, *failed),
+            _ => {}
+        }
+    }
+
+    /// The name of the first selected spec of an attempt's group.
+    pub(super) fn first_spec(&self, attempt: AttemptId) -> String {
+        let Some(catalog) = self.catalog_of(attempt.target) else { return String::new() };
+        let specs = events::specs_of(catalog, attempt.group);
+        let first = specs.iter().find(|spec| catalog.spec(**spec).is_selected());
+        first.map(|spec| catalog.full_text(*spec)).unwrap_or_default()
+    }
+}
