@@ -1,5 +1,23 @@
 //! Hints for the error messages of the YAML scanner.
 
+/// What an editor, or copying from a web page, has put into a line: its offset in bytes, its name, and a hint.
+pub(super) fn stray(line: &str) -> Option<(usize, &'static str, &'static str)> {
+    let indent = &line[..line.len() - line.trim_start_matches([' ', '\t', '\u{a0}']).len()];
+    if let Some(at) = indent.find('\t') {
+        return Some((
+            at,
+            "a tab in the indentation",
+            "YAML is indented with spaces; replace the tab",
+        ));
+    }
+    if line.starts_with("```") {
+        return Some((0, "a code fence of Markdown", "remove this line"));
+    }
+    let after_key = line.find(':').map(|at| at + 1).filter(|at| line[*at..].starts_with('\u{a0}'));
+    let at = indent.find('\u{a0}').or(after_key)?;
+    Some((at, "a no-break space", "replace it with an ordinary space"))
+}
+
 /// The usual cause of an error message.
 pub(super) fn syntax_hint(info: &str) -> Option<&'static str> {
     let has = |part: &str| info.contains(part);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use saphyr_parser::{Event, Parser, ScalarStyle, Span as RawSpan, Tag};
 
 use super::entries::{MERGE, insert, merge};
-use super::hint::syntax_hint;
+use super::hint::{stray, syntax_hint};
 use super::node::{Entry, Kind, Node, Pos, Span, Spanned};
 use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES};
 use crate::diagnostic::{Code, Sink};
@@ -107,21 +107,17 @@ impl Loader<'_, '_, '_> {
     }
 
     fn syntax(&mut self, at: Span, info: &str) {
-        // The scanner often notices a tab only a line later.
+        // The scanner often notices these only a line later.
         let near = at.start.line;
-        let tab = (near.saturating_sub(1)..=near).filter(|n| *n > 0).find_map(|number| {
+        let stray = (near.saturating_sub(1)..=near).filter(|n| *n > 0).find_map(|number| {
             let line = self.text.lines().nth(number - 1)?;
-            let indent = line.len() - line.trim_start_matches([' ', '\t']).len();
-            let column = line[..indent].chars().position(|c| c == '\t')?;
-            Some(Span::at(number, column + 1))
+            let (byte, what, hint) = stray(line)?;
+            Some((Span::at(number, line[..byte].chars().count() + 1), what, hint))
         });
-        match tab {
-            Some(at) => self.sink.error(
-                Code::Syntax,
-                at,
-                "a tab in the indentation",
-                Some("YAML is indented with spaces; replace the tab".to_owned()),
-            ),
+        match stray {
+            Some((at, what, hint)) => {
+                self.sink.error(Code::Syntax, at, what, Some(hint.to_owned()))
+            }
             None => self.sink.error(
                 Code::Syntax,
                 at,

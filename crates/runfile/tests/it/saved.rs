@@ -21,3 +21,14 @@ fn the_encoding_of_an_editor_changes_nothing() {
         assert_eq!(parse_bytes("run.yaml", &bytes).unwrap().run, expected.run);
     }
 }
+
+#[test]
+fn what_comes_along_from_a_web_page_is_named() {
+    for (text, said) in [
+        (CLEAN.replacen(": ", ":\u{a0}", 1), "1:12: error: a no-break space"),
+        (format!("```yaml\n{CLEAN}```\n"), "1:1: error: a code fence"),
+    ] {
+        let error = parse_bytes("run.yaml", text.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains(said), "{error}");
+    }
+}
