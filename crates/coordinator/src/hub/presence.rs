@@ -128,6 +128,9 @@ impl Task {
         self.pending_resumes.resolve(now, &self.workers);
         let until = now + self.patience();
         let farewell = Arc::new(farewell);
-        self.with_every_run(|run| run.worker_stopped(worker, &farewell, until, now));
+        self.with_every_run(|run| {
+            run.worker_stopped(worker, until, now);
+            run.hold_back(&farewell);
+        });
     }
 }

@@ -52,18 +52,14 @@ impl ActiveRun {
     }
 
     /// A worker has shut down cleanly. It may come back until this time.
-    ///
-    /// It gets its answer when the ledger has the attempts that it gave back. The coordinator may end right after
-    /// its workers, and a resumed run counts attempts that are still live as lost.
-    pub(crate) fn worker_stopped(
-        &mut self,
-        worker: &WorkerId,
-        farewell: &Arc<Farewell>,
-        until: Moment,
-        now: Moment,
-    ) {
-        if self.workers.contains_key(worker) {
-            self.worker_gone(worker, "it was stopped", Some(until), now);
+    pub(crate) fn worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
+        self.worker_gone(worker, "it was stopped", Some(until), now);
+    }
+
+    /// Holds back the answer to a worker that leaves until the ledger has the attempts that it gave back. The
+    /// coordinator may end right after its workers, and a resumed run counts attempts that are still live as lost.
+    pub(crate) fn hold_back(&self, farewell: &Arc<Farewell>) {
+        if !self.queued && !self.is_over() && self.cluster_named(farewell.cluster()).is_some() {
             self.effect(Effect { farewell: Some(Arc::clone(farewell)), ..Effect::default() });
         }
     }
