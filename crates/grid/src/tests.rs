@@ -388,7 +388,7 @@ fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
             "1 test has begun to fail steadily.",
             "1 test fails steadily: mode=ipvs</h3>",
             "suite: v1.36.0 → v1.36.1",
-            "1 test always passed",
+            "1 test never failed",
             "href=\"r4/index.html?find=[sig-net] serves &lt;x&gt;\"",
         ] {
             assert!(page.contains(expected), "{expected:?} in\n{page}");
@@ -399,7 +399,7 @@ fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
     tests[9].1 = "PFPPPP".to_owned();
     look(&of(&borrowed(&tests)), |grid, digest| {
         let page = html::page(grid, digest, &|_, _| None);
-        assert_eq!(page.matches("<tr class=\"test\"").count(), 1, "a broken run does not count");
-        assert!(page.contains("9 tests always passed"));
+        assert_eq!(page.matches(" data-flakes=").count(), 1, "a broken run does not count");
+        assert!(page.contains("9 tests never failed"));
     });
 }

@@ -28,8 +28,8 @@ impl Column<'_> {
     }
 }
 
-/// A table. `rows` are `tr` elements; each begins with a `th scope="row"`, which stays in sight. With the class
-/// `short` it is a name that needs no wide column.
+/// A table. `rows` are `tr` elements; each begins with a `th scope="row"`, which stays in sight. A cell with the
+/// class `short` has a name, and is just as wide as that.
 #[must_use]
 pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
     let caption = visible(caption);

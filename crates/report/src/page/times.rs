@@ -151,7 +151,7 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
             tr {
                 th scope="row" { (linked(ran, links)) }
                 td.number { (span(ran.to - ran.from)) }
-                td { (visible(&name(one))) }
+                td.short { (visible(&name(one))) }
             }
         }
     };

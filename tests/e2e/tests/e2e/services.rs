@@ -102,7 +102,11 @@ fn failures_are_rerun_on_the_same_system() {
     let _ = system.run(&["run", "--plain", "--rerun-failed", &run]).expect(1);
     let both = grid(&[]);
     assert_eq!(both["runs"][1], before["runs"][0]);
-    assert_eq!(both["tests"], grid(&["."])["tests"], "the ledger has what the files have");
+    assert_eq!(
+        both["tests"],
+        grid(&["fetched", "results"])["tests"],
+        "the ledger has what the files have"
+    );
     let again = scratch.results();
     assert_eq!(again.summary()["rerunOf"], run.as_str());
     assert_eq!(again.target("t")["specs"]["selected"], first.len());

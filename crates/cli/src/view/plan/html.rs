@@ -91,7 +91,7 @@ fn critical(planned: &Planned<'_>, targets: &[(&str, &TargetForecast)]) -> Marku
                     th scope="row" { (visible(&planned.name(bar))) }
                     td.number { (short(bar.length())) }
                     td.number { (short(bar.from)) }
-                    td { (visible(cluster(bar))) @if bar.serial { ", alone" } }
+                    td.short { (visible(cluster(bar))) @if bar.serial { ", alone" } }
                     td { (visible(name)) }
                 }
             }

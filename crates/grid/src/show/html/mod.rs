@@ -133,8 +133,8 @@ fn target(at: usize, series: &Series<'_>, news: &TargetNews, link: Link<'_>) -> 
             th.short scope="row" { a href={ "#target-" (at) } { (visible(&series.name)) } }
             td { (badge(look, &series.status.to_string())) }
             td.number { (series.good()) " of " (series.ended()) }
-            td { (run(series.newest())) @if let Some(why) = &news.unclear { br; (visible(why)) } }
-            td { (run(series.last_good)) }
+            td.run { (run(series.newest())) @if let Some(why) = &news.unclear { br; (visible(why)) } }
+            td.run { (run(series.last_good)) }
             td { @for change in &news.changes { (visible(&words::change(change))) br; } }
             td.number { (durations(series.runs.iter().map(|run| run.column.seconds))) }
         }
