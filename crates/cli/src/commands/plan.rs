@@ -18,7 +18,7 @@ use crate::suites::discovery::{SEED, catalogs};
 use crate::suites::flags::load_either;
 use crate::suites::releases::fetch;
 use crate::terminal::{columns, print, style};
-use crate::view::plan::{Planned, bases, html, json, text};
+use crate::view::plan::{PlanView, bases, html, json, text};
 
 /// Shows how long a run should take, without starting it.
 pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -49,7 +49,7 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         (plan, target_spread(catalog, durations))
     });
     let forecast = forecast(&scene).or_fail(Exit::INPUT)?;
-    let planned = Planned {
+    let planned = PlanView {
         run,
         scene: &scene,
         forecast: &forecast,

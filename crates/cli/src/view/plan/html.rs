@@ -6,11 +6,11 @@ use maud::{Markup, html};
 use multibeam_forecast::{Bar as Execution, ClusterScene, MORE_PROCESSES, TargetForecast};
 use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visible};
 
-use super::Planned;
+use super::PlanView;
 use crate::terminal::{count, short};
 
 /// The whole page.
-pub(crate) fn page(planned: &Planned<'_>) -> String {
+pub(crate) fn page(planned: &PlanView<'_>) -> String {
     let targets = planned.scene.targets.iter().zip(&planned.forecast.targets);
     let targets: Vec<_> = targets.map(|(scene, target)| (scene.name.as_str(), target)).collect();
     Page::new(&format!("Plan of {}", planned.run.name))
@@ -41,7 +41,7 @@ fn figures(targets: &[(&str, &TargetForecast)]) -> Markup {
 }
 
 /// One row for each process of each cluster.
-fn timeline<'a>(planned: &'a Planned<'_>) -> Timeline<'a> {
+fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
     let critical = |bar: &Execution| {
         planned.forecast.targets.iter().flat_map(|target| &target.critical).any(|one| one == bar)
     };
@@ -80,7 +80,7 @@ fn timeline<'a>(planned: &'a Planned<'_>) -> Timeline<'a> {
 }
 
 /// The specs that decide when a target ends.
-fn critical(planned: &Planned<'_>, targets: &[(&str, &TargetForecast)]) -> Markup {
+fn critical(planned: &PlanView<'_>, targets: &[(&str, &TargetForecast)]) -> Markup {
     let cluster = |bar: &Execution| {
         planned.scene.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
     };

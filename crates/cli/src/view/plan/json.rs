@@ -29,7 +29,7 @@ use multibeam_forecast::Bar;
 use multibeam_history::Basis;
 use serde::Serialize;
 
-use super::Planned;
+use super::PlanView;
 
 /// Version of the format.
 pub(crate) const FORMAT: u32 = 1;
@@ -85,7 +85,7 @@ struct Execution<'a> {
 ///
 /// # Errors
 /// When `out` cannot be written.
-pub(crate) fn write(out: &mut impl Write, planned: &Planned<'_>) -> io::Result<()> {
+pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<()> {
     let forecast = planned.forecast;
     let targets = planned.scene.targets.iter().zip(&forecast.targets);
     let plan = Plan {
@@ -121,7 +121,7 @@ pub(crate) fn write(out: &mut impl Write, planned: &Planned<'_>) -> io::Result<(
     writeln!(out)
 }
 
-fn execution<'a>(planned: &'a Planned<'_>, bar: &Bar) -> Execution<'a> {
+fn execution<'a>(planned: &'a PlanView<'_>, bar: &Bar) -> Execution<'a> {
     let cluster = planned.scene.clusters.get(bar.cluster.0 as usize);
     Execution {
         target: bar.target.0,

@@ -17,7 +17,7 @@ use crate::view::catalog::selected;
 
 /// A run and its forecast.
 #[derive(Clone, Debug)]
-pub(crate) struct Planned<'a> {
+pub(crate) struct PlanView<'a> {
     /// The run.
     pub(crate) run: &'a RunSpec,
     /// The run as the forecast sees it.
@@ -38,9 +38,9 @@ pub(crate) struct Row<'a> {
     pub(crate) bars: Vec<&'a Bar>,
 }
 
-// === impl Planned ===
+// === impl PlanView ===
 
-impl<'a> Planned<'a> {
+impl<'a> PlanView<'a> {
     /// The assumptions of the forecast, printed below every plan.
     pub(crate) fn assumptions(&self) -> String {
         let Costs { boot, before_suite, after_suite, .. } = self.scene.costs;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_forecast::{Bar, MORE_PROCESSES, TargetForecast};
 use multibeam_model::ClusterId;
 
-use super::{Planned, Row};
+use super::{PlanView, Row};
 use crate::terminal::{Line, Role, Style, clean, count, fit_apart, short};
 
 /// How many groups of the critical path are named.
@@ -21,7 +21,7 @@ const MARGIN: usize = 6;
 /// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
-    planned: &Planned<'_>,
+    planned: &PlanView<'_>,
     style: Style,
     width: usize,
 ) -> io::Result<()> {
@@ -61,7 +61,7 @@ pub(crate) fn write(
     writeln!(out, "{note}")
 }
 
-fn figures(planned: &Planned<'_>, target: &TargetForecast, width: usize) -> Vec<Line> {
+fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec<Line> {
     let (low, high) = target.range;
     let mut lines = Vec::new();
     let mut say = |label: &str, text: String| {
@@ -111,7 +111,7 @@ fn chart_width(width: usize) -> usize {
 /// One line for each process. A column shows what the process does for most of that time.
 fn chart(
     out: &mut impl Write,
-    planned: &Planned<'_>,
+    planned: &PlanView<'_>,
     cluster: ClusterId,
     width: usize,
 ) -> io::Result<()> {
