@@ -21,7 +21,7 @@ pub struct Timeline {
     /// The id of the run.
     pub run: String,
     /// The forecast from the beginning of the run.
-    pub planned: Vec<PlannedGroup>,
+    pub planned: Vec<PlannedSpan>,
     /// The times of lost attempts, by their names in `run.json`.
     pub lost_attempts: BTreeMap<String, Loss>,
     /// What went wrong with clusters and workers.
@@ -31,7 +31,7 @@ pub struct Timeline {
 /// Where and when a group was expected to run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlannedGroup {
+pub struct PlannedSpan {
     /// The name of its target.
     pub target: String,
     /// The name of the cluster.

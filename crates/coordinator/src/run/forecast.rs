@@ -12,7 +12,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
 use multibeam_model::plan::{Planned, TargetPlan};
-use multibeam_model::timeline::{PlannedGroup, Timeline};
+use multibeam_model::timeline::{PlannedSpan, Timeline};
 use multibeam_model::{Moment, TargetId};
 use multibeam_rt::leisure::Leisure;
 use multibeam_sched::Scheduler;
@@ -141,7 +141,7 @@ impl ActiveRun {
             let catalog = self.catalog_of(bar.target)?;
             let specs = specs_of(catalog, bar.group).iter();
             let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
-            Some(PlannedGroup {
+            Some(PlannedSpan {
                 target: self.spec.targets.get(bar.target.0 as usize)?.name.clone(),
                 cluster: self.cluster_name(bar.cluster).to_owned(),
                 process: bar.process.number.0,

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use multibeam_model::spec_text::squeeze;
-use multibeam_model::timeline::PlannedGroup;
+use multibeam_model::timeline::PlannedSpan;
 use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::run_json::timestamp;
 
@@ -33,7 +33,7 @@ pub(super) fn of(run: &Run, one: &One<'_>) -> Plan {
     plan
 }
 
-fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedGroup> {
+fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedSpan> {
     run.timeline.planned.iter().filter(move |group| group.target == target)
 }
 
