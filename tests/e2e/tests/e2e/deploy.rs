@@ -178,8 +178,11 @@ fn the_units_start_a_system_that_runs_suites() {
     system.aggregators.iter_mut().for_each(Installed::stop);
     let trouble = "no aggregator answers";
     system.coordinators.iter().for_each(|unit| unit.wait_until_it_misses(trouble));
-    let refused = system.user(&["run", "--detach", "-f", path.to_str().unwrap()]).wait().expect(4);
-    assert!(refused.stderr.contains(trouble), "{}", refused.stderr);
+    let commands = [&["run", "--detach", "-f", path.to_str().unwrap()][..], &["runs"], &["status"]];
+    for asking in commands.map(|command| system.user(command)) {
+        let refused = asking.wait().expect(4);
+        assert!(refused.stderr.contains(trouble), "{}", refused.stderr);
+    }
     system.aggregators.iter_mut().for_each(Installed::start);
     system.wait_until_ready();
     let run = results.run();
