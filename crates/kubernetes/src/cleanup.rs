@@ -30,7 +30,7 @@ mod state;
 
 pub use action::{Action, Kind, Step, Why};
 pub(crate) use execute::carry_out;
-pub use execute::{CleanupReport, Entry, clean_up};
+pub use execute::{CleanupReport, Entry, clean_up, clean_up_checked};
 pub(crate) use lists::Lists;
 pub use others::Collection;
 pub(crate) use owner::is_suite;

@@ -102,16 +102,35 @@ pub async fn clean_up(
     scope: &Scope,
     patience: Duration,
 ) -> Result<CleanupReport, ClusterError> {
+    clean_up_checked(cluster, baseline, scope, patience, async { true }).await
+}
+
+/// The same where specs can begin at any time. [`Scope::alone`] counts only if `still_alone`, which is awaited after
+/// everything was listed: the lists may have the objects of a spec that began meanwhile.
+///
+/// # Errors
+/// See [`clean_up`].
+pub async fn clean_up_checked(
+    cluster: &Cluster,
+    baseline: &Baseline,
+    scope: &Scope,
+    patience: Duration,
+    still_alone: impl Future<Output = bool>,
+) -> Result<CleanupReport, ClusterError> {
     let now = Snapshot::take(cluster).await?;
+    // Baselines of older versions do not say when they were taken.
+    let others = match baseline.state().taken.is_some() && !scope.dead.is_empty() {
+        true => Some(others::find(cluster).await?),
+        false => None,
+    };
+    let scope = &Scope { alone: scope.alone && still_alone.await, ..scope.clone() };
     let plan = plan(baseline, &now, scope);
     let mut report = CleanupReport::default();
     for kept in plan.kept {
         report.kept.push(Entry { kind: kept.kind, name: kept.name, why: kept.why });
     }
     let mut steps = plan.steps;
-    // Baselines of older versions do not say when they were taken.
-    if baseline.state().taken.is_some() && !scope.dead.is_empty() {
-        let (found, unseen) = others::find(cluster).await?;
+    if let Some((found, unseen)) = others {
         steps.extend(others::plan(found, baseline.state(), &now, scope));
         for error in unseen {
             report.is_cut_short |= error.is_transient();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::stand_in::{Entrance, Objects, Reply, StandIn};
 use http::Method;
-use multibeam_kubernetes::cleanup::{Kind, clean_up};
+use multibeam_kubernetes::cleanup::{Kind, clean_up, clean_up_checked};
 use multibeam_kubernetes::{Baseline, Scope, SuiteMark};
 use serde_json::{Value, json};
 
@@ -38,6 +38,23 @@ fn dead(mark: &str) -> Scope {
 
 fn names(entries: &[multibeam_kubernetes::cleanup::Entry]) -> Vec<&str> {
     entries.iter().map(|entry| entry.name.as_str()).collect()
+}
+
+#[tokio::test]
+async fn a_spec_that_begins_during_a_clean_up_keeps_its_namespace() {
+    let server = StandIn::start().await;
+    let cluster = server.connect().await;
+    let baseline = Baseline::take(&cluster).await.unwrap();
+    server.objects(|objects| {
+        namespace(objects, "dead", "run-a", "e2e.test.mb-aaaa");
+        namespace(objects, "begun", "run-b", "e2e.test.mb-bbbb");
+    });
+    let (scope, asked) = (Scope { alone: true, ..dead("aaaa") }, server.log().len());
+    let still_alone = async { server.log().len() == asked };
+    let report = clean_up_checked(&cluster, &baseline, &scope, LONG, still_alone).await.unwrap();
+    assert_eq!(names(&report.removed), ["dead"]);
+    let report = clean_up(&cluster, &baseline, &scope, LONG).await.unwrap();
+    assert_eq!(names(&report.removed), ["begun"]);
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_kubernetes::cleanup::{Entry, Kind, clean_up};
+use multibeam_kubernetes::cleanup::{Entry, Kind, clean_up_checked};
 use multibeam_kubernetes::kubeconfig;
 use multibeam_kubernetes::{
     Access, Baseline, Cluster, ClusterError, LockError, LockSettings, Member, Policy, Readiness,
@@ -255,16 +255,19 @@ impl ClusterLink {
     }
 
     /// Removes what dead processes have left, except for what others may still need. `alone` says that no
-    /// suite process is running in the cluster.
+    /// suite process is running in the cluster, and `still_alone` that no spec has begun since.
     pub(super) async fn clean(
         &self,
         baseline: &Baseline,
         dead: BTreeSet<SuiteMark>,
         shared: BTreeSet<SuiteMark>,
         alone: bool,
+        still_alone: impl Future<Output = bool>,
     ) -> Cleaned {
         let scope = Scope { dead, shared, alone, ..Scope::default() };
-        let report = match clean_up(&self.cluster, baseline, &scope, CLEAN_UP_AT_MOST).await {
+        let cleaned =
+            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_AT_MOST, still_alone);
+        let report = match cleaned.await {
             Ok(report) => report,
             Err(error) => {
                 let failed = vec![cleanup::not_begun(&error)];

@@ -3,7 +3,7 @@
 mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -85,6 +85,7 @@ impl Runs {
             targets: Mutex::default(),
             cluster: tokio::sync::OnceCell::new(),
             away: AtomicBool::new(false),
+            begun: 0.into(),
             holds: Holds::default(),
             reports: Arc::default(),
         };
@@ -174,6 +175,9 @@ impl Runs {
                     self.shared.config.metrics.process_lost();
                 }
                 self.processes.remove(&(run.clone(), *process));
+            }
+            ProcessNews::Started { .. } => {
+                self.shared.begun.fetch_add(1, Ordering::Relaxed);
             }
             ProcessNews::Fact(fact) => self.share(run, process.session, fact),
             _ => {}

@@ -1,7 +1,7 @@
 //! What the tasks of a worker share: its targets, its cluster, and connections to the services.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -36,6 +36,8 @@ pub(super) struct Shared {
     pub(super) cluster: tokio::sync::OnceCell<Option<Arc<ClusterLink>>>,
     /// Whether the coordinator was told that the cluster did not answer at first.
     pub(super) away: AtomicBool,
+    /// How many attempts have begun on this worker.
+    pub(super) begun: AtomicU64,
     pub(super) holds: Holds,
     pub(super) reports: Arc<EndReports>,
 }
@@ -199,12 +201,15 @@ impl Shared {
         dead: &BTreeSet<ProcessId>,
         alone: bool,
     ) -> Cleaned {
+        let begun = self.begun.load(Ordering::Relaxed);
         let Some(hold) = self.holds.get(run).await else { return Cleaned::default() };
         let Some(baseline) = &hold.baseline else { return Cleaned::default() };
         let alone = alone && !hold.is_shared().await;
         let first = dead.iter().filter(|process| process.number.is_first() && !alone);
         let shared = first.filter_map(|process| mark_of(run, *process)).collect();
         let marks = dead.iter().filter_map(|process| mark_of(run, *process)).collect();
-        cluster.clean(baseline, marks, shared, alone).await
+        let still_alone =
+            async { !hold.is_shared().await && self.begun.load(Ordering::Relaxed) == begun };
+        cluster.clean(baseline, marks, shared, alone, still_alone).await
     }
 }
