@@ -26,6 +26,7 @@ use crate::terminal::{now, say, warn};
 pub(crate) fn collect(directory: &Path) {
     let Some(sources) = Sources::of(directory) else { return };
     let Some(found) = RunResults::of(directory) else { return };
+    say("reading the audit events of the run");
     if let Err(error) = add(&sources, &found) {
         let _ = error.within("while measuring the API coverage").print_now();
     }
@@ -57,7 +58,8 @@ fn add(sources: &Sources, found: &RunResults) -> Result<(), CliError> {
             }
             (Ok(_), _) => format!("{} has no new request of this run", log.paths[0].display()),
             (Err(error @ StoreError::Read { .. }), _) => {
-                format!("{} (hint: `multibeam results {run}` tries again)", with_causes(&error))
+                let again = command(&["results", run], RunAt::Here(results));
+format!("{} (hint: `{again}` tries again)", with_causes(&error))
             }
             (Err(error), _) => with_causes(&error),
         };
