@@ -76,7 +76,21 @@ pub type Containers<'a> = BTreeSet<Node<'a>>;
 
 impl<'a> Order<'a> {
     /// Analyses what a probe reported.
+    ///
+    /// Ginkgo reports priorities only since 2.34, but Kubernetes v1.36 already gives one to its slow specs. That is
+    /// assumed for a suite if it explains the order, and what was reported does not.
     pub fn of(probe: &'a ProbeOutcome) -> Self {
+        let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
+        let fits = |order: &Self| explanations(std::slice::from_ref(order)).is_ok();
+        let reported = Self::with_priorities(probe, |spec| spec.spec_priority);
+        if !probe.specs().any(|told| is_slow(&told.header)) || fits(&reported) {
+            return reported;
+        }
+        let slow_first = Self::with_priorities(probe, |spec| is_slow(spec).into());
+        if fits(&slow_first) { slow_first } else { reported }
+    }
+
+    fn with_priorities(probe: &'a ProbeOutcome, priority: impl Fn(&SpecHeader) -> i64) -> Self {
         let config = &probe.suite.header.suite_config;
         let told: Vec<&Told> = probe.specs().collect();
         let serial_from = told.len() - probe.serial.len();
@@ -103,10 +117,7 @@ impl<'a> Order<'a> {
         let group = |(node, first, length): (Node<'a>, usize, usize)| Group {
             rank: ranks[&node],
             outermost: ranks[&node.outermost()],
-            priority: told[first..first + length]
-                .iter()
-                .map(|told| told.header.spec_priority)
-                .max(),
+            priority: told[first..first + length].iter().map(|told| priority(&told.header)).max(),
             serial: first >= serial_from,
             first,
             length,

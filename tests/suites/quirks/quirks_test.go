@@ -153,6 +153,14 @@ var _ = Describe("[sig-quirks] Gates", func() {
 	}
 })
 
+// Kubernetes' framework gives its slow specs a priority.
+var _ = Describe("[sig-quirks] Slow", func() {
+	for number := 1; quirk == "slow-first" && number <= 6; number++ {
+		It(fmt.Sprint("is slow ", number), Label("Slow"), SpecPriority(1), func() {})
+		It(fmt.Sprint("is slow and alone ", number), Label("Slow"), SpecPriority(1), Serial, func() {})
+	}
+})
+
 // Priorities change the order of specs.
 var _ = Describe("[sig-quirks] Priorities", func() {
 	if quirk != "priority" {

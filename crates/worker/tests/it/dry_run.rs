@@ -297,3 +297,12 @@ async fn specs_with_priorities_are_found() {
         }
     }
 }
+
+/// As in Kubernetes v1.36. Otherwise workers that discover the suite in different ways take it for different suites.
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_specs_with_a_priority_have_the_order_of_a_dry_run() {
+    let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
+    let (found, case) = look_into_set("2.28.0", "quirks.test", 1, settings, "slow-first").await;
+    assert!(found.specs[..12].iter().all(|spec| spec.labels.iter().any(|label| label == "Slow")));
+    assert!(found.to_json() == by_dry_runs(&case.options, &found).to_json());
+}
