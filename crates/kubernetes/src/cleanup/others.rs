@@ -274,6 +274,18 @@ mod tests {
     }
 
     #[test]
+    fn of_two_clients_in_one_second_neither_has_surely_made_an_object() {
+        let made = "2026-01-02T00:00:00Z";
+        for (second, is_sure) in [("helm", false), ("kube-controller-manager", true)] {
+            let managed =
+                ["e2e.test.mb-aaaa", second].map(|it| json!({"manager": it, "time": made}));
+            let metadata = json!({"creationTimestamp": made, "managedFields": managed});
+            let (_, object) = named(&serde_json::from_value(metadata).unwrap());
+            assert_eq!(object.made_by_marked, is_sure, "{second}");
+        }
+    }
+
+    #[test]
     fn what_may_be_for_all_processes_stays_while_others_run() {
         let mark = SuiteMark::new("aaaa").unwrap();
         let dead = BTreeSet::from([mark.clone()]);

@@ -26,21 +26,26 @@ pub(super) fn creator(managed: &[ManagedFieldsEntry]) -> Option<String> {
 pub(crate) fn is_made_by_suite(metadata: &ObjectMeta) -> bool {
     let (suites, others): (Vec<_>, Vec<_>) =
         writers(metadata).partition(|it| it.manager.as_deref().is_some_and(is_suite));
-    let is_controller =
-        |it: &&ManagedFieldsEntry| it.manager.as_deref() == Some("kube-controller-manager");
     let made = metadata.creation_timestamp.as_ref();
     let at_birth = |it: &&ManagedFieldsEntry| it.time.as_ref().is_some_and(|at| Some(at) <= made);
-    suites.iter().any(at_birth) || (!suites.is_empty() && others.iter().all(is_controller))
+    suites.iter().any(at_birth) || (!suites.is_empty() && others.into_iter().all(is_controller))
 }
 
 /// Whether the write that created an object is that of a marked suite process. This is proof even for objects from
-/// before the run. A later write of the same process hides it.
+/// before the run. A later write of the same process hides it. So does another client that wrote in the same second:
+/// times are not more exact, so either may have been first.
 pub(super) fn is_made_by_marked(metadata: &ObjectMeta) -> bool {
     let is_marked = |it: &&ManagedFieldsEntry| {
         it.manager.as_deref().is_some_and(|manager| SuiteMark::of_manager(manager).is_some())
     };
     let made = metadata.creation_timestamp.as_ref();
-    writers(metadata).filter(is_marked).any(|it| made.is_some() && it.time.as_ref() == made)
+    let at_birth = writers(metadata).filter(|it| made.is_some() && it.time.as_ref() == made);
+    let (marked, others): (Vec<_>, Vec<_>) = at_birth.partition(is_marked);
+    !marked.is_empty() && others.into_iter().all(is_controller)
+}
+
+fn is_controller(entry: &ManagedFieldsEntry) -> bool {
+    entry.manager.as_deref() == Some("kube-controller-manager")
 }
 
 /// The clients that wrote to an object, without those that only wrote its status.
