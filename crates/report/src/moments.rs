@@ -89,6 +89,7 @@ mod tests {
                 to: at,
                 how: if letter == 'F' { How::Failed } else { How::Passed },
                 is_node: false,
+                is_serial: false,
             })
             .collect();
         moments(&ran).into_iter().map(|it| (it.from, it.to, it.failed, it.ended)).collect()

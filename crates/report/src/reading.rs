@@ -49,6 +49,8 @@ pub struct Ran {
     pub how: How,
     /// Whether it is a suite node.
     pub is_node: bool,
+    /// Whether it has the label `Serial`, as the serial specs of Kubernetes do.
+    pub is_serial: bool,
 }
 
 /// How something ended.
@@ -158,6 +160,7 @@ impl Reading {
             to: nanos(&summary.end_time),
             how,
             is_node: !summary.is_spec(),
+            is_serial: summary.labels.iter().any(|label| label == "Serial"),
         };
         self.reported.ran.push(ran);
     }

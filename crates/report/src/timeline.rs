@@ -134,10 +134,9 @@ fn phases<'a>(lanes: &[Lane<'a>], from: i64, to: i64) -> Phases<'a> {
         lanes.iter().zip(&specs).filter(|(lane, _)| lane.process != 1).flat_map(|(_, specs)| specs);
     let others = others.map(|ran| ran.to).max();
     let mut serial: Vec<&Ran> = Vec::new();
-    if let Some(others) = others
-        && let Some(own) = lanes.iter().position(|lane| lane.process == 1)
-    {
-        (serial, specs[own]) = specs[own].iter().copied().partition(|ran| ran.from >= others);
+    if let Some(own) = lanes.iter().position(|lane| lane.process == 1) {
+        let is_serial = |ran: &&Ran| others.map_or(ran.is_serial, |others| ran.from >= others);
+        (serial, specs[own]) = specs[own].iter().copied().partition(is_serial);
     }
     let parallel_end = specs.iter().flatten().map(|ran| ran.to).max().unwrap_or(first);
     let busy: i64 = specs.iter().flatten().map(|ran| ran.to - ran.from).sum();
@@ -175,7 +174,16 @@ mod tests {
     fn ran(position: usize, process: u32, from: i64, to: i64) -> Ran {
         let (from, to) = (from * SECOND, to * SECOND);
         let name = format!("spec {position}");
-        Ran { name, position, process, from, to, how: How::Passed, is_node: false }
+        Ran {
+            name,
+            position,
+            process,
+            from,
+            to,
+            how: How::Passed,
+            is_node: false,
+            is_serial: false,
+        }
     }
 
     fn target(sessions: &serde_json::Value) -> TargetJson {
@@ -217,6 +225,19 @@ mod tests {
         let critical: Vec<usize> = phases.critical.iter().map(|ran| ran.position).collect();
         assert_eq!(critical, [1, 3, 2], "the serial spec, and what it waited for");
         assert!((phases.busy - 40.0 / 60.0).abs() < 1e-9, "{phases:?}");
+    }
+
+    #[test]
+    fn a_single_process_has_a_serial_phase_too() {
+        let target = target(&json!([{"session": 0, "cluster": "a", "lost": false, "reports": 2}]));
+        for (is_serial, expected) in [(false, (10, 30, 1)), (true, (0, 40, 2))] {
+            let all = [
+                Ran { is_serial, ..ran(0, 1, 10, 20) },
+                Ran { is_serial: true, ..ran(1, 1, 20, 50) },
+            ];
+            let it = &sessions(&target, &all)[0].phases;
+            assert_eq!((it.parallel / SECOND, it.serial / SECOND, it.serial_specs), expected);
+        }
     }
 
     #[test]

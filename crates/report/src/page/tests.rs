@@ -34,6 +34,7 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
         to: i64::try_from(at).unwrap() * SECOND + SECOND,
         how,
         is_node: false,
+        is_serial: false,
     });
     let ran = ran.collect();
     Target { reported: Reported { ran, ..reported(outcomes) }, ..Target::default() }
