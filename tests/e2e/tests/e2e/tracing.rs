@@ -217,9 +217,10 @@ fn open_spans_are_exported_at_a_clean_shutdown() {
 
     let spans = collector.spans();
     check_whole(&spans);
-    let hung =
-        named(&spans, "execution").into_iter().filter(|span| span.text("outcome").is_empty());
-    assert!(hung.count() > 0, "the execution under way");
+    assert_eq!(named(&spans, "run")[0].text("verdict"), "", "the run was under way");
+    // Its outcome depends on whether the suite reports the interrupt within the grace period.
+    let is_hung = |span: &&Span| parent(&spans, span).text("spec").contains("does not listen");
+    assert_eq!(named(&spans, "execution").into_iter().filter(is_hung).count(), 1);
 }
 
 /// Many hosts set these variables for all programs. None of them may make a command fail.
