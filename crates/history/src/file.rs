@@ -31,6 +31,9 @@ const MOST_BYTES: u64 = 256 << 20;
 
 const COLUMNS: [&str; 5] = ["spec", "seconds", "labels", "run", "ended"];
 
+/// What spreadsheets call a line with sums.
+const SUMS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
+
 /// What applies to lines that do not say where they come from.
 #[derive(Clone, Debug, Default)]
 pub struct Origin {
@@ -173,6 +176,7 @@ pub fn read(input: impl Read, origin: &Origin) -> Result<Learned, FileError> {
     let mut lessons: BTreeMap<(String, Labels), Lesson> = BTreeMap::new();
     while let Some((line, record)) = records.next() {
         match record {
+            Ok(record) if columns.is_sum(record) => {}
             Ok(record) => match columns.row(record, origin) {
                 Ok(row) => take_in(&mut lessons, row),
                 Err(what) => learned.problems.push(line, what),
@@ -235,6 +239,13 @@ impl Columns {
         Ok(Self { spec, seconds, labels, run, ended, width, decimal_comma: false })
     }
 
+    /// Whether a spreadsheet has added the line. Those that were exported name their run.
+    fn is_sum(&self, record: &StringRecord) -> bool {
+        let spec = record.get(self.spec).unwrap_or_default().trim().trim_end_matches(':');
+        let has_run = self.run.and_then(|at| record.get(at)).is_some_and(|run| !run.is_empty());
+        !has_run && SUMS.iter().any(|sum| spec.eq_ignore_ascii_case(sum))
+    }
+
     fn row(&self, record: &StringRecord, origin: &Origin) -> Result<Line, Mistake> {
         if width(record) > self.width || record.len() < self.width {
             let (expected, found) = (self.width as u64, record.len() as u64);
@@ -246,11 +257,7 @@ impl Columns {
             return Err(Mistake::NoSpec);
         }
         let seconds = text(Some(self.seconds)).trim();
-        let number = match self.decimal_comma {
-            true => seconds.replace(',', "."),
-            false => seconds.to_owned(),
-        };
-        let found = number.parse().ok().and_then(millis);
+        let found = number(seconds, self.decimal_comma).and_then(millis);
         let took = found.ok_or_else(|| Mistake::seconds(seconds))?;
         let labels = match text(self.labels).trim() {
             "" => origin.labels.clone(),
@@ -267,6 +274,19 @@ impl Columns {
         let took = Took { spec: spec.to_owned(), millis: took };
         Ok(Line { source: source.to_owned(), at, labels, took })
     }
+}
+
+/// Reads a number. If it has both a comma and a point, the first one separates thousands.
+fn number(text: &str, decimal_comma: bool) -> Option<f64> {
+    let plain = match (text.find(','), text.find('.')) {
+        (Some(comma), Some(point)) if comma + 4 == point => text.replacen(',', "", 1),
+        (Some(comma), Some(point)) if point + 4 == comma => {
+            text.replacen('.', "", 1).replace(',', ".")
+        }
+        _ if decimal_comma => text.replace(',', "."),
+        _ => text.to_owned(),
+    };
+    plain.parse().ok()
 }
 
 fn take_in(lessons: &mut BTreeMap<(String, Labels), Lesson>, line: Line) {

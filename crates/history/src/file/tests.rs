@@ -148,7 +148,8 @@ fn tables_are_read_as_spreadsheets_save_them() {
         "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(unit).collect()
     };
     let semicolons = "spec;serial;seconds\n[sig-a] b;0;0,25\n[sig-c] d, e;0;6,5\n";
-    let cases: [(&str, Vec<u8>); 9] = [
+    let cases: [(&str, Vec<u8>); 10] = [
+        ("sum", format!("{clean}Total,0,6.75\n").into()),
         ("mark", format!("\u{feff}{clean}").into()),
         ("little", utf16(clean, u16::to_le_bytes)),
         ("big", utf16(clean, u16::to_be_bytes)),
@@ -174,4 +175,13 @@ fn lines_are_counted_whatever_ends_them() {
         let lines: Vec<&str> = problems.iter().filter_map(|it| it.split(':').next()).collect();
         assert_eq!(lines, ["line 3", "line 4"], "{end:?}");
     }
+}
+
+#[test]
+fn thousands_may_be_separated_where_that_is_not_ambiguous() {
+    assert_eq!(number("1,206.92", false), Some(1206.92));
+    assert_eq!(number("1.206,92", true), Some(1206.92));
+    assert_eq!(number("1,206", true), Some(1.206));
+    assert_eq!(number("1,206", false), None);
+    assert_eq!(number("1,2.5", false), None);
 }
