@@ -86,7 +86,7 @@ pub(crate) async fn serve(args: AggregatorServeArgs) -> Result<(), CliError> {
         .add_service(group_server(ledger.clone(), Some(forward), acquaintances))
         .add_service(results_server(ledger.clone()))
         .add_service(peers.server());
-    keep_fresh(&security, &spawner, &metrics);
+    keep_fresh(&security, &spawner, &metrics, &readiness);
     let cutter = incoming.cutter();
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(&spawner, "aggregator", cutter, served);

@@ -37,7 +37,7 @@ pub(crate) async fn serve(
     let (mut incoming, address) = listen(args.listen, &security).await?;
     let aggregator = connect::endpoints_by(&args.aggregator, &security)?;
     let tasks = TaskGroup::new();
-    keep_fresh(&security, &tasks.spawner(), &metrics);
+    keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
     let host = host_name();
     let name = args.name.unwrap_or_else(|| format!("{address} on {host}"));
     let spawner = tasks.spawner();

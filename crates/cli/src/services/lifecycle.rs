@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use multibeam_rt::admin::{Admin, Latch, Readiness};
 use multibeam_rt::drain::{Asked, Signals, drain};
@@ -79,10 +79,16 @@ pub(super) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), C
 }
 
 /// Reloads certificates when they change, and at once on SIGHUP. (Without a handler, SIGHUP would end the
-/// program.)
-pub(super) fn keep_fresh(security: &Security, spawner: &Spawner, metrics: &Metrics) {
+/// program.) With an expired certificate a service is not ready, even if its open connections still work.
+pub(super) fn keep_fresh(
+    security: &Security,
+    spawner: &Spawner,
+    metrics: &Metrics,
+    readiness: &Readiness,
+) {
     if let Some(credentials) = security.credentials() {
         credentials.keep_fresh(spawner);
+        credentials.watch_expiry(spawner, readiness.latch("certificate"), SystemTime::now);
         metrics.register(|registry| credentials.register(registry));
     }
 }

@@ -47,7 +47,7 @@ pub(crate) async fn serve(args: WorkerArgs) -> Result<(), CliError> {
         Some(accepted) => (accepted.endpoints(), accepted.endpoints()),
         None => {
             let security = connect::security(&args.tls)?;
-            keep_fresh(&security, &tasks.spawner(), &metrics);
+            keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
             let servers = |urls: &[String]| connect::endpoints_by(urls, &security);
             (servers(&args.coordinator)?, servers(&args.aggregator)?)
         }

@@ -6,6 +6,7 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -23,6 +24,7 @@ use rustls::{RootCertStore, sign};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{PemFiles, TlsError};
+use crate::admin::Latch;
 use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::{clock, limits};
@@ -143,6 +145,32 @@ impl Credentials {
     pub fn keep_fresh(&self, spawner: &Spawner) {
         let this = self.clone();
         spawner.spawn_until_drain("certificates", async move { this.refresh_forever().await });
+    }
+
+    /// Keeps `latch` ready while the certificate in use has not expired. `now` gives the time of day.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    pub fn watch_expiry(
+        &self,
+        spawner: &Spawner,
+        latch: Latch,
+        now: impl Fn() -> SystemTime + Send + 'static,
+    ) {
+        let this = self.clone();
+        // It was valid when it was read.
+        latch.ready();
+        spawner.spawn_until_drain("certificate expiry", async move {
+            loop {
+                tokio::time::sleep(limits::CERTIFICATE_INTERVAL).await;
+                let now = now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+                let path = this.0.files.certificate.display();
+                match this.current().not_after.is_some_and(|end| end < now) {
+                    true => latch.unready(format!("{path} has expired")),
+                    false => latch.ready(),
+                }
+            }
+        });
     }
 
     async fn refresh_forever(&self) {

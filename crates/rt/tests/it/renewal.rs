@@ -3,11 +3,12 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::echo::Echo;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
+use multibeam_rt::admin::Readiness;
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::TaskGroup;
@@ -203,6 +204,27 @@ async fn changed_files_are_noticed_by_themselves() {
     place.issue("server", old, Role::Aggregator, "a");
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
     assert_eq!(server.renewals(), 1);
+    assert_eq!(group.shutdown(limits::DRAIN_GRACE).await, Ok(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced() {
+    let place = Place::new();
+    let old = place.old.as_path();
+    let identity = Identity { role: Role::Worker, name: "w".to_owned() };
+    let files = pki::issue(old, &identity, &[], YEAR / 4).unwrap();
+    let worker = Credentials::read(&files).unwrap();
+    let (group, readiness) = (TaskGroup::new(), Readiness::new());
+    let in_half_a_year = || SystemTime::now() + YEAR / 2;
+    worker.keep_fresh(&group.spawner());
+    worker.watch_expiry(&group.spawner(), readiness.latch("certificate"), in_half_a_year);
+    tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
+    let reasons: Vec<_> = readiness.unready().into_iter().map(|it| it.reason).collect();
+    assert_eq!(reasons, [format!("{} has expired", files.certificate.display())]);
+
+    place.issue("worker", old, Role::Worker, "w");
+    tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 3).await;
+    assert!(readiness.unready().is_empty());
     assert_eq!(group.shutdown(limits::DRAIN_GRACE).await, Ok(Vec::new()));
 }
 
