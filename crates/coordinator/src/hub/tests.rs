@@ -327,7 +327,6 @@ async fn a_cancelled_run_that_is_taken_over_waits_for_no_cluster() {
             patience: Duration::ZERO,
             sessions: BTreeMap::new(),
             served: BTreeMap::new(),
-            uncleaned: BTreeMap::new(),
             queued: BTreeSet::new(),
             cancelled,
             resumed: false,

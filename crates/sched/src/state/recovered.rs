@@ -17,6 +17,8 @@ pub struct Recovered {
     pub next_session: u32,
     /// The targets that the ledger knows.
     pub targets: BTreeMap<TargetId, RecoveredTarget>,
+    /// Dead processes whose clean-up may not have been finished, with the attempts that they had.
+    pub uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// What may still run, if the run is taken over. Without it nothing runs: live attempts were lost and
     /// open sessions closed before the ledger was read.
     pub takeover: Option<Takeover>,
@@ -35,8 +37,6 @@ pub struct Takeover {
     /// Live attempts that cannot have begun ([`RunRecord::queued`]): they are returned, not lost, if their
     /// workers do not come back.
     pub queued: BTreeSet<AttemptId>,
-    /// Dead processes whose clean-up may not have been finished, with the attempts that they had.
-    pub uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run is cancelled: whether by force.
     pub cancelled: Option<bool>,
     /// Whether somebody has resumed the run, which gives groups without attempts left another one.
@@ -101,6 +101,7 @@ impl Recovered {
                     (id, target)
                 })
                 .collect(),
+            uncleaned: uncleaned(record),
             takeover: None,
         }
     }
@@ -125,7 +126,6 @@ impl Recovered {
                 .collect(),
             served: sessions.map(|(&id, it)| ((it.target, it.cluster), id)).collect(),
             queued: record.queued(),
-            uncleaned: uncleaned(record),
             cancelled: record.cancelled.as_ref().map(|cancelled| cancelled.force),
             resumed: !record.resumed.is_empty(),
         };
@@ -133,15 +133,16 @@ impl Recovered {
     }
 }
 
-/// The ledger does not say which clean-ups are done. So those are repeated whose groups have no result yet.
+/// The ledger does not say which clean-ups are done. So those are repeated whose groups have no result yet, and
+/// those after lost workers: their clusters may have had no worker since, while the groups ran elsewhere.
 fn uncleaned(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
     let place = |id: AttemptId, attempt: &AttemptRecord| {
         let session = record.sessions.get(&attempt.process.session)?;
+        if matches!(attempt.state, AttemptState::Lost(LossCause::WorkerLost { .. })) {
+            return Some((session.cluster, attempt.process));
+        }
         // The coordinator may have died between the loss and the end of the process.
-        let has_died = matches!(
-            attempt.state,
-            AttemptState::Lost(LossCause::ProcessDied { .. } | LossCause::WorkerLost { .. })
-        );
+        let has_died = matches!(attempt.state, AttemptState::Lost(LossCause::ProcessDied { .. }));
         let is_dead = has_died || session.processes.get(&attempt.process)?.ended == Some(false);
         let is_open = record.group(id.target, id.group)?.sealed().is_none();
         // One that was returned may have begun, if the news of that was lost with its worker.

@@ -41,6 +41,8 @@ pub(crate) struct Run {
     pub(crate) now: Moment,
     /// What an earlier coordinator has left running, until the first input.
     pub(crate) takeover: Option<Takeover>,
+    /// What an earlier coordinator may have left in the clusters, until the first input.
+    pub(crate) uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run was taken over.
     pub(crate) adoption: Option<Adoption>,
     /// Inputs that wait for the plans of targets with an open session.
@@ -87,6 +89,7 @@ impl Run {
             over: false,
             now: Moment::default(),
             takeover: past.takeover,
+            uncleaned: past.uncleaned,
             adoption: None,
             deferred: VecDeque::new(),
             unconfirmed: Unconfirmed::default(),

@@ -19,6 +19,9 @@ impl Run {
         if let Some(takeover) = self.takeover.take() {
             self.take_over(takeover);
         }
+        while let Some(((cluster, process), attempts)) = self.uncleaned.pop_first() {
+            self.clean_up(process, cluster, &attempts, None);
+        }
         if let Input::EndsTaken { attempts } = &input {
             let confirmed = attempts.iter().filter(|it| self.unconfirmed.confirm(**it)).count();
             if confirmed == 0 {

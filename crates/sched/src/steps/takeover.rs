@@ -45,9 +45,6 @@ impl Run {
         for (id, session) in takeover.sessions {
             self.reopen(id, session);
         }
-        for ((cluster, process), attempts) in takeover.uncleaned {
-            self.clean_up(process, cluster, &attempts, None);
-        }
         if let Some(force) = takeover.cancelled {
             self.deferred.push_back(Input::Cancel { force });
         }

@@ -10,8 +10,8 @@ use multibeam_sched::{Input, Recovered};
 
 use crate::rig::{Rig, parallel, process};
 
-/// Takes over a run whose only attempt was lost with its worker. `ended` is what the ledger has of its process.
-fn take_over(ended: Option<bool>) -> Rig {
+/// A run whose only attempt was lost with its worker. `ended` is what the ledger has of its process.
+fn record(ended: Option<bool>) -> RunRecord {
     let attempt = AttemptRecord {
         number: 1,
         process: process("s1p1"),
@@ -33,7 +33,7 @@ fn take_over(ended: Option<bool>) -> Rig {
         processes: [(process("s1p1"), first)].into(),
         nodes: Default::default(),
     };
-    let record = RunRecord {
+    RunRecord {
         run: "r".into(),
         spec: Vec::new(),
         seed: 1,
@@ -45,8 +45,14 @@ fn take_over(ended: Option<bool>) -> Rig {
         sessions: [(SessionId(1), session)].into(),
         cleaned: Vec::new(),
         parts: Default::default(),
-    };
-    let past = Recovered::take_over(&record, Duration::from_secs(71));
+    }
+}
+
+fn take_over(ended: Option<bool>) -> Rig {
+    go_on(Recovered::take_over(&record(ended), Duration::from_secs(71)))
+}
+
+fn go_on(past: Recovered) -> Rig {
     let mut rig = Rig::with(Rig::new(&[&[0]], 1).shape, Some(past));
     rig.plan(0, vec![parallel(0, 5)]);
     rig
@@ -66,4 +72,24 @@ fn the_loss_alone_shows_that_the_process_is_dead() {
     let mut rig = take_over(None);
     rig.worker("w", 0, 1);
     rig.wants(["clean up s1p1"]);
+}
+
+#[test]
+fn a_resume_has_a_new_worker_do_it() {
+    let mut rig = go_on(Recovered::from_record(&record(Some(false))));
+    rig.worker("new", 0, 1);
+    rig.wants(["clean up s1p1"]);
+    rig.tell(Input::CleanedUp { process: process("s1p1") });
+    rig.wants(["open s2 t0 c0", "start s2p1 on new total 2"]);
+}
+
+#[test]
+fn a_result_from_elsewhere_does_not_show_that_the_cluster_of_a_lost_worker_is_clean() {
+    let mut record = record(Some(false));
+    let target = record.targets.get_mut(&TargetId(0)).unwrap();
+    let attempts = &mut target.groups.get_mut(&GroupId(0)).unwrap().attempts;
+    let (process, state) = (process("s2p1"), AttemptState::Sealed);
+    attempts.push(AttemptRecord { number: 2, process, state, ..attempts[0].clone() });
+    let dead = Recovered::from_record(&record).uncleaned.into_keys();
+    assert_eq!(dead.map(|(_, process)| process.to_string()).collect::<Vec<_>>(), ["s1p1"]);
 }

@@ -203,8 +203,10 @@ impl Shared {
     ) -> Cleaned {
         let begun = self.begun.load(Ordering::Relaxed);
         let Some(hold) = self.holds.get(run).await else { return Cleaned::default() };
-        let Some(baseline) = &hold.baseline else { return Cleaned::default() };
+        let Some(baselines) = &hold.baselines else { return Cleaned::default() };
         let alone = alone && !hold.is_shared().await;
+        // Alone, new things go without a mark. That must not hit repairs from before a resume.
+        let baseline = if alone { &baselines.latest } else { &baselines.first };
         let first = dead.iter().filter(|process| process.number.is_first() && !alone);
         let shared = first.filter_map(|process| mark_of(run, *process)).collect();
         let marks = dead.iter().filter_map(|process| mark_of(run, *process)).collect();

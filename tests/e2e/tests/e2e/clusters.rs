@@ -424,20 +424,11 @@ fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", small(60).target_json(target("one", &[&a])));
     let program = start(&scratch, &[], Some(&path));
-    let line = wait_for("a spec that runs", || {
-        let executions = trace::executions(&scratch.trace("lab-a"));
-        let mut open = executions.into_iter().filter(|execution| execution.end.is_none());
-        open.next().map(|execution| execution.start)
-    });
-    // The user agent that client-go derives from the name of the process.
-    let arguments = std::fs::read(format!("/proc/{}/cmdline", line.pid)).unwrap();
-    let name = String::from_utf8(arguments.split(|byte| *byte == 0).next().unwrap().to_vec());
-    let name = name.unwrap();
-    assert!(name.contains(".mb-"), "{name}");
-    a.leave("left-behind", name.rsplit('/').next().unwrap());
+    a.leave_as_a_running_spec("left-behind", &scratch);
     program.signal(Signal::SIGKILL);
     let _ = program.wait().expect(128 + 9);
     let run_id = scratch.results().run();
+    a.leave("made-meanwhile", "kubectl-create");
     assert!(a.holder().unwrap().contains(&run_id), "the lock was released with the run");
 
     let other = Scratch::new();
@@ -449,6 +440,7 @@ fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
     assert_eq!(a.holder(), None);
     assert!(!a.has("left-behind"), "a killed process's namespace is still there");
     assert!(a.has("of-somebody-else"), "an object from before the run is gone");
+    assert!(a.has("made-meanwhile"), "an object from before the resume is gone");
     let results = scratch.results();
     assert!(results.report("one").suite_succeeded);
     let cleaned = results.summary()["cleaned"].to_string();

@@ -137,16 +137,22 @@ fn a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
 }
 
 #[test]
-fn pods_that_nobody_comes_back_for_remove_themselves() {
+fn pods_that_nobody_comes_back_for_remove_themselves_and_new_ones_clean_up() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
     let program = start(&scratch, file(60, &[&east]));
-    wait_for_specs(&scratch, east.name, 1);
+    east.leave_as_a_running_spec("left-behind", &scratch);
     program.signal(Signal::SIGKILL);
     let _ = program.wait().expect(128 + 9);
-    wait_for("an empty cluster", || objects(&east).is_empty().then_some(()));
+    let is_empty = || objects(&east) == ["/api/v1/namespaces/left-behind"];
+    wait_for("a cluster without our objects", || is_empty().then_some(()));
+
+    let _ = scratch.run(["run", "--plain", "--resume"]).expect(0);
+    assert!(!east.has("left-behind"));
+    let cleaned = scratch.results().summary()["cleaned"].to_string();
+    assert_eq!(cleaned.matches("removed namespace left-behind").count(), 1, "{cleaned}");
 }
 
 #[test]

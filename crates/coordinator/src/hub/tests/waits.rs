@@ -92,7 +92,6 @@ async fn a_worker_that_does_not_reconnect_after_a_takeover_is_silent() {
         patience,
         sessions: BTreeMap::from([(SessionId(1), session)]),
         served: BTreeMap::new(),
-        uncleaned: BTreeMap::new(),
         queued: BTreeSet::new(),
         cancelled: None,
         resumed: false,

@@ -93,7 +93,6 @@ impl Ledger {
             patience: shape.limits.patience(),
             sessions: self.sessions.clone(),
             served: BTreeMap::new(),
-            uncleaned: BTreeMap::new(),
             queued: self.queued.clone(),
             cancelled,
             resumed: self.resumed,
@@ -101,6 +100,7 @@ impl Ledger {
         Recovered {
             next_session: self.last_session + 1,
             targets: self.targets.clone(),
+            uncleaned: BTreeMap::new(),
             takeover: Some(takeover),
         }
     }

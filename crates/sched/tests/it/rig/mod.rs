@@ -143,7 +143,7 @@ impl Rig {
 
     pub(crate) fn recover(&mut self, next_session: u32, target: RecoveredTarget) {
         let targets = BTreeMap::from([(TargetId(0), target)]);
-        let past = Recovered { next_session, targets, takeover: None };
+        let past = Recovered { next_session, targets, ..Recovered::default() };
         let known = past.targets.clone();
         *self = Self::with(self.shape.clone(), Some(past));
         self.ledger.targets = known;

@@ -12,7 +12,7 @@ use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, LossCause, ProcessId, ProcessNumber, RunId, SessionId,
     SpecIndex, SpecState, TargetId, Timestamp, WorkerId,
 };
-use multibeam_sched::{Recovered, RecoveredGroup, RecoveredTarget};
+use multibeam_sched::Recovered;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum State {
@@ -207,32 +207,10 @@ impl Ledger {
         for id in self.queued() {
             *self.state(id).expect("it is live") = State::Returned;
         }
-        let mut targets: BTreeMap<TargetId, RecoveredTarget> = BTreeMap::new();
-        for (&(target, group), attempts) in &mut self.groups {
-            for state in attempts.iter_mut().filter(|state| **state == State::Live) {
-                let worker = "gone".to_owned();
-                *state = State::Lost(LossCause::WorkerLost { worker });
-            }
-            let losses = attempts.iter().filter_map(|state| match state {
-                State::Lost(cause) => Some(cause.clone()),
-                _ => None,
-            });
-            let recovered = RecoveredGroup {
-                attempts: attempts.len() as u32,
-                losses: losses.collect(),
-                sealed: attempts.iter().find_map(|state| match state {
-                    State::Sealed { failed } => Some(*failed),
-                    _ => None,
-                }),
-                live: None,
-                given_up: self.given_up.get(&(target, group)).cloned(),
-            };
-            targets.entry(target).or_default().groups.insert(group, recovered);
+        for state in self.groups.values_mut().flatten().filter(|state| **state == State::Live) {
+            *state = State::Lost(LossCause::WorkerLost { worker: "gone".to_owned() });
         }
-        for (&target, &verdict) in ended {
-            targets.entry(target).or_default().ended = Some(verdict);
-        }
-        Recovered { next_session: self.last_session + 1, targets, takeover: None }
+        Recovered::from_record(&self.record(ended))
     }
 
     /// What a coordinator that takes over finds.

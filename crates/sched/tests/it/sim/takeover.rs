@@ -22,11 +22,11 @@ impl World {
         self.epoch += 1;
         self.doomed = None;
         self.processes.clear();
-        self.running.clear();
-        // Workers that start again clean up by themselves.
-        self.leftovers.clear();
         let old: Vec<_> = std::mem::take(&mut self.workers).into_values().collect();
         self.forget_what_was_under_way();
+        for process in self.running.keys().copied().collect::<Vec<_>>() {
+            self.leave_behind(process);
+        }
         let ended = self.ended.iter().map(|(&id, (verdict, _))| (id, *verdict)).collect();
         for attempt in self.ledger.queued() {
             self.saw("returned unbegun");

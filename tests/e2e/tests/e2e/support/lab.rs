@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use multibeam_apiserver::{Options, Reply, StandIn};
-use multibeam_e2e::{RunFile, suites};
+use multibeam_e2e::{RunFile, Scratch, suites, trace, wait_for};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -68,9 +68,25 @@ impl Cluster<'_> {
     pub(crate) fn leave(&self, namespace: &str, manager: &str) {
         let managed = json!([{"manager": manager, "operation": "Update", "apiVersion": "v1",
             "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {}}]);
-        let metadata = json!({"labels": {"e2e-run": "run-x"}, "managedFields": managed});
+        let metadata = json!({"labels": {"e2e-run": format!("run-of-{namespace}")},
+            "creationTimestamp": "2026-01-01T00:00:00Z", "managedFields": managed});
         let path = format!("/api/v1/namespaces/{namespace}");
         self.server.objects(|objects| objects.put(&path, json!({"metadata": metadata})));
+    }
+
+    /// Waits for a spec that runs, and creates a namespace in the name of its process.
+    pub(crate) fn leave_as_a_running_spec(&self, namespace: &str, scratch: &Scratch) {
+        let line = wait_for("a spec that runs", || {
+            let executions = trace::executions(&scratch.trace(self.name));
+            let mut open = executions.into_iter().filter(|execution| execution.end.is_none());
+            open.next().map(|execution| execution.start)
+        });
+        // The user agent that client-go derives from the name of the process.
+        let arguments = std::fs::read(format!("/proc/{}/cmdline", line.pid)).unwrap();
+        let name = String::from_utf8(arguments.split(|byte| *byte == 0).next().unwrap().to_vec());
+        let name = name.unwrap();
+        assert!(name.contains(".mb-"), "{name}");
+        self.leave(namespace, name.rsplit('/').next().unwrap());
     }
 
     /// Whether a namespace exists and is not being deleted.
