@@ -118,6 +118,11 @@ var _ = Describe("[sig-quirks] Specs", func() {
 		if quirk == "names" && process == 2 {
 			name += " elsewhere"
 		}
+		if quirk == "names" && process == 1 {
+			// Otherwise it could run all specs before process 2 has started.
+			It(name, func(ctx SpecContext) { <-ctx.Done() })
+			continue
+		}
 		It(name, func() { time.Sleep(pause()) })
 	}
 	if quirk == "uneven" && process == 2 {

@@ -82,6 +82,7 @@ func extraSpecs(count int) []spec {
 func run(ctx context.Context, s spec) {
 	useCluster()
 	leaveThings()
+	waitAtGate(ctx, s.serial)
 	By("waiting as long as the real one takes, scaled down")
 	wait := time.Duration(float64(s.duration) / scale)
 	fmt.Fprintf(GinkgoWriter, "%s of %s\n", wait, s.duration)
@@ -93,6 +94,21 @@ func run(ctx context.Context, s spec) {
 	useCluster()
 	if fails != nil && fails.MatchString(s.text) {
 		Fail("SHAPED_FAIL asks for a failure here")
+	}
+}
+
+// waitAtGate lets a test say when the specs of each phase may go on.
+func waitAtGate(ctx context.Context, serial bool) {
+	gate := os.Getenv("SHAPED_GATE")
+	phase := ".parallel"
+	if serial {
+		phase = ".serial"
+	}
+	for gate != "" && ctx.Err() == nil {
+		if _, err := os.Stat(gate + phase); err == nil {
+			return
+		}
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

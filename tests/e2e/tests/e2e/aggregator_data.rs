@@ -35,6 +35,11 @@ fn directory(scratch: &Scratch, args: &[&str]) -> Ended {
 /// Runs the zoo to its end.
 fn finished(system: &System) -> Results {
     let _ = system.start_run(file()).wait().expect(1);
+    // Two members are enough to end a run.
+    wait_for("all members to have the run", || {
+        let members = system.members()?;
+        members.iter().all(|it| it["matched"] == members[0]["matched"]).then_some(())
+    });
     system.scratch.results()
 }
 

@@ -27,8 +27,7 @@ fn status(scratch: &Scratch) -> Option<Value> {
     status
 }
 
-/// Waits until only the hanging spec is running, and nothing is left of the parallel phase except for groups
-/// that are queued after it.
+/// Waits until only the hanging spec is running, and nothing else is left of the parallel phase.
 fn wait_until_only(scratch: &Scratch, spec: &str) -> Value {
     scratch.wait_for_a_hang("a");
     wait_for("all other specs to end", || {
@@ -38,7 +37,7 @@ fn wait_until_only(scratch: &Scratch, spec: &str) -> Value {
             sessions.flat_map(|session| session["running"].as_array().unwrap()).collect();
         let target = &status["targets"][0];
         let parallel = target["selected"].as_u64()? - target["serial"].as_u64()?;
-        let last = target["done"].as_u64()? + 2 >= parallel;
+        let last = target["done"].as_u64()? + 1 >= parallel;
         (last && running.len() == 1 && running[0]["spec"] == spec).then(|| status.clone())
     })
 }

@@ -25,7 +25,8 @@ fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
 
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);
-    let processes: BTreeSet<u32> = executions.iter().map(|it| it.start.process).collect();
+    // One that starts late may get no spec, but it runs the nodes of the suite.
+    let processes: BTreeSet<u32> = scratch.trace("a").iter().map(|line| line.process).collect();
     assert_eq!(processes, BTreeSet::from([1, 2, 3]));
     assert!(trace::most_at_once(executions.iter()) <= 3);
     let tagged = executions.iter().filter(|it| it.start.text.contains("[sig-node]"));

@@ -165,6 +165,8 @@ fn a_suite_that_aborts_itself() {
 fn a_hung_spec_is_interrupted() {
     let scratch = Scratch::new();
     let file = file(json!({"ZOO_HANG": "1"}), &["--ginkgo.grace-period=1s"])
+        // The process ends by itself, however slow the machine is.
+        .set(&["limits", "grace"], "1m")
         .set(&["specTimeout"], json!({"default": "3s"}));
     let (ended, results) = scratch.run_to_end(file);
     let ended = ended.expect(1);

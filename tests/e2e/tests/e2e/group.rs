@@ -148,7 +148,6 @@ fn a_member_is_replaced_in_the_middle_of_a_run() {
     let again = system.change(&["aggregator", "add", "4", &url], 3);
     assert!(again.contains("member 4 already exists"), "{again}");
     // With the new member, the old leader is no longer needed.
-    let leader = system.leader();
     system.kill(leader);
     let _ = run.wait().expect(0);
     assert_whole(&system);

@@ -100,7 +100,8 @@ fn the_whole_run_is_killed_again_and_again() {
         assert!(!program.has_ended(), "round {round}: {}{}", program.stdout(), program.stderr());
         kill(&scratch, program);
         let done = with_result(&scratch);
-        assert!(done.len() + 6 >= ended(&scratch).min(SPECS) - round * 6, "results are missing");
+        // Each of the six processes may have ended two specs whose reports were not stored yet.
+        assert!(done.len() + 12 * (round + 1) >= ended(&scratch).min(SPECS), "results are missing");
         let seen = CLUSTERS.map(|cluster| scratch.trace(cluster).len());
         let run = scratch.results().run();
         program = scratch.start(["run", "--plain", "--resume", &run]);
@@ -116,7 +117,7 @@ fn the_whole_run_is_killed_again_and_again() {
     assert_complete(&scratch);
     // Only specs that were running at a kill ran twice.
     let twice = ended(&scratch) - SPECS;
-    assert!(twice <= 3 * 6, "{twice} specs ran more than once");
+    assert!(twice <= 3 * 12, "{twice} specs ran more than once");
 }
 
 #[test]
