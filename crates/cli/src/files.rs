@@ -1,9 +1,10 @@
-//! Writing files. A large file is written under a temporary name and renamed when it is complete.
+//! Reading and writing files. A large file is written under a temporary name and renamed when it is complete.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
+use multibeam_conformance::text::decode;
 use multibeam_results::ExportError;
 
 use crate::error::{CliError, Exit};
@@ -23,6 +24,19 @@ impl From<WriteError> for CliError {
     fn from(error: WriteError) -> Self {
         Self::of(Exit::ENVIRONMENT, &error)
     }
+}
+
+/// Reads a text that a person has saved, in UTF-8 or UTF-16, with or without a byte order mark.
+///
+/// # Errors
+/// When it cannot be read, or has another encoding.
+pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
+    let name = path.display();
+    let bytes =
+        fs::read(path).map_err(|error| CliError::input(format!("cannot read {name}: {error}")))?;
+    decode(&bytes).map(String::from).ok_or_else(|| {
+        CliError::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
+    })
 }
 
 /// Writes a small file in one piece.

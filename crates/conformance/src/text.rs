@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 /// The text of a file in UTF-8, or in UTF-16 with a byte order mark. The mark is left out.
-pub(crate) fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
+#[must_use]
+pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
     let (unit, rest): (fn([u8; 2]) -> u16, _) = match bytes {
         [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
         [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),

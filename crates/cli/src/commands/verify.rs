@@ -1,9 +1,8 @@
 //! `multibeam verify`
 
-use std::fs;
 use std::path::Path;
 
-use multibeam_conformance::input::{self, InputError};
+use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{Checked, PullRequest, Request, Verdict, claim, verify};
 
@@ -12,7 +11,8 @@ use crate::certification::evidence::{ask, of_conformance, places};
 use crate::certification::lists::{named_list, of_one_release};
 use crate::certification::releases::{latest, today};
 use crate::certification::verdict::{exit_of, paint};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit};
+use crate::files::read_text;
 use crate::terminal::print;
 
 /// Checks results against the rules of the certification.
@@ -61,9 +61,7 @@ fn request(args: &VerifyArgs) -> Result<Request, CliError> {
 
 /// The paths of a file, one per line.
 fn changed_files(path: &Path) -> Result<Vec<String>, CliError> {
-    let text = fs::read_to_string(path)
-        .map_err(|source| InputError::Io { path: path.display().to_string(), source })
-        .or_fail(Exit::INPUT)?;
+    let text = read_text(path)?;
     Ok(text.lines().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned).collect())
 }
 

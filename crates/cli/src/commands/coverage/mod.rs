@@ -22,7 +22,7 @@ use crate::args::{
 };
 use crate::audit::store::STORE;
 use crate::error::{CliError, Exit};
-use crate::files::write_file;
+use crate::files::{read_text, write_file};
 use crate::terminal::{Style, note, print_text, style};
 use crate::view::coverage as view;
 
@@ -207,8 +207,7 @@ fn check(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError>
 /// The operations in a list: names in lines, or in one of Kubernetes' YAML files, whose entries are `- NAME` or
 /// `- endpoint: NAME`.
 fn listed(path: &Path) -> Result<Vec<String>, CliError> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))?;
+    let text = read_text(path)?;
     let names = text.lines().filter_map(|line| {
         let line = line.split(" #").next()?.trim();
         let name = line.strip_prefix("- ").unwrap_or(line).trim_start();

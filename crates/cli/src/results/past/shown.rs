@@ -1,12 +1,12 @@
 //! What the command and the web page need to show a history.
 
-use std::fs;
 use std::path::Path;
 
 use multibeam_grid::show::html::encoded;
 use multibeam_grid::{Notes, Results, Wanted};
 
 use crate::error::{CliError, Exit};
+use crate::files::read_text;
 
 /// Reads notes about known failures, if there is a file.
 ///
@@ -14,9 +14,7 @@ use crate::error::{CliError, Exit};
 /// When it cannot be read, or has a mistake.
 pub(crate) fn notes(path: Option<&Path>) -> Result<Notes, CliError> {
     let Some(path) = path else { return Ok(Notes::default()) };
-    let text = fs::read_to_string(path)
-        .map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))?;
-    Notes::read(&text)
+    Notes::read(&read_text(path)?)
         .map_err(|error| CliError::of(Exit::INPUT, &error).within(format!("in {}", path.display())))
 }
 
