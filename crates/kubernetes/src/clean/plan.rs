@@ -9,7 +9,8 @@ use super::tool::Tool;
 use super::{Leftover, Survey};
 use crate::cleanup::others::Other;
 use crate::cleanup::{
-    Action, E2E_RUN, Entry, Kind, Lists, NodeState, Object, Snapshot, Step, Why, is_suite, named,
+    Action, E2E_RUN, Entry, Kind, Lists, NodeState, Object, Snapshot, Step, Why, is_suite,
+    is_test_key, named,
 };
 use crate::mark::SuiteMark;
 
@@ -188,9 +189,14 @@ impl Looked {
             let action = Action::RestoreLabel { node: node_name(), key: key.clone(), value: None };
             self.remove(survey, action, why);
         }
-        for taint in node.taints.iter().filter(|taint| is_of_specs(&taint.key)) {
+        for taint in node.taints.iter().filter(|taint| is_test_key(&taint.key)) {
             let action = Action::RemoveTaint { node: node_name(), taint: taint.clone() };
-            self.remove(survey, action, "the key is one of Kubernetes' specs".to_owned());
+            if is_of_specs(&taint.key) {
+                self.remove(survey, action, "the key is one of Kubernetes' specs".to_owned());
+            } else {
+                let why = "the key may be yours; `kubectl taint` removes it".to_owned();
+                keep(survey, Kind::NodeTaint, &action.name(), why);
+            }
         }
         for (key, owner) in node.resources.iter().filter(|(_, owner)| self.is_proof(owner)) {
             let action = Action::RemoveResource { node: node_name(), key: key.clone() };
