@@ -110,3 +110,12 @@ pub async fn diagnose(cluster: &Cluster, wanted: &Wanted) -> Result<Diagnosis, C
     let seen = look::look(cluster).await?;
     Ok(checks::examine(&seen, wanted))
 }
+
+/// Only [`Diagnosis::suite_flags`], which takes two requests. They are not repeated.
+///
+/// # Errors
+/// If the nodes or the pods in kube-system cannot be read.
+pub async fn suite_flags(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
+    let (nodes, pods) = look::nodes_and_system_pods(cluster).await?;
+    Ok(checks::suite_flags(&nodes, &pods))
+}

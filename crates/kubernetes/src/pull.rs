@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Namespace, Pod, ServiceAccount};
+use k8s_openapi::api::core::v1::{Namespace, Pod, Secret, ServiceAccount};
 use kube::Api;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use tokio::time::{Instant, sleep};
@@ -20,12 +20,13 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::Cluster;
 use crate::doctor::{Finding, Severity, some};
 use crate::error::ClusterError;
+use crate::pull_secret::PullSecret;
 use crate::read::each;
 use crate::repeat::Patience;
 use verdict::Verdict;
 
 /// How to try images.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PullSettings {
     /// How many pods there are at a time. A kubelet usually pulls one image after the other.
     pub at_once: usize,
@@ -37,6 +38,8 @@ pub struct PullSettings {
     pub poll: Duration,
     /// How long to wait until the namespace is gone.
     pub removal: Duration,
+    /// The logins that the nodes need.
+    pub secret: Option<PullSecret>,
 }
 
 impl Default for PullSettings {
@@ -47,6 +50,7 @@ impl Default for PullSettings {
             failing: Duration::from_secs(20),
             poll: Duration::from_secs(1),
             removal: Duration::from_secs(60),
+            secret: None,
         }
     }
 }
@@ -146,6 +150,13 @@ async fn try_all(
         Err(error) if !error.is_conflict() => return Err(error),
         _ => {}
     }
+    if let Some(secret) = settings.secret.as_ref().map(object::secret) {
+        let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
+        match connection.explained("create a secret", secrets.create(&params, &secret)).await {
+            Err(error) if !error.is_conflict() => return Err(error),
+            _ => {}
+        }
+    }
     // No pod is accepted before a controller has created this.
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), namespace);
     let end = Instant::now() + settings.patience;
@@ -164,7 +175,7 @@ async fn try_all(
         let room = settings.at_once.saturating_sub(open.len());
         let next: Vec<_> = waiting.by_ref().take(room).collect();
         let created = next.into_iter().map(|(number, (node, image))| {
-            start(cluster, &pods, format!("image-{number}"), node, image, settings.patience)
+            start(cluster, &pods, format!("image-{number}"), node, image, settings)
         });
         for created in join_all(created).await {
             open.extend([created?]);
@@ -197,9 +208,9 @@ async fn start<'a>(
     name: String,
     node: &'a str,
     image: &'a str,
-    patience: Duration,
+    settings: &PullSettings,
 ) -> Result<(String, Try<'a>), ClusterError> {
-    let (params, pod) = (PostParams::default(), object::pod(&name, node, image, patience));
+    let (params, pod) = (PostParams::default(), object::pod(&name, node, image, settings));
     let created = pods.create(&params, &pod);
     match cluster.connection.explained("create a pod", created).await {
         // An earlier try has created it.

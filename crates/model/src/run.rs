@@ -59,6 +59,12 @@ pub struct PodSpec {
     pub program: Option<String>,
     /// How long they wait for somebody who resumes the run.
     pub patience: Duration,
+    /// A file on the user's host with logins for registries. The pods get it as a Secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub docker_config: Option<String>,
+    /// The releases that the run names for its clusters. Other clusters get the suite of their own.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub releases: BTreeMap<String, String>,
 }
 
 impl Default for PodSpec {
@@ -74,6 +80,8 @@ impl Default for PodSpec {
             memory: "512Mi".to_owned(),
             program: None,
             patience: Duration::from_secs(10 * 60),
+            docker_config: None,
+            releases: BTreeMap::new(),
         }
     }
 }

@@ -29,10 +29,15 @@ pub struct DoctorArgs {
     #[arg(long, value_name = "vX.Y.Z")]
     pub release: Option<Release>,
 
-    /// Also check whether every node can pull the images that specs need. This starts a small pod for each. With
-    /// a run file, its suites say which images.
+    /// Also check whether every node can pull the images that specs need. This starts a small pod for each. The
+    /// suites of the run file say which images, or else that of each cluster's release.
     #[arg(long)]
     pub pull: bool,
+
+    /// A mirror with the suite and its images, or an archive or folder with the suite.
+    #[arg(long, value_name = "REGISTRY|PATH", requires = "pull")]
+    #[arg(conflicts_with_all = ["file", "image", "images", "suite"])]
+    pub registry: Option<String>,
 
     /// An image to pull. Several flags name several images.
     #[arg(long, value_name = "NAME", requires = "pull")]

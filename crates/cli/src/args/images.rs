@@ -40,6 +40,10 @@ pub struct ImagesOf {
     /// Where the conformance image of --release is: a registry, an archive, or a folder.
     #[arg(long, value_name = "REGISTRY|PATH", default_value = "registry.k8s.io")]
     pub registry: String,
+
+    /// Only those images of the suite that conformance specs use.
+    #[arg(long)]
+    pub conformance: bool,
 }
 
 /// `multibeam images list`

@@ -1,11 +1,8 @@
 //! `multibeam doctor`
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 
 use futures::future::join_all;
-use multibeam_images::{MirrorTarget, plan};
 use multibeam_kubernetes::pull::{PullSettings, pull};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Diagnosis, Timeouts, Wanted, diagnose};
 use multibeam_rt::drain::Signals;
@@ -14,11 +11,13 @@ use tokio::sync::watch;
 use crate::args::{ColorChoice, DoctorArgs};
 use crate::certification::releases::too_old;
 use crate::error::{CliError, Exit, OrFail as _};
+use crate::files::read_text;
 use crate::run_file::clusters::{accesses, told};
 use crate::run_file::disk::Extent;
 use crate::run_file::load::{Loaded, load};
 use crate::suites::conformance::conformance_images;
-use crate::suites::releases::fetch;
+use crate::suites::pulls;
+use crate::suites::releases::{fetch, of_cluster, of_suites};
 use crate::terminal::{columns, count, print, say, style, with_progress};
 use crate::view::doctor::{Examined, json, text};
 
@@ -28,14 +27,22 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     let mut loaded =
         args.file.as_deref().map(|file| load(file, None, extent, color)).transpose()?;
     let clusters = accesses(loaded.as_ref(), &args.clusters)?;
-    let images = if args.pull { images(&args, loaded.as_mut()).await? } else { Vec::new() };
-    let wanted = Wanted {
-        release: args.release.map(|release| release.to_string()),
-        certified: loaded.is_none_or(|loaded| loaded.run.certified),
-    };
-    let looks = join_all(clusters.into_iter().map(|access| look(access, &wanted)));
-    let mut looked = looks.await;
-    let whole = if images.is_empty() { true } else { try_images(&mut looked, &images).await? };
+    let named = named_images(&args).await?;
+    let wanted = wanted(&args, loaded.as_ref(), clusters.len()).await;
+    let looks = clusters.into_iter().zip(&wanted).map(|(access, wanted)| look(access, wanted));
+    let mut looked = join_all(looks).await;
+    let mut whole = true;
+    if args.pull {
+        let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
+        let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
+        let secret = config.map(pulls::secret).transpose()?;
+        let images = match named.is_empty() {
+            true => images_of_suites(&args, loaded.as_mut(), &looked).await?,
+            false => vec![named; looked.len()],
+        };
+        let settings = PullSettings { secret, ..PullSettings::default() };
+        whole = try_images(&mut looked, &images, &settings).await?;
+    }
     let all: Vec<Examined> = looked.into_iter().map(|(_, examined)| examined).collect();
     print(|out| match args.json {
         true => json(out, &all),
@@ -53,42 +60,63 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     })
 }
 
-/// The images to pull: those that the user names, or else those of the run file's suites.
-async fn images(args: &DoctorArgs, loaded: Option<&mut Loaded>) -> Result<Vec<String>, CliError> {
-    let mut images: BTreeSet<String> = args.image.iter().cloned().collect();
-    if let Some(file) = &args.images {
-        let text = fs::read_to_string(file).map_err(|error| {
-            CliError::input(format!("cannot read the images in {}: {error}", file.display()))
-        })?;
-        let lines = text.lines().map(str::trim);
-        images.extend(lines.filter(|it| !it.is_empty() && !it.starts_with('#')).map(str::to_owned));
+/// What each cluster is to be used for.
+async fn wanted(args: &DoctorArgs, loaded: Option<&Loaded>, clusters: usize) -> Vec<Wanted> {
+    let named = args.release.map(|release| release.to_string());
+    let Some(Loaded { run, releases: unfetched, .. }) = loaded else {
+        return vec![Wanted { release: named, certified: true }; clusters];
+    };
+    let mut releases = of_suites(run).await;
+    for one in unfetched {
+        releases[one.target] = Some(one.release.clone());
     }
+    let wanted = (0..).take(clusters).map(|index| Wanted {
+        release: named.clone().or_else(|| of_cluster(run, &releases, index)),
+        certified: run.certified,
+    });
+    wanted.collect()
+}
+
+/// The images that the command line names.
+async fn named_images(args: &DoctorArgs) -> Result<Vec<String>, CliError> {
+    let mut images: BTreeSet<String> = args.image.iter().cloned().collect();
     if let Some(suite) = &args.suite {
         images.extend(conformance_images(suite).await?);
     }
-    if let (true, Some(loaded)) = (images.is_empty(), loaded) {
-        fetch(loaded).await?;
-        let targets = loaded.run.targets.iter();
-        let suites: BTreeSet<&str> = targets.map(|it| it.suite.binary.as_str()).collect();
-        let mut official = BTreeSet::new();
-        for suite in suites {
-            official.extend(conformance_images(Path::new(suite)).await?);
+    if let Some(file) = &args.images {
+        let text = read_text(file)?;
+        let lines = text.lines().map(str::trim);
+        images.extend(lines.filter(|it| !it.is_empty() && !it.starts_with('#')).map(str::to_owned));
+        if images.is_empty() {
+            let what = format!("expected images to pull in {}, got none", file.display());
+            return Err(CliError::input(what));
         }
-        let official: Vec<String> = official.into_iter().collect();
-        return Ok(match &loaded.mirror {
-            // The specs use the names that the images have there.
-            Some(mirror) => {
-                let planned = plan(&official, &MirrorTarget::parse(mirror)?)?;
-                planned.into_iter().map(|image| image.to).collect()
-            }
-            None => official,
-        });
-    }
-    if images.is_empty() {
-        return Err(CliError::input("expected images to pull, got none")
-            .hint("name them with --image or --images, or name an e2e.test with --suite"));
     }
     Ok(images.into_iter().collect())
+}
+
+/// The images that each cluster needs: for its suites in the run file, or else for that of its release.
+async fn images_of_suites(
+    args: &DoctorArgs,
+    mut loaded: Option<&mut Loaded>,
+    looked: &[(Option<Cluster>, Examined)],
+) -> Result<Vec<Vec<String>>, CliError> {
+    if let Some(loaded) = &mut loaded {
+        fetch(loaded).await?;
+    }
+    let named = args.release.map(|release| release.to_string());
+    let mut images = Vec::new();
+    for (index, (_, examined)) in (0..).zip(looked) {
+        images.push(match (&examined.outcome, &loaded) {
+            (Err(_), _) => Vec::new(),
+            (Ok(_), Some(loaded)) => pulls::of_run(loaded, index).await?,
+            (Ok(diagnosis), None) => {
+                let version = named.as_ref().unwrap_or(&diagnosis.facts.git_version);
+                pulls::of_version(version, args.registry.as_deref()).await?
+            }
+        });
+    }
+    Ok(images)
 }
 
 async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
@@ -107,23 +135,23 @@ async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
     (cluster, Examined { name, server, outcome, unpulled: Vec::new() })
 }
 
-/// Makes the nodes of all clusters pull the images. Gives whether all were tried: Ctrl-C stops this, and removes
+/// Makes the nodes of each cluster pull its images. Gives whether all were tried: Ctrl-C stops this, and removes
 /// the pods.
 async fn try_images(
     looked: &mut [(Option<Cluster>, Examined)],
-    images: &[String],
+    images: &[Vec<String>],
+    settings: &PullSettings,
 ) -> Result<bool, CliError> {
     let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
     let (stop, stopped) = watch::channel(false);
-    let tries = looked.iter_mut().filter_map(|(cluster, examined)| {
+    let tries = looked.iter_mut().zip(images).filter_map(|((cluster, examined), images)| {
         let (cluster, diagnosis) = (cluster.as_ref()?, examined.outcome.as_mut().ok()?);
         let mut stopped = stopped.clone();
         let unpulled = &mut examined.unpulled;
         Some(async move {
             let stop = async move { drop(stopped.wait_for(|stop| *stop).await) };
             let nodes = diagnosis.facts.usable_nodes.clone();
-            let settings = PullSettings::default();
-            let pulled = pull(cluster, &nodes, images, &settings, stop).await?;
+            let pulled = pull(cluster, &nodes, images, settings, stop).await?;
             diagnosis.add(pulled.findings());
             if let Some(namespace) = pulled.left {
                 say(format_args!(
@@ -134,7 +162,8 @@ async fn try_images(
             Ok::<_, ClusterError>(pulled.untried == 0)
         })
     });
-    let what = format!("trying {} on every node", count(images.len(), "image"));
+    let most = images.iter().map(Vec::len).max().unwrap_or_default();
+    let what = format!("trying {} on every node", count(most, "image"));
     let all = with_progress(&what, join_all(tries));
     tokio::pin!(all);
     let mut asked = false;

@@ -1,7 +1,7 @@
 //! `multibeam images`
 
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use multibeam_images::{
     MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, SuiteSource, images_in, mirror,
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
 use crate::error::{CliError, Exit, with_causes};
 use crate::suites::cache;
+use crate::suites::conformance::is_of_conformance;
 use crate::suites::images::{Needed, download, needed, release};
 use crate::terminal::{Meter, clean, count, note, print, say, size};
 
@@ -32,7 +33,7 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
             "expected a suite (hint: `--release v1.36.2` or `--suite ./e2e.test`)",
         ));
     };
-    let Needed { images, untouched } = needed(&suite).await?;
+    let Needed { images, untouched } = selected(&suite, &args.of).await?;
     if !args.json {
         tell(&untouched);
     }
@@ -44,6 +45,13 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
         false => images.iter().try_for_each(|image| writeln!(out, "{}", clean(image))),
     })?;
     Ok(Exit::SUCCESS)
+}
+
+/// The images of a suite that the user means.
+async fn selected(suite: &Path, of: &ImagesOf) -> Result<Needed, CliError> {
+    let mut needed = needed(suite).await?;
+    needed.images.retain(|image| !of.conformance || is_of_conformance(image));
+    Ok(needed)
 }
 
 /// Says which images are left out.
@@ -77,7 +85,7 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
     let images = if !args.images.is_empty() {
         args.images.clone()
     } else if let Some((suite, conformance)) = suite(&args.of).await? {
-        let Needed { mut images, untouched } = needed(&suite).await?;
+        let Needed { mut images, untouched } = selected(&suite, &args.of).await?;
         images.extend(conformance);
         tell(&untouched);
         images

@@ -92,6 +92,7 @@ fn pod_spec(pods: &Pods, directory: &Path) -> PodSpec {
         memory: or(&pods.memory, default.memory),
         program: pods.program.as_ref().map(|path| text(directory, path)),
         patience: pods.patience.map_or(default.patience, duration),
+        ..default
     }
 }
 

@@ -6,18 +6,31 @@ use std::collections::BTreeSet;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
 use multibeam_model::spec_text::squeeze;
+use multibeam_runfile::Mode;
 
 use crate::terminal::note;
+
+const UNCERTIFIED: &str = "the run file lacks `certified: true`";
 
 /// Prints a note for each suite whose results will not do, although most of what a certificate needs is selected.
 /// Each suite comes with the indices of its targets.
 pub(super) fn note_gaps(run: &RunSpec, suites: &[(Vec<usize>, Catalog)]) {
+    note_all(run, suites.iter().filter_map(|(_, suite)| gap(run.certified, suite)).collect());
+}
+
+/// The same for a run whose suites are not on this host. Only its focus shows what it is meant for.
+pub(super) fn note_uncertified(run: &RunSpec) {
+    let conformance = Mode::CertifiedConformance.focus();
+    if !run.certified && run.targets.iter().any(|target| target.suite.focus == conformance) {
+        note_all(run, [UNCERTIFIED.to_owned()].into());
+    }
+}
+
+fn note_all(run: &RunSpec, gaps: BTreeSet<String>) {
     // Modes have warnings of their own, and repeated failures are never meant for a certificate.
     if run.mode.is_some() || run.rerun_of.is_some() {
         return;
     }
-    let gaps: BTreeSet<String> =
-        suites.iter().filter_map(|(_, suite)| gap(run.certified, suite)).collect();
     for gap in gaps {
         note(format_args!("these results cannot be used for a certificate: {gap}"));
     }
@@ -34,7 +47,7 @@ fn gap(certified: bool, suite: &Catalog) -> Option<String> {
         return None;
     }
     if !certified {
-        return Some("the run file lacks `certified: true`".to_owned());
+        return Some(UNCERTIFIED.to_owned());
     }
     let release = suite.suite_version.as_deref().unwrap_or("the release");
     (missing > 0).then(|| {

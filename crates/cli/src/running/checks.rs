@@ -1,55 +1,82 @@
-//! What is checked before a certified run: whether its clusters are ready for the suite.
+//! What is checked before a run: whether its clusters are ready for the suite.
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _};
-use std::path::Path;
+use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_kubernetes::doctor::suite_flags;
 use multibeam_kubernetes::{
     Access, Cluster, ClusterError, Diagnosis, Severity, Timeouts, Wanted, diagnose,
 };
-use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec, TargetSpec};
+use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 
 use crate::args::ColorChoice;
-use crate::suites::images::release;
+use crate::certification::releases::too_old;
+use crate::suites::releases::{of_cluster, of_suites};
 use crate::terminal::{Style, columns, print_error, say};
 use crate::view::doctor::{Examined, text};
 
-/// Looks at the clusters of a certified run, prints what may cost the certificate, and gives each suite the flags
-/// that it needs there. The run starts in any case: a cluster may become ready in time.
+/// How long a run that is not certified waits for the nodes of a cluster.
+const GLANCE: Duration = Duration::from_secs(5);
+
+/// Gives each of Kubernetes' suites the flags that it needs for the nodes of its clusters. For a certified run it
+/// also prints what may cost the certificate. The run starts in any case: a cluster may become ready in time.
 pub(super) async fn look_at_clusters(spec: &mut RunSpec, color: ColorChoice) {
-    if !spec.certified || spec.clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) {
+    if spec.clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) {
         return;
     }
-    say("checking the clusters");
-    let mut releases: BTreeMap<&str, Option<String>> = BTreeMap::new();
-    for target in &spec.targets {
-        let binary = target.suite.binary.as_str();
-        if !releases.contains_key(binary) {
-            // A suite that cannot be started is reported by its discovery.
-            releases.insert(binary, release(Path::new(binary)).await.ok().flatten());
+    let (releases, flags) = if spec.certified {
+        let releases = of_suites(spec).await;
+        let flags = examine(spec, &releases, color).await;
+        (releases, flags)
+    } else {
+        let flags = join_all(spec.clusters.iter().map(glance)).await;
+        if flags.iter().all(Vec::is_empty) {
+            // It takes a second to ask a suite.
+            return;
+        }
+        (of_suites(spec).await, flags)
+    };
+    let in_pods = spec.pods.as_ref().is_some_and(|pods| pods.suite == PodSpec::default().suite);
+    for (target, release) in spec.targets.iter_mut().zip(releases) {
+        if in_pods || release.is_some() {
+            let flags = target.clusters.iter().flat_map(|index| &flags[*index as usize]);
+            add_flags(&mut target.suite.args, flags);
         }
     }
-    let in_pods = spec.pods.as_ref().is_some_and(|pods| pods.suite == PodSpec::default().suite);
-    let is_of_kubernetes =
-        |target: &TargetSpec| in_pods || releases[target.suite.binary.as_str()].is_some();
-    let is_of_kubernetes: Vec<bool> = spec.targets.iter().map(is_of_kubernetes).collect();
+}
+
+/// The flags that a suite needs on a cluster, if that answers at once.
+async fn glance(cluster: &ClusterSpec) -> Vec<String> {
+    let flags = async {
+        cluster.kubeconfig.as_ref()?;
+        let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
+        tokio::time::timeout(GLANCE, suite_flags(&cluster)).await.ok()?.ok()
+    };
+    flags.await.unwrap_or_default()
+}
+
+/// Prints what is wrong with the clusters, and returns the flags that a suite needs on each.
+async fn examine(
+    spec: &RunSpec,
+    releases: &[Option<String>],
+    color: ColorChoice,
+) -> Vec<Vec<String>> {
+    say("checking the clusters");
     let looks = (0_u32..).zip(&spec.clusters).map(|(index, cluster)| {
-        let target = spec.targets.iter().find(|target| target.clusters.contains(&index));
-        let release = target.and_then(|target| releases[target.suite.binary.as_str()].clone());
-        look(cluster, Wanted { release, certified: true })
+        look(cluster, Wanted { release: of_cluster(spec, releases, index), certified: true })
     });
     let found: Vec<Option<Diagnosis>> = join_all(looks).await;
-    for (target, _) in spec.targets.iter_mut().zip(is_of_kubernetes).filter(|(_, knows)| *knows) {
-        let flags = target.clusters.iter().filter_map(|index| found[*index as usize].as_ref());
-        add_flags(&mut target.suite.args, flags.flat_map(|diagnosis| &diagnosis.suite_flags));
-    }
+    let flags = found.iter().map(|it| it.as_ref().map(|it| it.suite_flags.clone()));
+    let flags = flags.map(Option::unwrap_or_default).collect();
     let shown: Vec<Examined> = spec.clusters.iter().zip(found).filter_map(worth_showing).collect();
     let style = Style::new(color, io::stderr().is_terminal());
     let mut out = Vec::new();
     if text(&mut out, &shown, style, columns()).is_ok() {
         print_error(String::from_utf8_lossy(&out));
     }
+    flags
 }
 
 /// The state of a cluster. One that does not answer is reported by its worker, which waits for it.
@@ -58,7 +85,9 @@ async fn look(cluster: &ClusterSpec, wanted: Wanted) -> Option<Diagnosis> {
     let access = Access::from(cluster);
     let looked = async {
         let cluster = Cluster::open(&access, Timeouts::default()).await?;
-        diagnose(&cluster, &wanted).await
+        let mut diagnosis = diagnose(&cluster, &wanted).await?;
+        diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
+        Ok(diagnosis)
     };
     looked
         .await

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use multibeam_kubernetes::pods::objects::docker_config;
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_results::RunJson;
 use multibeam_worker::discover::inspect_blocking;
 
 use super::background;
-use super::certifiable::note_gaps;
+use super::certifiable::{note_gaps, note_uncertified};
 use super::checks::look_at_clusters;
 use super::end::warn_of_mode;
 use super::here::{new_directory, run_here};
@@ -76,6 +77,7 @@ impl NewRun<'_> {
         kubeconfigs::leave_out(&mut self.spec, self.origin);
         self.spec.pods = None;
         expect_suites(&mut self.spec);
+        note_uncertified(&self.spec);
         let mut served =
             Served::over(connect::coordinators(urls, &location.tls).await?, String::new());
         let spec_json = serde_json::to_vec(&self.spec).or_fail(Exit::INPUT)?.into();
@@ -101,13 +103,12 @@ impl NewRun<'_> {
         if let Origin::EarlierRun = origin {
             kubeconfigs::check(&spec)?;
         }
-        if spec.pods.is_some() {
-            fit_into_pods(&mut spec)?;
-        }
+        fit_into_pods(&mut spec)?;
         look_at_clusters(&mut spec, look.color).await;
         let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
         if spec.pods.is_some() {
             // This host needs no suite. The coordinator compares those of the pods.
+            note_uncertified(&spec);
             return begin_here(spec, audit, self.results, detach, look).await;
         }
         if let Some(first) = self.failures_of {
@@ -163,10 +164,11 @@ fn place_workers(spec: &mut RunSpec, args: &PodArgs) {
     }
 }
 
-/// Takes out of a run what is only on this host, because its suites run in pods.
+/// Takes out of a run what is only on this host, if its suites run in pods.
 fn fit_into_pods(spec: &mut RunSpec) -> Result<(), CliError> {
     let usual = PodSpec::default().suite;
-    let is_usual = spec.pods.as_ref().is_some_and(|pods| pods.suite == usual);
+    let Some(pods) = &mut spec.pods else { return Ok(()) };
+    let is_usual = pods.suite == usual;
     for target in &mut spec.targets {
         let suite = &mut target.suite;
         if is_usual && Path::new(&suite.binary).file_name() != Path::new(&usual).file_name() {
@@ -174,9 +176,9 @@ fn fit_into_pods(spec: &mut RunSpec) -> Result<(), CliError> {
             return Err(CliError::input(what)
                 .hint("name an image that has your suite with `pods.image` and `pods.suite`"));
         }
-        if suite.images.docker_config.is_some() {
-            let what = "images.dockerConfig is a file on this host, which worker pods do not have";
-            return Err(CliError::input(what));
+        if let Some(path) = &mut suite.images.docker_config {
+            // A run that repeats the failures of another has both paths already.
+            pods.docker_config.get_or_insert(std::mem::replace(path, docker_config()));
         }
         suite.working_dir = None;
         suite.args.retain(|arg| !arg.trim_start_matches('-').starts_with("kubectl-path"));

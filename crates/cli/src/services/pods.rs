@@ -10,7 +10,7 @@ use multibeam_images::release_of;
 use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT};
 use multibeam_kubernetes::pods::state::{Progress, newest};
 use multibeam_kubernetes::pods::{PodError, Program, RunPods, Site, WorkerPod};
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_kubernetes::{Access, Cluster, PullSecret, Timeouts};
 use multibeam_model::ClusterId;
 use multibeam_model::event::Phase;
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
@@ -25,7 +25,11 @@ use tokio::task::JoinSet;
 use super::lifecycle::signals;
 use super::served::Served;
 use crate::error::{CliError, Exit, OrFail as _, both};
+use crate::suites::pulls;
 use crate::terminal::{count, say, warn};
+
+/// How often to check whether serial specs begin while a pod starts.
+const PHASE_LOOK: Duration = Duration::from_secs(1);
 
 /// The worker pods of a run.
 #[derive(Debug)]
@@ -43,6 +47,7 @@ struct Common {
     run: String,
     settings: PodSpec,
     program: Program,
+    secret: Option<PullSecret>,
     grace: Duration,
     /// Where something may have been created.
     places: Mutex<Vec<RunPods>>,
@@ -80,7 +85,7 @@ impl Pods {
     /// `served` is the run. On failure, nothing is left.
     ///
     /// # Errors
-    /// When a cluster refuses the pods, or they do not start.
+    /// When a target has no cluster in which they start.
     pub(super) async fn start(
         spec: &RunSpec,
         settings: &PodSpec,
@@ -96,12 +101,13 @@ impl Pods {
             run: served.run.clone(),
             settings: settings.clone(),
             program,
+            secret: settings.docker_config.as_deref().map(pulls::secret).transpose()?,
             grace,
             places: Mutex::default(),
         });
         let mut asked = signals()?;
         let begun = tokio::select! {
-            begun = begin_all(&spec.clusters, &common, served) => begun,
+            begun = begin_all(spec, &common, served) => begun,
             _ = asked.asked() => {
                 Err(CliError::new(Exit::INCOMPLETE, "interrupted while the worker pods started"))
             }
@@ -150,14 +156,14 @@ impl Pods {
     }
 }
 
-/// Starts the workers of all clusters. The error has those of all that failed.
+/// Starts the workers of all clusters. A run goes on without those that fail, if each target has another one.
 async fn begin_all(
-    clusters: &[ClusterSpec],
+    spec: &RunSpec,
     common: &Arc<Common>,
     served: &Served,
 ) -> Result<Vec<Member>, CliError> {
     let mut starts = JoinSet::new();
-    for (id, cluster) in (0..).map(ClusterId).zip(clusters) {
+    for (id, cluster) in (0..).map(ClusterId).zip(&spec.clusters) {
         let (cluster, common, served) = (cluster.clone(), Arc::clone(common), served.clone());
         starts.spawn(async move { begin(id, &cluster, common, served).await });
     }
@@ -166,7 +172,16 @@ async fn begin_all(
         let begun = begun.or_fail(Exit::ENVIRONMENT).flatten();
         all = both(all, begun.map(|more| members.extend(more)));
     }
-    all.map(|()| members)
+    let Err(error) = all else { return Ok(members) };
+    let has_workers = |index: &u32| members.iter().any(|it: &Member| it.cluster.0 == *index);
+    if !spec.targets.iter().all(|target| target.clusters.iter().any(has_workers)) {
+        return Err(error);
+    }
+    let _ = error.print_now();
+    for (_, cluster) in (0..).zip(&spec.clusters).filter(|(index, _)| !has_workers(index)) {
+        warn(format_args!("the run goes on without {}", cluster.name));
+    }
+    Ok(members)
 }
 
 /// Starts the workers of a cluster.
@@ -186,7 +201,7 @@ async fn begin(
         .or_fail(Exit::ENVIRONMENT)?;
     let version = server.identify().await.or_fail(Exit::ENVIRONMENT)?;
     let release = release_of(&version.git_version).unwrap_or(version.git_version);
-    let image = common.settings.image_for(&release);
+    let image = common.settings.image_for(common.settings.releases.get(name).unwrap_or(&release));
     let site = Site::new(&common.run, common.settings.namespace.as_deref());
     let place = RunPods::new(server, site);
     common.places.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
@@ -204,6 +219,7 @@ async fn begin(
             arguments: arguments(cluster, &common.settings),
             grace: common.grace,
             settings: common.settings.clone(),
+            secret: common.secret.clone(),
         };
         let (pod, starts) = match newest(&left, number) {
             Some(found) if found.is_alive => (found.name, found.start),
@@ -227,6 +243,7 @@ async fn begin(
         let pod = member.pod.clone();
         let node = member.prepare(|why| say(format_args!("{name}: {pod}: {why}"))).await;
         say(format_args!("{name}: {pod} runs on node {}", node.map_err(refused)?));
+        member.is_ready = true;
     }
     Ok(members)
 }
@@ -257,11 +274,40 @@ fn arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
 
 impl Member {
     /// Waits until the pod runs, and starts the program in it. Returns the name of its node.
-    async fn prepare(&mut self, tell: impl FnMut(&str)) -> Result<String, PodError> {
+    async fn prepare(&self, tell: impl FnMut(&str)) -> Result<String, PodError> {
         let node = self.place.started(&self.pod, tell).await?;
         self.place.install(&self.pod, &self.worker.image, &self.common.program).await?;
-        self.is_ready = true;
         Ok(node)
+    }
+
+    /// Waits until a new pod runs. One that does not start, or not before the serial specs, is deleted: those of
+    /// the scheduler wait for every pending pod, and fail.
+    async fn start_or_withdraw(&self) -> Result<(), Unconnected> {
+        let too_late = async {
+            loop {
+                tokio::time::sleep(PHASE_LOOK).await;
+                if matches!(self.may_start().await, Ok(false)) {
+                    return;
+                }
+            }
+        };
+        let error = tokio::select! {
+            started = self.place.started(&self.pod, |_| {}) => match started {
+                Err(error @ PodError::NotStarted { .. }) => error.into(),
+                other => return Ok(other.map(drop)?),
+            },
+            () = too_late => Unconnected::NotNow("it did not start in time".to_owned()),
+        };
+        self.place.withdraw(&self.pod).await.map_err(PodError::from)?;
+        Err(error)
+    }
+
+    /// Whether a pod of this worker may be starting now.
+    async fn may_start(&self) -> Result<bool, PodError> {
+        let number = self.worker.number;
+        let pods = self.place.pods().await?;
+        let others = pods.iter().any(|pod| pod.is_alive && pod.worker != number);
+        Ok(may_replace(number, others, self.is_serial().await))
     }
 
     /// Keeps the worker connected, until the task is aborted.
@@ -293,9 +339,7 @@ impl Open for Member {
     /// Connects to the worker. If its pod is gone, it gets another one first.
     async fn open(&mut self) -> Result<DuplexStream, Unconnected> {
         if let Progress::Over(why) = self.place.look(&self.pod).await.map_err(PodError::from)? {
-            let pods = self.place.pods().await.map_err(PodError::from)?;
-            let others = pods.iter().any(|pod| pod.is_alive);
-            if !may_replace(self.worker.number, others, self.is_serial().await) {
+            if !self.may_start().await? {
                 return Err(Unconnected::NotNow(why));
             }
             tracing::warn!(pod = self.pod, why, "replacing a worker pod");
@@ -307,7 +351,9 @@ impl Open for Member {
             self.is_ready = false;
         }
         if !self.is_ready {
+            self.start_or_withdraw().await?;
             self.prepare(|_| {}).await?;
+            self.is_ready = true;
         }
         Ok(self.place.connect(&self.pod).await.map_err(PodError::from)?)
     }

@@ -39,7 +39,8 @@ pub(crate) async fn conformance_images(suite: &Path) -> Result<Vec<String>, CliE
     Ok(images)
 }
 
-fn is_of_conformance(image: &str) -> bool {
+/// Whether conformance specs use an image.
+pub(crate) fn is_of_conformance(image: &str) -> bool {
     let name = image.rsplit('/').next().unwrap_or_default();
     CONFORMANCE.contains(&name.split([':', '@']).next().unwrap_or_default())
 }

@@ -5,4 +5,5 @@ pub(crate) mod conformance;
 pub(crate) mod discovery;
 pub(crate) mod flags;
 pub(crate) mod images;
+pub(crate) mod pulls;
 pub(crate) mod releases;

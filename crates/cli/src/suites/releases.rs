@@ -1,14 +1,18 @@
 //! Puts the suites of releases into the run that needs them.
 
-use multibeam_images::{SuiteFiles, SuiteSource};
-use multibeam_model::run::PodSpec;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use super::images::download;
+use futures::future::join_all;
+use multibeam_images::{SuiteFiles, SuiteSource};
+use multibeam_model::run::{PodSpec, RunSpec};
+
+use super::images::{download, release};
 use crate::error::CliError;
 use crate::run_file::load::{Loaded, OfRelease};
 
 /// The registry of Kubernetes' own images.
-const OFFICIAL: &str = "registry.k8s.io";
+pub(super) const OFFICIAL: &str = "registry.k8s.io";
 
 /// The flag that tells `e2e.test` which `kubectl` to use.
 const KUBECTL: &str = "--kubectl-path";
@@ -43,19 +47,55 @@ pub(crate) async fn fetch(loaded: &mut Loaded) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Makes worker pods use the image that has the suite of the run's releases, unless the user has named another
-/// one. If there are several releases, each cluster gets the image of its own.
-pub(crate) fn leave_to_pods(loaded: &mut Loaded) {
+/// The release of each target's suite, if it is on this host and knows one. A suite that cannot be started is
+/// reported by its discovery.
+pub(crate) async fn of_suites(run: &RunSpec) -> Vec<Option<String>> {
+    let binaries = || run.targets.iter().map(|target| target.suite.binary.as_str());
+    let asked = binaries()
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .map(|binary| async move { (binary, release(Path::new(binary)).await.ok().flatten()) });
+    let known: BTreeMap<_, _> = join_all(asked).await.into_iter().collect();
+    binaries().map(|binary| known[binary].clone()).collect()
+}
+
+/// The release of the first suite that runs on a cluster. `releases` are those of the targets.
+pub(crate) fn of_cluster(
+    run: &RunSpec,
+    releases: &[Option<String>],
+    cluster: u32,
+) -> Option<String> {
+    let target = run.targets.iter().position(|target| target.clusters.contains(&cluster))?;
+    releases[target].clone()
+}
+
+/// Makes worker pods use the images of the run's releases. `is_named` says that the command line names an image.
+///
+/// # Errors
+/// When a cluster would need two images, or the suite is where nodes cannot get it.
+pub(crate) fn leave_to_pods(loaded: &mut Loaded, is_named: bool) -> Result<(), CliError> {
     let wanted = std::mem::take(&mut loaded.releases);
-    let Some(first) = wanted.first() else { return };
-    let registry = first.registry.as_deref().unwrap_or(OFFICIAL);
-    let is_registry = matches!(SuiteSource::parse(registry), Ok(SuiteSource::Registry(_)));
-    let pods = loaded.run.pods.get_or_insert_default();
-    if !is_registry || pods.image != PodSpec::default().image {
-        return;
+    let run = &mut loaded.run;
+    let pods = run.pods.get_or_insert_default();
+    for OfRelease { target, release, .. } in &wanted {
+        for cluster in &run.targets[*target].clusters {
+            let name = &run.clusters[*cluster as usize].name;
+            let other = pods.releases.insert(name.clone(), release.clone());
+            if let Some(other) = other.filter(|other| other != release) {
+                let what =
+                    format!("the worker pods of {name} cannot run both {other} and {release}");
+                return Err(CliError::input(what).hint("make a run for each release"));
+            }
+        }
     }
-    pods.image = format!("{registry}/conformance");
-    if wanted.iter().all(|one| one.release == first.release) {
-        pods.image = format!("{}:{}", pods.image, first.release);
+    let registry = wanted.first().and_then(|first| first.registry.as_deref());
+    if let Some(registry) = registry.filter(|_| !is_named && pods.image == PodSpec::default().image)
+    {
+        if !matches!(SuiteSource::parse(registry)?, SuiteSource::Registry(_)) {
+            return Err(CliError::input(format!("nodes cannot pull the suite from {registry}"))
+                .hint("copy it to a registry with `multibeam images mirror`, or name an image with --pod-image"));
+        }
+        pods.image = format!("{registry}/conformance");
     }
+    Ok(())
 }

@@ -6,6 +6,7 @@ use multibeam_apiserver::{Objects, Reply, StandIn};
 use serde_json::{Value, json};
 
 use crate::common::{multibeam, run};
+use crate::images::e2e_test;
 
 const OLD: &str = "2026-01-01T00:00:00Z";
 
@@ -87,7 +88,8 @@ async fn wrong_input_is_explained_before_anything_is_asked() {
     let (status, _, said) = ask(home.path(), &["doctor"]).await;
     assert!(status == 3 && said.contains("no kubeconfig found"), "{said}");
     let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull"];
-    let (status, _, said) = ask(home.path(), &pull).await;
+    let empty = [&pull[..], &["--images", "/dev/null"]].concat();
+    let (status, _, said) = ask(home.path(), &empty).await;
     assert!(status == 3 && said.contains("expected images to pull"), "{said}");
     let suite = [&pull[..], &["--suite", "/bin/true"]].concat();
     let (status, _, said) = ask(home.path(), &suite).await;
@@ -95,9 +97,7 @@ async fn wrong_input_is_explained_before_anything_is_asked() {
     assert!(server.log().is_empty());
 }
 
-#[tokio::test]
-async fn an_image_that_no_node_gets_is_an_error() {
-    let home = tempfile::tempdir().unwrap();
+async fn cluster_that_gets_no_image() -> (StandIn, String) {
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
     server.on(|asked, objects| {
         if asked.method != "POST" || !asked.path.ends_with("/pods") {
@@ -113,6 +113,66 @@ async fn an_image_that_no_node_gets_is_an_error() {
         objects.put(&path, pod);
         Some(reply)
     });
+    (server, kubeconfig)
+}
+
+/// The objects of a kind that were sent to a server.
+fn created(server: &StandIn, kind: &str) -> Vec<Value> {
+    let posts =
+        server.log().into_iter().filter(|it| it.method == "POST" && it.path.ends_with(kind));
+    posts.map(|asked| asked.body).collect()
+}
+
+#[tokio::test]
+async fn a_kubeconfig_is_enough_to_know_the_images() {
+    let home = tempfile::tempdir().unwrap();
+    e2e_test(home.path());
+    let (server, kubeconfig) = cluster_that_gets_no_image().await;
+    let here = home.path().to_str().unwrap();
+    let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull", "--registry", here];
+    let (status, out, _) = ask(home.path(), &pull).await;
+    assert!(status == 1 && out.contains("e2e-test-images/agnhost:2.55"), "{out}");
+    assert_eq!(created(&server, "/pods").len(), 4, "two images on two nodes");
+}
+
+#[tokio::test]
+async fn a_run_file_gives_the_release_the_mirror_and_its_logins() {
+    let home = tempfile::tempdir().unwrap();
+    e2e_test(home.path());
+    let (server, kubeconfig) = cluster_that_gets_no_image().await;
+    server.objects(|objects| objects.git_version = "v1.35.1".to_owned());
+    let file = json!({"apiVersion": "multibeam.dev/v1", "kind": "Run", "suite": {"binary": "./e2e.test"},
+        "images": {"mirror": "mirror.test/k8s", "dockerConfig": "./logins.json"},
+        "targets": [{"name": "t", "clusters": [{"name": "east", "kubeconfig": kubeconfig}]}]});
+    std::fs::write(home.path().join("run.yaml"), file.to_string()).unwrap();
+    std::fs::write(home.path().join("logins.json"), r#"{"auths": {"m": {}}, "proxies": {}}"#)
+        .unwrap();
+    let (_, out, _) = ask(home.path(), &["doctor", "-f", "run.yaml", "--pull"]).await;
+    assert!(out.contains("the cluster runs v1.35.1, but the suite is v1.36.2"), "{out}");
+    assert!(out.contains("mirror.test/k8s/pause:3.10"), "{out}");
+    let (secret, pod) = (&created(&server, "/secrets")[0], &created(&server, "/pods")[0]);
+    assert_eq!(secret["stringData"][".dockerconfigjson"], r#"{"auths":{"m":{}}}"#);
+    assert_eq!(pod["spec"]["imagePullSecrets"], json!([{"name": secret["metadata"]["name"]}]));
+}
+
+#[tokio::test]
+async fn a_list_from_windows_has_the_same_images() {
+    let home = tempfile::tempdir().unwrap();
+    let text = "\u{feff}x\r\n\r\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [text.as_bytes(), &utf16] {
+        let (server, kubeconfig) = cluster_that_gets_no_image().await;
+        std::fs::write(home.path().join("list"), bytes).unwrap();
+        ask(home.path(), &["doctor", "--kubeconfig", &kubeconfig, "--pull", "--images", "list"])
+            .await;
+        assert_eq!(created(&server, "/pods")[0]["spec"]["containers"][0]["image"], "x");
+    }
+}
+
+#[tokio::test]
+async fn an_image_that_no_node_gets_is_an_error() {
+    let home = tempfile::tempdir().unwrap();
+    let (_server, kubeconfig) = cluster_that_gets_no_image().await;
     let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull", "--image", "x"];
     let (status, out, _) = ask(home.path(), &pull).await;
     assert!(status == 1 && out.contains("a, b cannot pull x"), "{out}");

@@ -14,7 +14,7 @@ use crate::common::{multibeam, run, suite};
 const PAUSE: &str = "registry.k8s.io/pause:3.10";
 
 /// A suite that answers like e2e.test. With a mirror in its environment it would name that.
-fn e2e_test(folder: &Path) {
+pub(crate) fn e2e_test(folder: &Path) {
     let suite = folder.join("e2e.test");
     let text = r#"#!/bin/sh
 case "$1" in
@@ -23,6 +23,7 @@ case "$1" in
     echo "${KUBE_TEST_REPO_LIST:-registry.k8s.io}/pause:3.10"
     echo registry.k8s.io/e2e-test-images/agnhost:2.55
     echo registry.k8s.io/pause:3.10
+    echo registry.k8s.io/volume/iscsi:2.6
     echo invalid.registry.k8s.io/invalid/alpine:3.1 ;;
 esac
 "#;
@@ -62,7 +63,7 @@ fn a_suite_tells_its_images() {
     e2e_test(home.path());
     let here = home.path().to_str().unwrap();
     for args in [&["--suite", "e2e.test"][..], &["--release", "v1.36.2", "--registry", here]] {
-        let mut list = images(home.path(), &["list"]);
+        let mut list = images(home.path(), &["list", "--conformance"]);
         let (code, stdout, stderr) = run(list.args(args).env("KUBE_TEST_REPO_LIST", "mirror"));
         assert_eq!(code, 0, "{stderr}");
         assert_eq!(stdout, format!("registry.k8s.io/e2e-test-images/agnhost:2.55\n{PAUSE}\n"));
@@ -70,7 +71,7 @@ fn a_suite_tells_its_images() {
     }
     let (_, stdout, _) = run(&mut images(home.path(), &["list", "--suite", "e2e.test", "--json"]));
     let document: Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!(document["images"].as_array().unwrap().len(), 2);
+    assert_eq!(document["images"].as_array().unwrap().len(), 3);
     assert_eq!(document["untouched"], json!(["invalid.registry.k8s.io/invalid/alpine:3.1"]));
 }
 

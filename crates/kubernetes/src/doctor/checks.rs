@@ -6,6 +6,7 @@ mod servers;
 
 use super::look::Seen;
 use super::{Diagnosis, Facts, Finding, Severity, Wanted};
+pub(super) use nodes::suite_flags;
 
 /// How many names a finding has.
 const NAMED: usize = 5;
@@ -51,7 +52,7 @@ pub(super) fn examine(seen: &Seen, wanted: &Wanted) -> Diagnosis {
         clock_ahead: seen.clock_ahead,
         in_use_by: seen.busy.first().cloned(),
     };
-    Diagnosis { findings, facts, suite_flags: nodes::suite_flags(nodes, pods) }
+    Diagnosis { findings, facts, suite_flags: suite_flags(nodes, pods) }
 }
 
 impl Report<'_> {

@@ -63,6 +63,19 @@ pub(super) struct Seen {
     pub(super) unseen: Vec<(&'static str, String)>,
 }
 
+/// What the suite waits for before its first spec.
+pub(super) async fn nodes_and_system_pods(
+    cluster: &Cluster,
+) -> Result<(Vec<NodeView>, Vec<PodView>), ClusterError> {
+    let client = cluster.connection.client(Patience::None);
+    let nodes = Api::<Node>::all(client.clone());
+    let pods = Api::<Pod>::namespaced(client, "kube-system");
+    tokio::try_join!(
+        each(cluster, "nodes", &nodes, ListParams::default(), NodeView::of),
+        each(cluster, "pods", &pods, ListParams::default(), PodView::of),
+    )
+}
+
 /// Looks at everything.
 ///
 /// # Errors

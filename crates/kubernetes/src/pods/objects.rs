@@ -6,6 +6,8 @@ use std::time::Duration;
 use multibeam_model::run::PodSpec;
 use serde_json::{Value, json};
 
+use crate::pull_secret::{KEY, PullSecret};
+
 /// The service account of the workers.
 pub const ACCOUNT: &str = "multibeam-worker";
 
@@ -14,6 +16,9 @@ pub const DIRECTORY: &str = "/run/multibeam";
 
 /// Where Kubernetes puts the credentials of a service account.
 pub const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+
+/// Where a worker has the logins for registries.
+const LOGINS: &str = "/run/multibeam-logins";
 
 /// The port on which a worker accepts connections. Each pod has a loopback interface of its own.
 pub const PORT: u16 = 7420;
@@ -86,6 +91,14 @@ pub struct WorkerPod {
     pub grace: Duration,
     /// What the user has set.
     pub settings: PodSpec,
+    /// Logins for its image, and for those of the specs.
+    pub secret: Option<PullSecret>,
+}
+
+/// The path of [`WorkerPod::secret`] in the pod.
+#[must_use]
+pub fn docker_config() -> String {
+    format!("{LOGINS}/{KEY}")
 }
 
 impl WorkerPod {
@@ -172,6 +185,12 @@ impl Site {
         })
     }
 
+    /// The Secret of a pod. It has the pod's name, and Kubernetes deletes it together with that.
+    pub(super) fn secret(&self, secret: &PullSecret, pod: &str, uid: &str) -> Value {
+        let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": uid});
+        secret.object(&json!({"name": pod, "labels": self.labels(), "ownerReferences": [owner]}))
+    }
+
     /// A worker's pod, on any node but these. It fits the level "restricted" of Pod Security.
     #[must_use]
     pub fn pod(&self, worker: &WorkerPod, start: u32, avoided: &[String]) -> Value {
@@ -179,10 +198,20 @@ impl Site {
         let (number, start_number) = (number.to_string(), start.to_string());
         let mut labels = self.labels();
         labels.extend([(WORKER, &*number), (START_NUMBER, &*start_number)]);
-        let secrets: Vec<Value> =
+        let mut secrets: Vec<Value> =
             settings.pull_secrets.iter().map(|name| json!({"name": name})).collect();
-        let volumes = [("work", DIRECTORY), ("tmp", "/tmp")];
+        let mut mounts = vec![
+            json!({"name": "work", "mountPath": DIRECTORY}),
+            json!({"name": "tmp", "mountPath": "/tmp"}),
+        ];
+        let mut volumes =
+            ["work", "tmp"].map(|name| json!({"name": name, "emptyDir": {}})).to_vec();
         let name = self.pod_name(worker.number, start);
+        if worker.secret.is_some() {
+            secrets.push(json!({"name": name}));
+            mounts.push(json!({"name": "logins", "mountPath": LOGINS}));
+            volumes.push(json!({"name": "logins", "secret": {"secretName": name}}));
+        }
         let mut environment = vec![json!({"name": "HOME", "value": DIRECTORY})];
         if self.own {
             // The last worker removes the namespace when nobody comes back.
@@ -247,10 +276,9 @@ impl Site {
                         "readOnlyRootFilesystem": true,
                         "capabilities": {"drop": ["ALL"]},
                     },
-                    "volumeMounts": volumes
-                        .map(|(name, path)| json!({"name": name, "mountPath": path})),
+                    "volumeMounts": mounts,
                 }],
-                "volumes": volumes.map(|(name, _)| json!({"name": name, "emptyDir": {}})),
+                "volumes": volumes,
             },
         })
     }
@@ -281,6 +309,7 @@ mod tests {
             architecture: "arm64",
             arguments: vec!["worker".to_owned()],
             grace: Duration::from_secs(30),
+            secret: PullSecret::parse(r#"{"auths": {}}"#),
             settings: PodSpec {
                 node_selector: BTreeMap::from([
                     ("pool".to_owned(), "tests".to_owned()),

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{Namespace, Node, Pod, ServiceAccount};
+use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::{Api, Client, ResourceExt as _};
@@ -133,9 +133,11 @@ impl RunPods {
         if !site.own {
             let account = accounts.get_opt(ACCOUNT);
             let (cluster, namespace) = (self.cluster.name().to_owned(), site.namespace.clone());
-            return match self.ask("read the service account of the workers", account).await? {
-                Some(_) => Ok(()),
-                None => Err(PodError::NotPrepared { cluster, namespace }),
+            return match self.ask("read the service account of the workers", account).await {
+                // If it is missing, the first pod is refused.
+                Ok(Some(_)) | Err(ClusterError::Forbidden { .. }) => Ok(()),
+                Ok(None) => Err(PodError::NotPrepared { cluster, namespace }),
+                Err(error) => Err(error.into()),
             };
         }
         let end = Instant::now() + START;
@@ -174,8 +176,22 @@ impl RunPods {
         let nodes = self.ask("list the nodes", nodes.list(&ListParams::default())).await;
         let nodes = nodes.map(|list| list.items).unwrap_or_default();
         let pod = self.site.pod(worker, start, &to_avoid(nodes, &worker.node_labels()));
-        self.make(self.api(), pod, "worker pod").await?;
-        Ok(self.site.pod_name(worker.number, start))
+        let uid = self.make(self.api(), pod, "worker pod").await?.uid().unwrap_or_default();
+        let name = self.site.pod_name(worker.number, start);
+        if let Some(secret) = &worker.secret {
+            // The pod waits for it.
+            let secrets = Api::<Secret>::namespaced(self.client(), &self.site.namespace);
+            self.make(secrets, self.site.secret(secret, &name, &uid), "secret").await?;
+        }
+        Ok(name)
+    }
+
+    /// Deletes one pod, and does not wait for its end.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn withdraw(&self, pod: &str) -> Result<(), ClusterError> {
+        self.delete(&self.api(), pod).await
     }
 
     /// Waits until a pod runs, and returns the name of its node. `tell` gets what it waits for, whenever that

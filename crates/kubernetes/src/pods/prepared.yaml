@@ -3,8 +3,9 @@
 #   multibeam init --example pods | kubectl apply -f -
 #   multibeam run --in-cluster --namespace multibeam-workers ...
 #
-# These users need the verbs get, list, create, and delete for pods in this namespace, and create and get for
-# pods/exec and pods/portforward.
+# These users need the verbs get, list, create, and delete for pods in this namespace, create and get for
+# pods/exec and pods/portforward, and get for the namespace kube-system. With images.dockerConfig they also create
+# secrets here.
 apiVersion: v1
 kind: Namespace
 metadata:

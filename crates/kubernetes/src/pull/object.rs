@@ -1,12 +1,15 @@
 //! The objects that are created.
 
-use std::time::Duration;
-
-use k8s_openapi::api::core::v1::{Namespace, Pod};
+use k8s_openapi::api::core::v1::{Namespace, Pod, Secret};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::PullSettings;
 use crate::pods::objects::MANAGED_BY;
+use crate::pull_secret::PullSecret;
+
+/// The name of the Secret with the logins.
+const SECRET: &str = "logins";
 
 /// `nobody`, as numbers: clusters may refuse pods without them.
 const NOBODY: i64 = 65_534;
@@ -15,15 +18,20 @@ pub(super) fn namespace(name: &str) -> Namespace {
     object(json!({"metadata": {"name": name, "labels": labels()}}))
 }
 
+pub(super) fn secret(secret: &PullSecret) -> Secret {
+    object(secret.object(&json!({"name": SECRET, "labels": labels()})))
+}
+
 /// A pod that only makes a node get an image. It does not ask the scheduler, so it is never pending there, and it
 /// fits the strictest level of Pod Security.
-pub(super) fn pod(name: &str, node: &str, image: &str, patience: Duration) -> Pod {
+pub(super) fn pod(name: &str, node: &str, image: &str, settings: &PullSettings) -> Pod {
     object(json!({
         "metadata": {"name": name, "labels": labels()},
         "spec": {
             "nodeName": node,
             "restartPolicy": "Never",
-            "activeDeadlineSeconds": patience.as_secs() + 60,
+            "activeDeadlineSeconds": settings.patience.as_secs() + 60,
+            "imagePullSecrets": settings.secret.as_ref().map(|_| json!([{"name": SECRET}])),
             "terminationGracePeriodSeconds": 0,
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,

@@ -23,6 +23,7 @@ async fn place(server: &StandIn, namespace: Option<&str>) -> RunPods {
 /// A worker whose program is `sleep`.
 fn worker(number: u32) -> WorkerPod {
     WorkerPod {
+        secret: None,
         number,
         image: "image".to_owned(),
         architecture: "amd64",

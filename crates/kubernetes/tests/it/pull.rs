@@ -13,7 +13,14 @@ const LONG: Duration = Duration::from_secs(60);
 
 fn settings() -> PullSettings {
     let poll = Duration::from_millis(5);
-    PullSettings { at_once: 3, patience: LONG, failing: Duration::ZERO, poll, removal: LONG }
+    PullSettings {
+        at_once: 3,
+        patience: LONG,
+        failing: Duration::ZERO,
+        poll,
+        removal: LONG,
+        secret: None,
+    }
 }
 
 fn texts(all: &[&str]) -> Vec<String> {

@@ -283,9 +283,13 @@ fn busy() -> Reply {
 fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
-    // The cluster's identity, the run lock, and the list of what is there.
-    let mut refuse =
-        vec![("GET", "/namespaces/kube-system"), ("POST", "/leases"), ("GET", "/nodes")];
+    // The nodes for the suite's flags, the cluster's identity, the run lock, and the list of what is there.
+    let mut refuse = vec![
+        ("GET", "/nodes"),
+        ("GET", "/namespaces/kube-system"),
+        ("POST", "/leases"),
+        ("GET", "/nodes"),
+    ];
     let refused = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&refused);
     a.server.on(move |asked, _| {
@@ -298,7 +302,7 @@ fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
     let scratch = Scratch::new();
     let (done, results) = run(&scratch, small(1000).target_json(target("one", &[&a])));
     let _ = done.expect(0);
-    assert_eq!(refused.load(Ordering::Relaxed), 3);
+    assert_eq!(refused.load(Ordering::Relaxed), 4);
     assert!(results.report("one").suite_succeeded);
 }
 

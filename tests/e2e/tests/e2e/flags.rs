@@ -3,7 +3,8 @@
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::process::Command;
 
-use multibeam_e2e::{Program, Scratch, suites, trace};
+use multibeam_e2e::{Program, Scratch, suites, trace, wait_for};
+use nix::sys::signal::Signal;
 
 use crate::support::lab::{Cluster, Lab};
 
@@ -99,4 +100,39 @@ fn mistakes_are_told_before_anything_starts() {
         assert!(ended.stderr.contains(text), "{args:?}: {text:?} in {}", ended.stderr);
     }
     assert!(scratch.runs().is_empty());
+}
+
+#[test]
+fn a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    official(&scratch);
+    let a = lab.cluster("lab");
+    let node = serde_json::json!({
+        "spec": {"taints": [{"key": "dedicated", "effect": "NoSchedule"}]},
+        "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    a.server.objects(|objects| objects.put("/api/v1/nodes/n", node));
+    let args =
+        ["run", "--plain", "--registry", "official", "--focus", "sig-node", "--processes", "1"];
+    let mut command = multibeam(&scratch, &[&a], &args);
+    // The process is there until the test ends it.
+    command.env("SHAPED_SCALE", "1");
+    let program = Program::start(command);
+    let spec = wait_for("a spec", || trace::executions(&scratch.trace(a.name)).pop());
+    let line = std::fs::read_to_string(format!("/proc/{}/cmdline", spec.start.pid)).unwrap();
+    assert!(
+        line.contains("--non-blocking-taints=node-role.kubernetes.io/control-plane,dedicated"),
+        "{line}"
+    );
+    program.signal(Signal::SIGINT);
+    let _ = program.wait().expect(2);
+}
+
+#[test]
+fn pods_cannot_get_their_suite_from_a_folder() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    official(&scratch);
+    let a = lab.cluster("a");
+    let args = ["run", "--in-cluster", "--registry", "official"];
+    let ended = Program::start(multibeam(&scratch, &[&a], &args)).wait().expect(3);
+    assert!(ended.stderr.contains("--pod-image"), "{}", ended.stderr);
 }

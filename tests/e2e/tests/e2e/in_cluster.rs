@@ -209,3 +209,68 @@ fn a_user_without_rights_is_told_so_and_nothing_is_left() {
         assert!(scratch.runs().is_empty(), "{kind}");
     }
 }
+
+#[test]
+fn a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() {
+    let lab = Lab::new();
+    let (east, west) = (lab.cluster("east"), lab.cluster("west"));
+    east.server.run_pods();
+    let refusal = || Reply::failure(403, "Forbidden", "not you");
+    east.server.on(move |asked, _| asked.path.contains("/serviceaccounts/").then(refusal));
+    west.server.on(move |asked, _| asked.path.contains("/prepared/").then(refusal));
+    let scratch = Scratch::new();
+    let file = file(1000, &[&east, &west]).set(&["pods", "namespace"], "prepared");
+    let ended = start(&scratch, file).wait().expect(0);
+    for text in ["cluster `west`: not allowed", "the run goes on without west"] {
+        assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
+    }
+    assert_complete(&scratch, &east);
+}
+
+#[test]
+fn a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    east.server.run_pods();
+    // No node takes the replacement.
+    east.server.on(|asked, objects| {
+        (asked.body["metadata"]["name"] == "worker-2-2").then(|| objects.answer(asked))
+    });
+    let scratch = Scratch::new();
+    let gate = scratch.path().join("gate");
+    let file = file(1000, &[&east]).env("SHAPED_GATE", gate.to_str().unwrap());
+    let program = start(&scratch, file.set(&["defaults", "workers"], 2));
+    wait_for("a spec", || trace::executions(&scratch.trace(east.name)).pop());
+    east.server.delete(&pods(&east)[1]);
+    let is_pending = || pods(&east).iter().any(|pod| pod.ends_with("/worker-2-2"));
+    wait_for("another pod", || is_pending().then_some(()));
+    std::fs::write(gate.with_extension("parallel"), "").unwrap();
+    wait_for("its deletion", || (!is_pending()).then_some(()));
+    std::fs::write(gate.with_extension("serial"), "").unwrap();
+    let _ = program.wait().expect(0);
+    assert_complete(&scratch, &east);
+}
+
+#[test]
+fn pods_get_the_release_and_the_logins_of_the_run_file() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    east.server.run_pods();
+    let scratch = Scratch::new();
+    std::fs::write(scratch.path().join("logins.json"), r#"{"auths": {}}"#).unwrap();
+    let file = file(60, &[&east])
+        .set(&["suite", "release"], "v1.36.1")
+        .set(&["suite", "focus"], [r"\[Conformance\]"])
+        .set(&["images", "dockerConfig"], "./logins.json")
+        // Only what is created matters here.
+        .set(&["pods", "program"], "/bin/false");
+    let ended = start_with(&scratch, file).wait().expect(4);
+    assert!(ended.stderr.contains("lacks `certified: true`"), "{}", ended.stderr);
+    let sent =
+        |kind| east.server.log().into_iter().find(|it| it.body["kind"] == kind).unwrap().body;
+    let pod = &sent("Pod")["spec"];
+    assert_eq!(pod["containers"][0]["image"], "registry.k8s.io/conformance:v1.36.1");
+    assert_eq!(pod["imagePullSecrets"], json!([{"name": "worker-1"}]));
+    let secret = &sent("Secret")["metadata"];
+    assert_eq!([&secret["name"], &secret["ownerReferences"][0]["name"]], ["worker-1"; 2]);
+}

@@ -190,7 +190,7 @@ fn is_lasting(key: &str) -> bool {
 }
 
 /// Flags for the suite, if its defaults would make it wait in vain.
-pub(super) fn suite_flags(nodes: &[NodeView], pods: &[PodView]) -> Vec<String> {
+pub(in crate::doctor) fn suite_flags(nodes: &[NodeView], pods: &[PodView]) -> Vec<String> {
     let allowed = match allowed_not_ready(nodes, pods) {
         0 => None,
         number => Some(format!("--allowed-not-ready-nodes={number}")),

@@ -1,0 +1,40 @@
+//! Logins with which nodes pull images.
+
+use std::fmt;
+
+use serde_json::{Value, json};
+
+/// The key of the logins in their Secret, and so the name of their file in a volume.
+pub(crate) const KEY: &str = ".dockerconfigjson";
+
+/// The content of a file with `auths`, as `docker login` writes it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PullSecret(String);
+
+impl PullSecret {
+    /// `None` if the text has no `auths`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let config: Value = serde_json::from_str(text).ok()?;
+        // The rest of the file is nothing for a cluster.
+        let auths = config.get("auths")?.as_object()?;
+        Some(Self(json!({"auths": auths}).to_string()))
+    }
+
+    /// A Secret with this metadata.
+    pub(crate) fn object(&self, metadata: &Value) -> Value {
+        json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": metadata,
+            "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {KEY: self.0},
+        })
+    }
+}
+
+impl fmt::Debug for PullSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("PullSecret").finish_non_exhaustive()
+    }
+}
