@@ -24,16 +24,7 @@ pub(super) struct Hold {
     /// Removed when the cluster is released, because a later renewal would take the lock again.
     lock: tokio::sync::Mutex<Option<RunLock>>,
     /// `None` if nothing should be cleaned up.
-    pub(super) baselines: Option<Baselines>,
-}
-
-/// What was in the cluster when this worker took it for a run. They differ after a resume or a restart.
-#[derive(Debug)]
-pub(super) struct Baselines {
-    /// The first time. It has nothing of this worker's killed processes.
-    pub(super) first: Baseline,
-    /// This time. It has what people did while the run stood still.
-    pub(super) latest: Baseline,
+    pub(super) baseline: Option<Baseline>,
 }
 
 /// The holds of one worker, by run.
@@ -75,8 +66,8 @@ impl Holds {
             // Without clean-up, the credentials need not allow listing objects.
             false => Ok(None),
         };
-        let baselines = match found {
-            Ok(baselines) => baselines,
+        let baseline = match found {
+            Ok(baseline) => baseline,
             Err(trouble) => {
                 release(lock).await;
                 return Err(trouble);
@@ -88,7 +79,7 @@ impl Holds {
             return Err(Trouble { message, is_transient: false });
         }
         let lock = tokio::sync::Mutex::new(Some(lock));
-        held.insert(run.clone(), Arc::new(Hold { lock, baselines }));
+        held.insert(run.clone(), Arc::new(Hold { lock, baseline }));
         Ok(true)
     }
 
@@ -166,19 +157,20 @@ async fn release(lock: RunLock) {
     }
 }
 
-/// Lists the objects in the cluster, and records them if this is the first time.
-async fn cluster_as_found(cluster: &ClusterLink, directory: &Path) -> Result<Baselines, Trouble> {
-    let latest = cluster.baseline().await?;
+/// The objects in the cluster when the run began. For a resumed run they were recorded the first time,
+/// because its own killed processes may have left some of those that are there now.
+async fn cluster_as_found(cluster: &ClusterLink, directory: &Path) -> Result<Baseline, Trouble> {
     let file = directory.join(BASELINE);
     let noted = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    if let Some(first) = noted {
-        return Ok(Baselines { first, latest });
+    if let Some(noted) = noted {
+        return Ok(noted);
     }
+    let baseline = cluster.baseline().await?;
     let stored = std::fs::create_dir_all(directory)
-        .and_then(|()| std::fs::write(&file, serde_json::to_vec(&latest)?));
+        .and_then(|()| std::fs::write(&file, serde_json::to_vec(&baseline)?));
     let cannot = |error: std::io::Error| format!("cannot write {}: {error}", file.display());
     match stored.map_err(cannot) {
-        Ok(()) => Ok(Baselines { first: latest.clone(), latest }),
+        Ok(()) => Ok(baseline),
         Err(message) => Err(Trouble { message, is_transient: false }),
     }
 }

@@ -50,6 +50,8 @@ pub(super) struct Runs {
     /// The lease and heartbeat interval of each run. The shortest ones apply.
     paces: BTreeMap<RunId, Pace>,
     processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ToProcess>>,
+    /// The same with those that have ended.
+    started: BTreeSet<(RunId, ProcessId)>,
     inventory: ProcessInventory,
     /// The processes' tasks.
     running: JoinSet<()>,
@@ -86,6 +88,7 @@ impl Runs {
             cluster: tokio::sync::OnceCell::new(),
             away: AtomicBool::new(false),
             begun: 0.into(),
+            orphans: Mutex::default(),
             holds: Holds::default(),
             reports: Arc::default(),
         };
@@ -96,6 +99,7 @@ impl Runs {
             heard,
             paces: BTreeMap::new(),
             processes: BTreeMap::new(),
+            started: BTreeSet::new(),
             inventory: ProcessInventory::default(),
             running: JoinSet::new(),
             uploads: Uploads::default(),
@@ -335,6 +339,7 @@ impl Runs {
         // This happens here, so that processes start in the order of their orders.
         let turn_request = shared.config.limits.starts.line_up();
         self.running.spawn(process::run(context, turn_request, inbox).instrument(span));
+        self.started.insert((run.clone(), process));
         self.processes.insert((run, process), orders);
     }
 
@@ -344,8 +349,12 @@ impl Runs {
             || debug_span!(target: TARGET, parent: None, "clean_up", %run, %process),
         );
         let alone = self.processes.is_empty();
+        let is_own = self.started.contains(&(run.clone(), process));
         let shared = Arc::clone(&self.shared);
         let task = async move {
+            if !is_own {
+                return shared.clean_up_orphan(run, process).await;
+            }
             let removed = shared.remove(&run, BTreeSet::from([process]), alone).await;
             let _ = shared.news.send(WorkerMessage::CleanedUp { run, process, removed }).await;
         };
@@ -355,6 +364,7 @@ impl Runs {
     fn forget(&mut self, run: &RunId) {
         self.inventory.forget(run);
         self.processes.retain(|(of, _), _| of != run);
+        self.started.retain(|(of, _)| of != run);
         self.uploads.forget(run);
         self.paces.remove(run);
         self.set_lease();

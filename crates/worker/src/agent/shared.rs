@@ -24,6 +24,9 @@ use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
 use super::prepare::{Workshop, prepare};
 use super::target::Target;
 
+/// How long orders to clean up after other workers are collected. They come in bursts, one for each process.
+const GATHER: Duration = Duration::from_millis(200);
+
 /// See the module.
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -38,6 +41,8 @@ pub(super) struct Shared {
     pub(super) away: AtomicBool,
     /// How many attempts have begun on this worker.
     pub(super) begun: AtomicU64,
+    /// Dead processes of other workers whose clean-up has not begun.
+    pub(super) orphans: Mutex<BTreeMap<RunId, BTreeSet<ProcessId>>>,
     pub(super) holds: Holds,
     pub(super) reports: Arc<EndReports>,
 }
@@ -119,6 +124,20 @@ impl Shared {
         let removed = self.remove(run, dead, false).await;
         let _ =
             self.news.send(WorkerMessage::CleanedUp { run: run.clone(), process, removed }).await;
+    }
+
+    /// Removes what a process of another worker has left. Only its mark counts: the run may have stood still since,
+    /// while people repaired the cluster.
+    pub(super) async fn clean_up_orphan(&self, run: RunId, process: ProcessId) {
+        let orphans = || self.orphans.lock().unwrap_or_else(PoisonError::into_inner);
+        orphans().entry(run.clone()).or_default().insert(process);
+        tokio::time::sleep(GATHER).await;
+        let Some(dead) = orphans().remove(&run) else { return };
+        let mut removed = self.remove(&run, dead.clone(), false).await;
+        for process in dead {
+            let (run, removed) = (run.clone(), std::mem::take(&mut removed));
+            let _ = self.news.send(WorkerMessage::CleanedUp { run, process, removed }).await;
+        }
     }
 
     pub(super) async fn upload(
@@ -203,10 +222,8 @@ impl Shared {
     ) -> Cleaned {
         let begun = self.begun.load(Ordering::Relaxed);
         let Some(hold) = self.holds.get(run).await else { return Cleaned::default() };
-        let Some(baselines) = &hold.baselines else { return Cleaned::default() };
+        let Some(baseline) = &hold.baseline else { return Cleaned::default() };
         let alone = alone && !hold.is_shared().await;
-        // Alone, new things go without a mark. That must not hit repairs from before a resume.
-        let baseline = if alone { &baselines.latest } else { &baselines.first };
         let first = dead.iter().filter(|process| process.number.is_first() && !alone);
         let shared = first.filter_map(|process| mark_of(run, *process)).collect();
         let marks = dead.iter().filter_map(|process| mark_of(run, *process)).collect();
