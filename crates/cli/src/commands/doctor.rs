@@ -24,30 +24,21 @@ use crate::view::doctor::{Examined, json, text};
 /// Says whether clusters are ready for a suite.
 pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let extent = Extent { kubeconfigs: true, ..Extent::NOTHING };
-    let mut loaded =
-        args.file.as_deref().map(|file| load(file, None, extent, color)).transpose()?;
+    let loaded = args.file.as_deref().map(|file| load(file, None, extent, color)).transpose()?;
     let clusters = accesses(loaded.as_ref(), &args.clusters)?;
     let named = named_images(&args).await?;
     let wanted = wanted(&args, loaded.as_ref(), clusters.len()).await;
     let looks = clusters.into_iter().zip(&wanted).map(|(access, wanted)| look(access, wanted));
     let mut looked = join_all(looks).await;
-    let mut whole = true;
-    if args.pull {
-        let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
-        let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
-        let secret = config.map(pulls::secret).transpose()?;
-        let images = match named.is_empty() {
-            true => images_of_suites(&args, loaded.as_mut(), &looked).await?,
-            false => vec![named; looked.len()],
-        };
-        let settings = PullSettings { secret, ..PullSettings::default() };
-        whole = try_images(&mut looked, &images, &settings).await?;
-    }
+    let whole =
+        if args.pull { pull_all(&args, loaded, named, &mut looked).await } else { Ok(true) };
     let all: Vec<Examined> = looked.into_iter().map(|(_, examined)| examined).collect();
     print(|out| match args.json {
         true => json(out, &all),
         false => text(out, &all, style(color), columns()),
     })?;
+    // The other findings are useful without the images.
+    let whole = whole?;
     let diagnoses = || all.iter().map(|it| it.outcome.as_ref());
     Ok(if diagnoses().any(|it| it.is_err()) {
         Exit::ENVIRONMENT
@@ -77,6 +68,24 @@ async fn wanted(args: &DoctorArgs, loaded: Option<&Loaded>, clusters: usize) -> 
     wanted.collect()
 }
 
+/// Tries the named images, or else those of the suites. Gives whether all were tried.
+async fn pull_all(
+    args: &DoctorArgs,
+    mut loaded: Option<Loaded>,
+    named: Vec<String>,
+    looked: &mut [(Option<Cluster>, Examined)],
+) -> Result<bool, CliError> {
+    let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
+    let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
+    let secret = config.map(pulls::secret).transpose()?;
+    let images = match named.is_empty() {
+        true => images_of_suites(args, loaded.as_mut(), looked).await?,
+        false => vec![named; looked.len()],
+    };
+    let settings = PullSettings { secret, ..PullSettings::default() };
+    try_images(looked, &images, &settings).await
+}
+
 /// The images that the command line names.
 async fn named_images(args: &DoctorArgs) -> Result<Vec<String>, CliError> {
     let mut images: BTreeSet<String> = args.image.iter().cloned().collect();
@@ -104,7 +113,8 @@ async fn images_of_suites(
     if let Some(loaded) = &mut loaded {
         fetch(loaded).await?;
     }
-    let named = args.release.map(|release| release.to_string());
+    // Only a release with a patch number has an image.
+    let named = args.release.map(|it| it.to_string()).filter(|it| it.split('.').count() > 2);
     let mut images = Vec::new();
     for (index, (_, examined)) in (0..).zip(looked) {
         images.push(match (&examined.outcome, &loaded) {

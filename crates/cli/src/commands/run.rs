@@ -44,7 +44,7 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
     let extent = Extent { results, suites, ..extent };
     let (file, mode) = (args.file.as_deref(), args.mode.map(Into::into));
     let mut loaded = load_either(file, &args.selection, mode, extent, color).await?;
-    if args.pods.in_cluster || loaded.run.pods.is_some() {
+    if !elsewhere && (args.pods.in_cluster || loaded.run.pods.is_some()) {
         leave_to_pods(&mut loaded, args.pods.pod_image.is_some())?;
     } else if !elsewhere {
         fetch(&mut loaded).await?;

@@ -51,6 +51,7 @@ pub(super) async fn look_at_clusters(spec: &mut RunSpec, color: ColorChoice) {
 async fn glance(cluster: &ClusterSpec) -> Vec<String> {
     let flags = async {
         cluster.kubeconfig.as_ref()?;
+        // A login may ask the user, so it gets its usual time.
         let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
         tokio::time::timeout(GLANCE, suite_flags(&cluster)).await.ok()?.ok()
     };

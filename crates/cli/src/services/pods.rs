@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use multibeam_images::release_of;
-use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT};
+use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN};
 use multibeam_kubernetes::pods::state::{Progress, newest};
 use multibeam_kubernetes::pods::{PodError, Program, RunPods, Site, WorkerPod};
 use multibeam_kubernetes::{Access, Cluster, PullSecret, Timeouts};
@@ -147,9 +147,13 @@ impl Pods {
         }
         while let Some(removed) = removals.join_next().await {
             let Ok((Err(error), place)) = removed else { continue };
-            let namespace = &place.site().namespace;
+            let Site { run, namespace, own } = place.site();
+            let what = match own {
+                true => format!("namespace {namespace}"),
+                false => format!("pods -n {namespace} -l {RUN}={run}"),
+            };
             warn(format_args!(
-                "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete namespace {namespace}` removes them)"
+                "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {what}` removes them)"
             ));
         }
         self.is_removed.store(true, Ordering::Relaxed);
@@ -178,8 +182,13 @@ async fn begin_all(
         return Err(error);
     }
     let _ = error.print_now();
+    let places = common.places.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for (_, cluster) in (0..).zip(&spec.clusters).filter(|(index, _)| !has_workers(index)) {
         warn(format_args!("the run goes on without {}", cluster.name));
+        if let Some(place) = places.iter().find(|place| place.name() == cluster.name) {
+            // What stays is named when the run ends.
+            let _ = place.remove(Duration::ZERO).await;
+        }
     }
     Ok(members)
 }
@@ -222,9 +231,10 @@ async fn begin(
             secret: common.secret.clone(),
         };
         let (pod, starts) = match newest(&left, number) {
-            Some(found) if found.is_alive => (found.name, found.start),
+            Some(found) if found.is_alive && worker.secret.is_none() => (found.name, found.start),
             found => {
-                let starts = found.map_or(1, |found| found.start + 1);
+                // A pod that is there stays, and gets its Secret if that is missing.
+                let starts = found.map_or(1, |found| found.start + u32::from(!found.is_alive));
                 (place.create(&worker, starts).await.or_fail(Exit::ENVIRONMENT)?, starts)
             }
         };

@@ -181,7 +181,13 @@ impl RunPods {
         if let Some(secret) = &worker.secret {
             // The pod waits for it.
             let secrets = Api::<Secret>::namespaced(self.client(), &self.site.namespace);
-            self.make(secrets, self.site.secret(secret, &name, &uid), "secret").await?;
+            let secret = serde_json::from_value(self.site.secret(secret, &name, &uid));
+            let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
+            let created = self.ask("create a secret", secrets.create(&params, &secret)).await;
+            if let Some(error) = created.err().filter(|error| !error.is_conflict()) {
+                self.withdraw(&name).await?;
+                return Err(error);
+            }
         }
         Ok(name)
     }
