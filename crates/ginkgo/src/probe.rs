@@ -198,6 +198,9 @@ impl Probe {
             Request::SuiteWillBegin(suite) => return self.begin(suite),
             Request::ProgressReport(_) => return Ok(self.interrupted()),
             Request::ShouldAbort if self.kind == Kind::Plain => Answer::Ok,
+            // A large suite asks before it has begun. If it was told to stop now, it would not ask again when the
+            // probe waits for that.
+            Request::ShouldAbort if self.suite.is_none() => Answer::Ok,
             Request::ShouldAbort => return Ok(self.told_to_stop(captured)),
             Request::SuiteDidEnd(_) => {
                 self.ended = true;

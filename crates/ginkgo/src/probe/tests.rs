@@ -155,3 +155,11 @@ fn a_spec_that_runs_is_an_error() {
     let early = Probe::plain().handle(did_run("It", "a", "skipped"), false);
     assert!(matches!(early, Err(ProbeError::EarlySpec { .. })));
 }
+
+#[test]
+fn a_suite_that_is_slow_to_begin_is_not_told_to_stop_before_that() {
+    let mut probe = Probe::quiet();
+    assert_eq!(answer(&mut probe, Request::ShouldAbort), Answer::Ok);
+    let probe = after_interrupts(probe, 1);
+    assert_eq!((probe.questions, probe.asked), (0, false));
+}
