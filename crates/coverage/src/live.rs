@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use crate::answers::Coverage;
 use crate::events::{Problem, digest};
 use crate::matching::Router;
-use crate::operations::Method;
+use crate::operations::{Method, Operation, known};
 
 /// Reads audit events as they come, and tells which operations a user agent uses.
 #[derive(Debug)]
 pub struct Live {
     router: Router,
     coverage: Vec<Coverage>,
+    /// The router has these after those of `coverage`.
+    deprecated: Vec<Operation>,
     agent: String,
+    events: u64,
     used: BTreeSet<usize>,
     unmatched: BTreeSet<String>,
 }
@@ -22,6 +25,8 @@ pub struct Live {
 pub enum News {
     /// The agent uses this operation. It says who used it before.
     Uses(Box<Coverage>),
+    /// The agent uses this operation, which does not count.
+    Deprecated(String),
     /// The agent sends this request, which belongs to no operation, and why.
     Unmatched(String, &'static str),
 }
@@ -34,9 +39,12 @@ impl Live {
             let method = Method::named(&it.method.to_lowercase()).unwrap_or(Method::Get);
             (method, it.path.as_str())
         });
-        let router = Router::of(routes);
+        let all = known().into_iter().map(|known| known.operation);
+        let deprecated: Vec<Operation> = all.filter(|it| it.deprecated).collect();
+        let router =
+            Router::of(routes.chain(deprecated.iter().map(|it| (it.method, it.path.as_str()))));
         let (used, unmatched) = (BTreeSet::new(), BTreeSet::new());
-        Self { router, coverage, agent: agent.to_owned(), used, unmatched }
+        Self { router, coverage, deprecated, agent: agent.to_owned(), events: 0, used, unmatched }
     }
 
     /// Reads whole lines of a log, or lists of events as webhooks get them.
@@ -48,6 +56,7 @@ impl Live {
         if let (0, Some((_, problem))) = (digest.events, digest.problems.first()) {
             return Err(*problem);
         }
+        self.events += digest.events;
         let mut news = Vec::new();
         for (key, _) in &digest.keys {
             if !digest.names.text(key.agent).contains(&self.agent) {
@@ -55,7 +64,10 @@ impl Live {
             }
             match key.target {
                 Ok(index) if self.used.insert(index) => {
-                    news.push(News::Uses(Box::new(self.coverage[index].clone())));
+                    news.push(match index.checked_sub(self.coverage.len()) {
+                        Some(index) => News::Deprecated(self.deprecated[index].name.clone()),
+                        None => News::Uses(Box::new(self.coverage[index].clone())),
+                    });
                 }
                 Err((miss, request)) => {
                     let request = digest.names.text(request);
@@ -67,6 +79,18 @@ impl Live {
             }
         }
         Ok(news)
+    }
+
+    /// How many events were read, of all user agents.
+    #[must_use]
+    pub fn events(&self) -> u64 {
+        self.events
+    }
+
+    /// Whether the user agent has sent any request.
+    #[must_use]
+    pub fn has_seen_agent(&self) -> bool {
+        !self.used.is_empty() || !self.unmatched.is_empty()
     }
 
     /// How many of the stable operations tests used before, how many more there are with this one, and how many there

@@ -34,13 +34,16 @@ pub(crate) fn is_conformance(spec: &str) -> bool {
     spec.contains(CONFORMANCE)
 }
 
+/// The weight of a [`release`] that a part of the control plane names is at least this.
+pub(crate) const CONTROL_PLANE: u8 = 2;
+
 /// The release that a program names behind itself, such as `v1.36.2`, and how much that says about the API server:
 /// the server itself and the controllers are of its release, a suite nearly always.
 pub(crate) fn release(agent: &str) -> Option<(u8, &str)> {
     let (program, rest) = agent.split_once('/')?;
     let weight = match program {
         "kube-apiserver" => 3,
-        "kube-controller-manager" | "kube-scheduler" => 2,
+        "kube-controller-manager" | "kube-scheduler" => CONTROL_PLANE,
         program if program.starts_with(SUITE) => 1,
         _ => return None,
     };

@@ -37,6 +37,10 @@ pub struct CoverageArgs {
 pub enum CoverageCommand {
     /// Read audit logs, or listen as an audit webhook. What was read before is not counted again.
     Add(AddArgs),
+    /// List the runs: the names under which logs were added.
+    Runs(JsonArgs),
+    /// Remove a run from the database. Its logs can then be added again.
+    Remove(RemoveRunArgs),
     /// Print an audit policy, and how to make an API server use it.
     Policy(PolicyArgs),
     /// Count the operations that tests use.
@@ -50,7 +54,7 @@ pub enum CoverageCommand {
     /// List the operations that a release added, with those that have no conformance test.
     New(ScopeArgs),
     /// Show for each release what it added, and what its conformance tests covered.
-    Progress(ProgressArgs),
+    Progress(JsonArgs),
     /// Show which operations tests use in only one of two runs or releases.
     Diff(DiffArgs),
     /// Fail if a release added stable operations without a conformance test.
@@ -64,7 +68,7 @@ pub enum CoverageCommand {
     /// Without --listen, standard input has to be the audit log:
     /// tail -F audit.log | multibeam coverage watch --user-agent live
     Watch(WatchArgs),
-    /// Answer an SQL query. `select * from describe_relations` lists what can be asked.
+    /// Run an SQL query. `select * from describe_relations` lists the views.
     Sql(SqlArgs),
 }
 
@@ -88,15 +92,15 @@ pub struct AddArgs {
     /// Audit logs, compressed or not, or directories with them. `-` is standard input.
     #[arg(value_name = "PATH", required_unless_present_any = ["openapi", "listen"], conflicts_with = "listen")]
     pub paths: Vec<PathBuf>,
-    /// Name for what the logs say, such as `before`. Default: the name of the first file or directory, or
+    /// Name to store these logs under, such as `before`. Default: the name of the first file or directory, or
     /// `live` with --listen.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
     /// The release of the API server. Default: what the programs in the log say.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
-    /// Take the operations of the release from this OpenAPI description (`kubectl get --raw /openapi/v2`).
-    /// Custom resources are counted apart.
+    /// Add the operations in this OpenAPI description (`kubectl get --raw /openapi/v2`).
+    /// Custom resources are counted separately.
     #[arg(long, value_name = "FILE")]
     pub openapi: Option<PathBuf>,
     /// Print JSON.
@@ -110,7 +114,7 @@ pub struct AddArgs {
 /// Where API servers post their audit events.
 #[derive(Args, Debug)]
 pub struct WebhookArgs {
-    /// Be the audit webhook of a cluster until Ctrl-C, at an address or a port. Default: 127.0.0.1:7490.
+    /// Act as the audit webhook of a cluster until Ctrl-C, at an address or a port. Default: 127.0.0.1:7490.
     /// See `multibeam coverage policy --for webhook`.
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "7490", value_parser = address)]
     pub listen: Option<SocketAddr>,
@@ -210,9 +214,17 @@ pub struct OperationsArgs {
     pub scope: ScopeArgs,
 }
 
-/// `multibeam coverage progress`
+/// `multibeam coverage remove`
 #[derive(Args, Debug)]
-pub struct ProgressArgs {
+pub struct RemoveRunArgs {
+    /// The run, or the name under which logs were added.
+    #[arg(value_name = "NAME")]
+    pub run: String,
+}
+
+/// `multibeam coverage progress` and `runs`
+#[derive(Args, Debug)]
+pub struct JsonArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
@@ -244,6 +256,9 @@ pub struct GateArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
+    /// Only this run, or the logs that were added under this name. Default: all logs of the release.
+    #[arg(long, value_name = "NAME")]
+    pub run: Option<String>,
     /// File with operations that need no conformance test, instead of the built-in list: one per line, or
     /// Kubernetes' ineligible_endpoints.yaml.
     #[arg(long, value_name = "FILE")]

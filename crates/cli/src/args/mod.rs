@@ -42,7 +42,7 @@ pub use conformance::{
 pub use coordinator::CoordinatorArgs;
 pub use coverage::{
     AddArgs, CoverageArgs, CoverageCommand, DiffArgs, GateArgs, GateFormat, Grouping, HtmlArgs,
-    Installer, OperationsArgs, PolicyArgs, ProgressArgs, ScopeArgs, SqlArgs, SqlFormat,
+    Installer, JsonArgs, OperationsArgs, PolicyArgs, RemoveRunArgs, ScopeArgs, SqlArgs, SqlFormat,
     SummaryArgs, TestsArgs, UntestedArgs, WatchArgs, WebhookArgs,
 };
 pub use doctor::DoctorArgs;
@@ -79,7 +79,9 @@ Exit status of run, attach, and status --watch:
   3  the input is wrong, and nothing was started
   4  incomplete because the environment failed
 
-To begin:  multibeam init > run.yaml && multibeam list -f run.yaml && multibeam run -f run.yaml")]
+To begin:
+  multibeam doctor --kubeconfig FILE    is the cluster ready?
+  multibeam run --kubeconfig FILE       run the conformance suite of its release")]
 pub struct Cli {
     /// What to do.
     #[command(subcommand)]
@@ -114,7 +116,7 @@ pub enum Command {
     Doctor(DoctorArgs),
     /// Remove what earlier runs have left in clusters, also those of Sonobuoy and Hydrophone.
     Clean(CleanArgs),
-    /// List the specs that a run file selects, without running them.
+    /// List the specs of a run, without running them.
     List(ListArgs),
     /// Show how long a run should take, and why, without running it.
     Plan(PlanArgs),

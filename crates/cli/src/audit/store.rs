@@ -17,6 +17,12 @@ pub(crate) fn complain(added: &Added) {
     if more > 0 {
         warn(format_args!("{} without an audit event", count_of(more, "more line")));
     }
+    for path in &added.skipped {
+        warn(format_args!(
+            "{} is skipped: it does not begin with audit events (hint: name the file itself to see why)",
+            path.display()
+        ));
+    }
     for cut in &added.cut {
         let error = with_causes(&cut.error);
         warn(format_args!("{} is not complete: {error}", cut.path.display()));

@@ -95,6 +95,35 @@ fn a_new_test_is_watched() {
                     readCoreV1Node  NEW: no test used it before; tests now use 2 of 664 stable operations\n\
                     tested stable operations: 1 before, 2 with this test, of 664\n";
     assert_eq!(run(&mut watch), (0, expected.to_owned(), String::new()));
+
+    let watch = |file: &str| {
+        let input = fs::File::open(at.join(file)).unwrap();
+        run(multibeam(at).args(["coverage", "watch", "--user-agent", "nobody"]).stdin(input))
+    };
+    assert!(watch("new.log").2.contains("no user agent in 2 events contains \"nobody\""));
+    assert_eq!(watch("results/coverage.db").0, 3);
+}
+
+#[test]
+fn runs_are_judged_alone_and_can_be_removed() {
+    let home = tempfile::tempdir().unwrap();
+    let at = home.path();
+    let coverage = |args: &[&str]| run(multibeam(at).arg("coverage").args(args));
+    let json = |args: &[&str]| serde_json::from_str::<Value>(&coverage(args).1).unwrap();
+    let new = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
+    fs::write(at.join("old.log"), event(1, "list", new)).unwrap();
+    fs::write(at.join("new.log"), event(2, "list", "/api/v1/pods")).unwrap();
+    assert_eq!((coverage(&["add", "old.log"]).0, coverage(&["add", "new.log"]).0), (0, 0));
+    let missing = |args: &[&str]| json(args)["missing"].as_array().unwrap().len();
+    assert_eq!(missing(&["gate", "--json", "--run", "new"]), missing(&["gate", "--json"]) + 1);
+    assert!(coverage(&["gate"]).2.contains("all 2 runs of v1.36 count"));
+
+    let rename = ["add", "old.log", "--run", "before"];
+    assert!(coverage(&rename).2.contains("there is no run before"));
+    assert_eq!(coverage(&["remove", "old"]).1, "removed old\n");
+    assert_eq!(coverage(&["remove", "old"]).0, 3);
+    assert_eq!(coverage(&rename).2, "");
+    assert_eq!(json(&["runs", "--json"])[0]["name"], "before");
 }
 
 #[test]

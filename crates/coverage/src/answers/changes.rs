@@ -70,6 +70,10 @@ pub struct Progress {
     pub covered: i64,
     /// Those of them that an older test covers.
     pub covered_by_old_tests: i64,
+    /// Those of them that a test of a later release covers.
+    pub covered_later: i64,
+    /// Older operations that it left without a test.
+    pub old_debt: i64,
     /// Older operations that a test of this release covered first.
     pub old_debt_paid: i64,
     /// Those of the new ones that no test covers until today.
@@ -92,7 +96,9 @@ impl Store {
             "select r.release as number, p.* from progress p join releases r on r.name = p.release order by 1",
         )?;
         let rows = read.query_map([], |row| {
-            Ok(Progress {
+            let mut it = Progress {
+                covered_later: 0,
+                old_debt: 0,
                 release: release(row.get("number")?),
                 new: row.get("new_endpoints")?,
                 covered: row.get("new_endpoints_covered_by_new_tests")?,
@@ -102,7 +108,11 @@ impl Store {
                 new_tests: row.get("new_tests")?,
                 total: row.get("total_endpoints")?,
                 total_tested: row.get("total_tested_endpoints")?,
-            })
+            };
+            let open = it.new - it.covered - it.covered_by_old_tests;
+            it.covered_later = open - it.still_untested;
+            it.old_debt = it.total - it.total_tested - open;
+            Ok(it)
         })?;
         Ok(rows.collect::<Result<_, _>>()?)
     }

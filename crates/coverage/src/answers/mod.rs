@@ -26,6 +26,21 @@ pub struct Scope {
     pub run: Option<String>,
 }
 
+/// Logs that were added under one name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Run {
+    /// The name.
+    pub name: String,
+    /// The release of the API server.
+    pub release: Minor,
+    /// How many requests they have.
+    pub requests: u64,
+    /// When the first one arrived.
+    pub begins: String,
+    /// When the last one arrived.
+    pub ends: String,
+}
+
 /// An operation, and who uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -172,9 +187,26 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub fn runs(&self) -> Result<Vec<String>, StoreError> {
+        Ok(self.all_runs()?.into_iter().map(|run| run.name).collect())
+    }
+
+    /// All runs, the newest first.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn all_runs(&self) -> Result<Vec<Run>, StoreError> {
         let mut read =
-            self.database().prepare("select name from runs order by begins desc, id desc")?;
-        Ok(read.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?)
+            self.database().prepare("select * from runs order by begins desc, id desc")?;
+        let rows = read.query_map([], |row| {
+            Ok(Run {
+                name: row.get("name")?,
+                release: release(row.get("release")?),
+                requests: row.get("requests")?,
+                begins: row.get("begins")?,
+                ends: row.get("ends")?,
+            })
+        })?;
+        Ok(rows.collect::<Result<_, _>>()?)
     }
 
     /// The operations of a release, and who uses them. Deprecated ones do not count.

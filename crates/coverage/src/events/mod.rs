@@ -1,4 +1,5 @@
-//! Reads audit logs: JSON lines, lists of events, and JSON over several lines, compressed by gzip or zstd or not.
+//! Reads audit logs: JSON lines, lists of events, and JSON over several lines, compressed by gzip or zstd or not, in
+//! UTF-8 or UTF-16.
 //!
 //! One thread reads and unpacks, others read the lines, and the caller gets what they say in the order of the file.
 //! So the memory does not depend on the size of a log.
@@ -16,6 +17,7 @@ use std::path::Path;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use encoding_rs_io::DecodeReaderBytes;
 use serde::de::IgnoredAny;
 
 use blocks::{Block, Blocks};
@@ -37,9 +39,16 @@ const WAITING: usize = 2;
 /// Any reader.
 type Input = Box<dyn Read + Send>;
 
-/// Opens a log, whatever it is compressed with.
+/// Opens a log, whatever it is compressed with, as UTF-8.
 pub(crate) fn open(path: &Path) -> io::Result<Input> {
-    unpack(Box::new(File::open(path)?))
+    let (begin, input) = begin(unpack(Box::new(File::open(path)?))?)?;
+    Ok(match begin[..] {
+        // Windows writes these marks.
+        [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
+            Box::new(DecodeReaderBytes::new(input))
+        }
+        _ => input,
+    })
 }
 
 /// Unpacks a log if it is packed.
@@ -48,11 +57,21 @@ fn unpack(mut input: Input) -> io::Result<Input> {
     Read::by_ref(&mut input).take(4).read_to_end(&mut magic)?;
     let kind = <[u8; 4]>::try_from(magic.as_slice()).unwrap_or_default();
     let whole = BufReader::with_capacity(BEGIN, io::Cursor::new(magic).chain(input));
-    Ok(match kind {
-        [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(whole)),
-        [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::Decoder::with_buffer(whole)?),
-        _ => Box::new(whole),
-    })
+    let other = |name: &str| {
+        let why = format!("expected gzip or zstd, found {name} (hint: unpack it first)");
+        Err(io::Error::new(io::ErrorKind::InvalidData, why))
+    };
+    match kind {
+        [0x1f, 0x8b, ..] => Ok(Box::new(flate2::bufread::MultiGzDecoder::new(whole))),
+        // The second is a frame that can be skipped. pzstd begins with one.
+        [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
+            Ok(Box::new(zstd::Decoder::with_buffer(whole)?))
+        }
+        [0xfd, b'7', b'z', b'X'] => other("xz"),
+        [b'B', b'Z', b'h', _] => other("bzip2"),
+        [b'P', b'K', 3, 4] => other("zip"),
+        _ => Ok(Box::new(whole)),
+    }
 }
 
 /// Whether a file looks like an audit log.

@@ -59,6 +59,28 @@ fn all_forms_of_a_log_say_the_same() {
 }
 
 #[test]
+fn logs_are_read_as_windows_and_pzstd_write_them() {
+    let lines = [event(1), event(2)].concat();
+    let list = format!("{{\"items\":[{},{}]}}", event(1), event(2));
+    for text in [lines, list] {
+        let marked = format!("\u{feff}{text}");
+        let units = || marked.encode_utf16();
+        let skipped = [0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 7];
+        for bytes in [
+            marked.clone().into_bytes(),
+            gzip(&marked),
+            units().flat_map(u16::to_le_bytes).collect(),
+            units().flat_map(u16::to_be_bytes).collect(),
+            [&skipped[..], &zstd::encode_all(text.as_bytes(), 1).unwrap()].concat(),
+        ] {
+            assert_eq!(found(&bytes), (2, vec![], true), "{:?}", &bytes[..4]);
+        }
+    }
+    let error = unpack(Box::new(&b"\xfd7zXZ\0"[..])).err().unwrap();
+    assert!(error.to_string().contains("found xz"), "{error}");
+}
+
+#[test]
 fn broken_lines_are_named_and_the_rest_counts() {
     let other = "{\"kind\":\"Event\",\"apiVersion\":\"v1\"}\n";
     let [first, second, third] = [1, 2, 3].map(event);

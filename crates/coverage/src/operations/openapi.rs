@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_conformance::Minor;
+use multibeam_conformance::text::decode;
 use serde::Deserialize;
 
 use super::{Method, Operation, group_version, known};
@@ -31,6 +32,11 @@ pub enum DescriptionError {
         "expected an OpenAPI description of version 2 (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
     )]
     Json(#[source] serde_json::Error),
+    /// Version 3 describes each group by itself.
+    #[error(
+        "expected an OpenAPI description of version 2, found version {0} (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
+    )]
+    Version(String),
     /// It has no operations.
     #[error("the OpenAPI description has no operations")]
     Empty,
@@ -38,6 +44,8 @@ pub enum DescriptionError {
 
 #[derive(Deserialize)]
 struct Document {
+    /// Only version 3 and later have this key.
+    openapi: Option<String>,
     #[serde(default)]
     info: Info,
     paths: BTreeMap<String, Path>,
@@ -101,7 +109,12 @@ impl Description {
     /// # Errors
     /// When it is none.
     pub fn parse(bytes: &[u8]) -> Result<Self, DescriptionError> {
+        let text = decode(bytes);
+        let bytes = text.as_deref().map_or(bytes, str::as_bytes);
         let document: Document = serde_json::from_slice(bytes).map_err(DescriptionError::Json)?;
+        if let Some(version) = document.openapi {
+            return Err(DescriptionError::Version(version));
+        }
         let own = own_groups(&document);
         let release = Minor::parse(document.info.version.trim_start_matches("release-"));
         let operations: Vec<Operation> = document
@@ -140,7 +153,9 @@ impl Path {
 fn own_groups(document: &Document) -> BTreeSet<String> {
     let group = |path: &str| group_version(path).map(|(group, _)| group.to_owned());
     let built_in = known().into_iter().filter_map(|known| group(&known.operation.path));
-    let defined = document.paths.iter().filter_map(|(path, entries)| {
+    // The scale of a custom resource is an object of Kubernetes.
+    let paths = document.paths.iter().filter(|(path, _)| !path.ends_with("/scale"));
+    let defined = paths.filter_map(|(path, entries)| {
         let mut schemas = entries.entries().flat_map(|entry| entry.responses.values());
         let is_own = schemas.any(|response| {
             let reference = response.schema.as_ref().and_then(|schema| schema.reference.as_deref());
@@ -184,7 +199,10 @@ mod tests {
             "responses": {"200": {"schema": {"$ref": "#/definitions/io.k8s.api.fresh.v1.ThingList"}}}}},
         "/apis/snapshot.storage.k8s.io/v1/volumesnapshots": {
           "get": {"operationId": "listSnapshot", "tags": ["snapshotStorage_v1"], "description": "DEPRECATED: no",
-            "responses": {"200": {"schema": {"$ref": "#/definitions/io.k8s.storage.snapshot.v1.VolumeSnapshotList"}}}}}
+            "responses": {"200": {"schema": {"$ref": "#/definitions/io.k8s.storage.snapshot.v1.VolumeSnapshotList"}}}}},
+        "/apis/snapshot.storage.k8s.io/v1/volumesnapshots/{name}/scale": {
+          "get": {"operationId": "readScale", "tags": ["snapshotStorage_v1"],
+            "responses": {"200": {"schema": {"$ref": "#/definitions/io.k8s.api.autoscaling.v1.Scale"}}}}}
       }}"##;
 
     #[test]
@@ -196,6 +214,7 @@ mod tests {
             ("listCoreV1NamespacedPod", "core", false, false),
             ("listFreshV1Thing", "fresh", false, false),
             ("listSnapshot", "snapshotStorage", true, true),
+            ("readScale", "snapshotStorage", true, false),
         ];
         let expected =
             expected.map(|(name, tag, custom, old)| (name.to_owned(), tag.to_owned(), custom, old));
@@ -204,7 +223,16 @@ mod tests {
     }
 
     #[test]
+    fn a_description_is_read_as_powershell_saves_it() {
+        let text = format!("\u{feff}{CLUSTER}");
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(Description::parse(&bytes).unwrap().operations.len(), 4);
+    }
+
+    #[test]
     fn other_files_are_refused() {
+        let third = CLUSTER.replace("\"swagger\": \"2.0\"", "\"openapi\": \"3.0.0\"");
+        assert!(matches!(Description::parse(third.as_bytes()), Err(DescriptionError::Version(_))));
         for text in ["", "{", "{}", "[]", "{\"paths\": 1}", "{\"paths\": {}}"] {
             Description::parse(text.as_bytes()).unwrap_err();
         }

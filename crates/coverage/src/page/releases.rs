@@ -15,7 +15,7 @@ const PARTS: [(State, &str); 4] = [
     (State::Passed, "covered before"),
     (State::Running, "covered in this release"),
     (State::Flaky, "old debt"),
-    (State::Failed, "new, and not covered"),
+    (State::Failed, "new, and covered later or never"),
 ];
 
 /// The chart and the table.
@@ -25,9 +25,8 @@ pub(super) fn releases(progress: &[Progress]) -> Markup {
 
 /// The sizes of the [`PARTS`].
 fn parts(it: &Progress) -> [i64; 4] {
-    let new_covered = it.covered + it.covered_by_old_tests;
-    let (now, open) = (new_covered + it.old_debt_paid, it.new - new_covered);
-    [it.total_tested - now, now, it.total - it.total_tested - open, open]
+    let now = it.covered + it.covered_by_old_tests + it.old_debt_paid;
+    [it.total_tested - now, now, it.old_debt, it.covered_later + it.still_untested]
 }
 
 fn chart(progress: &[Progress]) -> Markup {
@@ -61,6 +60,7 @@ fn figures(progress: &[Progress]) -> Markup {
         Column::Number("New"),
         Column::Number("Covered by its tests"),
         Column::Number("Covered by older tests"),
+        Column::Number("Covered later"),
         Column::Number("Untested until today"),
         Column::Number("Older ones that it covered"),
         Column::Number("Operations"),
@@ -72,8 +72,8 @@ fn figures(progress: &[Progress]) -> Markup {
             tr {
                 th scope="row" { (it.release) }
                 @for number in [
-                    it.new, it.covered, it.covered_by_old_tests, it.still_untested, it.old_debt_paid,
-                    it.total, it.total_tested, parts(it)[2],
+                    it.new, it.covered, it.covered_by_old_tests, it.covered_later, it.still_untested,
+                    it.old_debt_paid, it.total, it.total_tested, it.old_debt,
                 ] { td.number { (number) } }
             }
         }

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::Minor;
 use rusqlite::{OptionalExtension as _, Transaction, params};
 
-use super::files::{files, with_rotated};
+use super::api::router;
+use super::files::{Files, files, with_rotated};
 use super::seen::Seen;
 use super::tally::Tally;
 use super::{Store, StoreError, number, release};
 use crate::events::{Digest, Problem, digest, open, read};
 use crate::matching::Router;
-use crate::operations::Method;
 use crate::schedule::{Aligned, Schedule, Survey};
 use crate::spec;
 
@@ -47,6 +47,12 @@ pub struct Added {
     pub problems: u64,
     /// Files that could not be read to their end.
     pub cut: Vec<Trouble>,
+    /// Files in directories that are named like audit logs, but do not begin like one.
+    pub skipped: Vec<PathBuf>,
+    /// The release that the control plane names in the log, if that is another than was given.
+    pub other_release: Option<Minor>,
+    /// Whether the store had a run of this name before.
+    pub had_run: bool,
 }
 
 /// A file that could not be read to its end.
@@ -92,7 +98,7 @@ impl Store {
         let paths: Vec<PathBuf> = log.paths.iter().flat_map(|path| with_rotated(path)).collect();
         let files = files(&paths)?;
         let mut survey = Survey::default();
-        for path in &files {
+        for path in &files.logs {
             let take = |found| {
                 survey.add(found);
                 Ok(())
@@ -114,11 +120,12 @@ impl Store {
     fn add_files(
         &mut self,
         log: &Log,
-        files: &[PathBuf],
+        files: &Files,
         schedule: Option<&Aligned>,
     ) -> Result<Added, StoreError> {
         self.add_by(log, |router, adding| {
-            for path in files {
+            adding.added.skipped.clone_from(&files.skipped);
+            for path in &files.logs {
                 let mut line = 1;
                 let look = |text: &[u8], too_long| digest(router, schedule, text, too_long);
                 let cut = read_file(path, look, |digest| {
@@ -133,15 +140,37 @@ impl Store {
         })
     }
 
+    /// Removes a run, and those whose names go on after a slash. Their logs can be added again then. Returns their
+    /// names.
+    ///
+    /// # Errors
+    /// When there is no such run, or the store cannot be written.
+    pub fn remove(&mut self, run: &str) -> Result<Vec<String>, StoreError> {
+        self.scope(None, Some(run))?;
+        let change = self.change()?;
+        let named = "runs where instr(name || '/', ?1 || '/') = 1";
+        for table in ["hits", "owners", "seen"] {
+            let delete = format!("delete from {table} where run in (select id from {named})");
+            change.execute(&delete, [run])?;
+        }
+        let names = change
+            .prepare(&format!("delete from {named} returning name"))?
+            .query_map([run], |row| row.get(0))?
+            .collect::<Result<_, _>>()?;
+        change.commit()?;
+        Ok(names)
+    }
+
     fn add_by(
         &mut self,
         log: &Log,
         fill: impl FnOnce(&Router, &mut Adding<'_>) -> Result<(), StoreError>,
     ) -> Result<Added, StoreError> {
-        let (operations, router) = self.router()?;
+        let (operations, router) = router(&self.database)?;
         let change = self.change()?;
         let (run, known) = run(&change, &log.run)?;
-        let (added, seen, tally, witness, times) = Default::default();
+        let (added, tally, witness, times) = Default::default();
+        let seen = Seen::of(run);
         let mut adding = Adding { change, run, operations, added, seen, tally, witness, times };
         fill(&router, &mut adding)?;
         let added = adding.end(log, known)?;
@@ -149,21 +178,6 @@ impl Store {
             self.keep();
         }
         Ok(added)
-    }
-
-    /// A router for the operations of all releases, and their ids. Whether the release of the log has an operation is
-    /// decided when answers are read.
-    fn router(&self) -> rusqlite::Result<(Vec<i64>, Router)> {
-        let mut rows =
-            self.database.prepare("select id, method, path from operations order by id")?;
-        let rows = rows.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
-        let rows = rows.collect::<Result<Vec<(i64, String, String)>, _>>()?;
-        let known: Vec<_> = rows
-            .iter()
-            .filter_map(|(id, method, path)| Some((*id, Method::named(method)?, path.as_str())))
-            .collect();
-        let router = Router::of(known.iter().map(|(_, method, path)| (*method, *path)));
-        Ok((known.iter().map(|(id, ..)| *id).collect(), router))
     }
 }
 
@@ -185,11 +199,21 @@ impl Adding<'_> {
     /// Stores it all. `known` is the release of the earlier logs of the run.
     fn end(mut self, log: &Log, known: Option<Minor>) -> Result<Added, StoreError> {
         if self.added.events == 0 {
-            return Err(StoreError::Empty(shown(&log.paths)));
+            let paths =
+                if self.added.skipped.is_empty() { &log.paths } else { &self.added.skipped };
+            return Err(StoreError::Empty(shown(paths)));
         }
         let found = log.release.or(self.witness.map(|(_, release)| release)).or(known);
         let found = found.ok_or_else(|| StoreError::Release(shown(&log.paths)))?;
-        let added = Added { requests: self.tally.requests, release: Some(found), ..self.added };
+        let differs =
+            |(weight, release): &(u8, Minor)| *weight >= spec::CONTROL_PLANE && *release != found;
+        let added = Added {
+            requests: self.tally.requests,
+            release: Some(found),
+            other_release: self.witness.filter(differs).map(|(_, release)| release),
+            had_run: known.is_some(),
+            ..self.added
+        };
         // The answer to a request that is known can still tell who owns a namespace.
         let tells_owners =
             known == Some(found) && self.tally.save_owners(&self.change, self.run)?;

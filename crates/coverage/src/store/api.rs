@@ -7,7 +7,8 @@ use multibeam_conformance::catalog::Catalog;
 use rusqlite::{Connection, params};
 
 use super::{Store, StoreError, number};
-use crate::operations::{Levels, Operation, excluded, known, releases};
+use crate::matching::Router;
+use crate::operations::{Levels, Method, Operation, built_in, excluded, known, releases};
 
 /// Adds what is built in, for releases that the store does not know yet.
 pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
@@ -25,8 +26,16 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
         let of_release = all.iter().filter(|known| known.releases.contains(&release));
         add(database, release, of_release.map(|known| &known.operation))?;
     }
-    let mut write =
-        database.prepare("insert or replace into conformance_tests values (?, ?, ?, ?)")?;
+    add_tests(database)
+}
+
+/// Replaces the conformance tests by those that are built in.
+pub(super) fn add_tests(database: &Connection) -> rusqlite::Result<()> {
+    database.execute("delete from conformance_tests", [])?;
+    let mut write = database.prepare(
+        "insert into conformance_tests values (?1, ?2, ?3, ?4, ?4)
+         on conflict do update set release = ?2, promoted = ?3, listed = ?4",
+    )?;
     for release in Catalog::built_in_minors() {
         for test in Catalog::built_in(release).iter().flat_map(Catalog::tests) {
             let promoted = test.promoted().map(number);
@@ -36,7 +45,8 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
     Ok(())
 }
 
-/// Adds a release with its operations. They replace those that the store had for it.
+/// Adds a release with its operations. They replace those that the store had for it, except for custom resources:
+/// each cluster has others.
 fn add<'a>(
     database: &Connection,
     release: Minor,
@@ -45,13 +55,16 @@ fn add<'a>(
     let id = number(release);
     database
         .execute("insert or replace into releases values (?, ?)", params![id, name(release)])?;
-    database.execute("delete from served where release = ?", [id])?;
+    database.execute(
+        "delete from served where release = ? and operation in (select id from operations where not custom)",
+        [id],
+    )?;
     database.execute("delete from exclusions where release = ?", [id])?;
     let levels = Levels::of(operations.clone().map(|operation| operation.path.as_str()));
     let mut write = database.prepare(
         "insert into operations (method, path, endpoint, category, k8s_group, k8s_version, k8s_kind, k8s_action,
            deprecated, custom, description) values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
-         on conflict (path, method) do update set
+         on conflict (path, method) do update set custom = excluded.custom,
            description = case excluded.description when '' then description else excluded.description end
          returning id",
     )?;
@@ -88,14 +101,50 @@ fn name(release: Minor) -> String {
     format!("{}.{}.0", release.major, release.minor)
 }
 
+/// A router for the operations of all releases, and their ids. Whether the release of a log has an operation is
+/// decided when answers are read.
+pub(super) fn router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Router)> {
+    let mut rows = database.prepare("select id, method, path from operations order by id")?;
+    let rows = rows.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
+    let rows = rows.collect::<Result<Vec<(i64, String, String)>, _>>()?;
+    let known: Vec<_> = rows
+        .iter()
+        .filter_map(|(id, method, path)| Some((*id, Method::named(method)?, path.as_str())))
+        .collect();
+    let router = Router::of(known.iter().map(|(_, method, path)| (*method, *path)));
+    Ok((known.iter().map(|(id, ..)| *id).collect(), router))
+}
+
+/// Gives requests that had no operation the one that the store has now.
+fn match_again(database: &Connection) -> rusqlite::Result<()> {
+    let (operations, router) = router(database)?;
+    let misses: Vec<(i64, String, String)> = database
+        .prepare("select miss, verb, path from hits where operation = 0 group by miss")?
+        .query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?
+        .collect::<Result<_, _>>()?;
+    for (miss, verb, path) in misses {
+        let Ok(index) = router.find_path(&verb, &path, false) else { continue };
+        database.execute(
+            "insert into hits select run, agent, ?2, 0, spec, requests, audit_id, verb, path
+             from hits where operation = 0 and miss = ?1
+             on conflict do update set requests = requests + excluded.requests",
+            [miss, operations[index]],
+        )?;
+        database.execute("delete from hits where operation = 0 and miss = ?", [miss])?;
+    }
+    Ok(())
+}
+
 impl Store {
-    /// Adds the operations of a release from an OpenAPI description, or replaces those that are there.
+    /// Adds the operations of a release from an OpenAPI description. Those that are built in stay, because a cluster
+    /// describes only what it serves. Requests that were added before count for the new operations too.
     ///
     /// # Errors
     /// When the store cannot be written.
     pub fn describe(&mut self, release: Minor, operations: &[Operation]) -> Result<(), StoreError> {
         let change = self.change()?;
-        add(&change, release, operations.iter())?;
+        add(&change, release, built_in(release).iter().chain(operations))?;
+        match_again(&change)?;
         change.commit()?;
         self.keep();
         Ok(())

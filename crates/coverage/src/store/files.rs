@@ -6,9 +6,18 @@ use std::path::{Path, PathBuf};
 use super::StoreError;
 use crate::events::is_log;
 
-/// The files at some paths. In directories, these are all that look like audit logs.
-pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, StoreError> {
-    let mut files = Vec::new();
+/// The files at some paths.
+#[derive(Debug, Default)]
+pub(super) struct Files {
+    /// In directories, these are all that look like audit logs.
+    pub(super) logs: Vec<PathBuf>,
+    /// Files in directories that are named like audit logs, but do not begin like one.
+    pub(super) skipped: Vec<PathBuf>,
+}
+
+/// Finds the files at some paths.
+pub(super) fn files(paths: &[PathBuf]) -> Result<Files, StoreError> {
+    let mut files = Files::default();
     let mut open: Vec<PathBuf> = paths.iter().rev().cloned().collect();
     while let Some(path) = open.pop() {
         let failed = |source| StoreError::Read { path: path.clone(), source };
@@ -16,19 +25,29 @@ pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, StoreError> {
             let mut inside = Vec::new();
             for entry in fs::read_dir(&path).map_err(failed)? {
                 let entry = entry.map_err(failed)?;
-                let kind = entry.file_type().map_err(failed)?;
-                // Links may lead anywhere, also to directories above.
-                if kind.is_dir() || kind.is_file() && is_log(&entry.path()) {
-                    inside.push(entry.path());
+                let path = entry.path();
+                // Links to directories are not followed: they may lead to one above.
+                if entry.file_type().map_err(failed)?.is_dir() || path.is_file() && is_log(&path) {
+                    inside.push(path);
+                } else if seems_a_log(&path) {
+                    files.skipped.push(path);
                 }
             }
             inside.sort();
             open.extend(inside.into_iter().rev());
         } else {
-            files.push(path);
+            files.logs.push(path);
         }
     }
+    files.skipped.sort();
     Ok(files)
+}
+
+/// Whether a file has content, and the name of an audit log.
+fn seems_a_log(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let has_content = fs::metadata(path).is_ok_and(|it| it.is_file() && it.len() > 0);
+    has_content && name.contains("audit") && name.contains(".log")
 }
 
 /// The files that a log was rotated to, and then the log itself. API servers put the time before its ending

@@ -24,11 +24,14 @@ const TABLES: &str = include_str!("schema.sql");
 /// The views.
 const VIEWS: &str = include_str!("views.sql");
 
+/// Brings the tables of format 1 to the next one.
+const FROM_1: &str = include_str!("from_1.sql");
+
 /// Marks a database as a store.
 const APPLICATION: i64 = 0x4d62_636f;
 
-/// The format of the tables.
-const FORMAT: i64 = 1;
+/// The format of the tables. Earlier ones are read as they are, and converted by the first writer.
+const FORMAT: i64 = 2;
 
 /// How long to wait for another program that writes to the same store.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -42,6 +45,8 @@ pub struct Store {
     /// The directory of the file. All who write hold a shared lock on it, so that nobody removes a file that another
     /// has open. The file itself is left to the locks of SQLite.
     directory: Option<File>,
+    /// Whether it has a write-ahead log, see [`Store::share`].
+    is_shared: bool,
 }
 
 /// Why a store cannot be used.
@@ -110,8 +115,10 @@ pub enum StoreError {
     #[error("the store cannot be used")]
     Database(#[from] rusqlite::Error),
     /// A query of the user is wrong.
-    #[error("the query is wrong")]
-    Query(#[source] rusqlite::Error),
+    #[error(
+        "the query is wrong: {0} (hint: this is SQLite, and `select * from describe_columns` lists what it has)"
+    )]
+    Query(String),
 }
 
 /// Names that a user may have meant.
@@ -131,7 +138,8 @@ impl StoreError {
         match self {
             Self::Database(_) => false,
             Self::Read { source, .. } => {
-                matches!(source.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied)
+                use io::ErrorKind::{InvalidData, NotFound, PermissionDenied};
+                matches!(source.kind(), NotFound | PermissionDenied | InvalidData)
             }
             _ => true,
         }
@@ -160,7 +168,7 @@ impl Store {
         let database = Connection::open_with_flags(path, flags)?;
         database.busy_timeout(PATIENCE)?;
         check(&database, path)?;
-        Ok(Self { database, unused: None, directory: None })
+        Ok(Self::of(database, None))
     }
 
     /// A store in memory with the operations that are built in, and without logs.
@@ -168,8 +176,7 @@ impl Store {
     /// # Errors
     /// When there is not enough memory.
     pub fn empty() -> Result<Self, StoreError> {
-        let mut store =
-            Self { database: Connection::open_in_memory()?, unused: None, directory: None };
+        let mut store = Self::of(Connection::open_in_memory()?, None);
         store.prepare(Path::new(""))?;
         Ok(store)
     }
@@ -183,9 +190,38 @@ impl Store {
             File::open(path.with_file_name(".")).ok().filter(|it| it.lock_shared().is_ok());
         let database = Connection::open(path)?;
         database.busy_timeout(PATIENCE)?;
-        let mut store = Self { database, unused: None, directory };
+        let mut store = Self::of(database, directory);
         store.unused = store.prepare(path)?.map(|version| (path.to_owned(), version));
         Ok(store)
+    }
+
+    fn of(database: Connection, directory: Option<File>) -> Self {
+        Self { database, unused: None, directory, is_shared: false }
+    }
+
+    /// Lets this program write while others read, until the store is dropped. Otherwise a reader that takes its time,
+    /// such as a query that is piped into a pager, holds up the writer.
+    ///
+    /// # Errors
+    /// When the store cannot be written.
+    pub fn share(&mut self) -> Result<(), StoreError> {
+        let is_unused = self.is_unused();
+        self.database.pragma_update_and_check(None, "journal_mode", "wal", |_| Ok(()))?;
+        self.is_shared = true;
+        self.note_version(is_unused);
+        Ok(())
+    }
+
+    /// Whether this program has created the file, and nobody has added to it.
+    fn is_unused(&self) -> bool {
+        let now = version(&self.database).ok();
+        self.unused.as_ref().is_some_and(|(_, created)| now == Some(*created))
+    }
+
+    /// A change of the journal mode changes the [`version`].
+    fn note_version(&mut self, is_unused: bool) {
+        let path = self.unused.take().filter(|_| is_unused).map(|(path, _)| path);
+        self.unused = path.zip(version(&self.database).ok());
     }
 
     /// Adds what every store has. Returns the [`version`] of a store that is new.
@@ -198,7 +234,9 @@ impl Store {
             change.execute_batch(TABLES)?;
             change.execute_batch(VIEWS)?;
         }
-        check(&change, path)?;
+        if check(&change, path)? < FORMAT {
+            convert(&change)?;
+        }
         api::add_built_in(&change)?;
         let version = version(&change)?;
         change.commit()?;
@@ -223,10 +261,18 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        if let (Some((path, created)), Some(directory)) = (&self.unused, &self.directory)
+        if self.is_shared {
+            // It is one file again, unless others have it open.
+            let is_unused = self.is_unused();
+            let _ = self.database.busy_timeout(Duration::ZERO);
+            let ended =
+                self.database.pragma_update_and_check(None, "journal_mode", "delete", |_| Ok(()));
+            self.note_version(is_unused && ended.is_ok());
+        }
+        if let (Some((path, _)), Some(directory)) = (&self.unused, &self.directory)
             && directory.unlock().is_ok()
             && directory.try_lock().is_ok()
-            && version(&self.database).is_ok_and(|now| now == *created)
+            && self.is_unused()
         {
             let _ = fs::remove_file(path);
         }
@@ -238,14 +284,26 @@ fn version(database: &Connection) -> rusqlite::Result<i64> {
     database.pragma_query_value(None, "data_version", |row| row.get(0))
 }
 
-/// Whether a database is a store that this version can use.
-fn check(database: &Connection, path: &Path) -> Result<(), StoreError> {
+/// Brings a store of format 1 to today's. Views that users have added stay.
+fn convert(database: &Connection) -> rusqlite::Result<()> {
+    let views =
+        VIEWS.lines().filter_map(|line| line.strip_prefix("create view ")?.split(' ').next());
+    for view in views {
+        database.execute_batch(&format!("drop view if exists {view}"))?;
+    }
+    database.execute_batch(FROM_1)?;
+    database.execute_batch(VIEWS)?;
+    api::add_tests(database)
+}
+
+/// The format of a database, if it is a store that this version can use.
+fn check(database: &Connection, path: &Path) -> Result<i64, StoreError> {
     let pragma = |name| database.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
     if pragma("application_id").map_err(|error| unusable(error, path))? != APPLICATION {
         return Err(StoreError::Foreign(path.to_owned()));
     }
     match pragma("user_version")? {
-        FORMAT => Ok(()),
+        found @ 1..=FORMAT => Ok(found),
         found => Err(StoreError::Newer { path: path.to_owned(), found }),
     }
 }

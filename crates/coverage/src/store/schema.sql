@@ -8,9 +8,11 @@ create table served (release integer, operation integer, level text not null, pr
 create table exclusions (
   release integer, endpoint text, pending integer not null, reason text not null, link text not null,
   primary key (release, endpoint)) without rowid;
--- `promoted` is the release that promoted a test, `listed` the newest one that requires it.
+-- `promoted` is the release that promoted a test, `since` and `listed` are the oldest and the newest one that require it
+-- by this name.
 create table conformance_tests (
-  codename text primary key, release text not null, promoted integer, listed integer not null) without rowid;
+  codename text primary key, release text not null, promoted integer, listed integer not null,
+  since integer not null) without rowid;
 -- One row for each added log, by the name that the user gave it.
 create table runs (
   id integer primary key, name text not null unique, release integer not null, requests integer not null,
@@ -27,7 +29,8 @@ create table hits (
 create index hits_of_operation on hits (operation);
 -- Namespaces of a run, and the spec that created them. Where others have as well, the spec is 0.
 create table owners (run integer, namespace text, spec integer not null, primary key (run, namespace)) without rowid;
--- The requests that were counted, by minute, as numbers of 8 bytes.
-create table seen (minute integer primary key, requests blob not null);
+-- The requests that were counted, as numbers of 8 bytes. A minute may have several rows.
+create table seen (minute integer not null, run integer not null, requests blob not null);
+create index seen_of_minute on seen (minute);
 pragma application_id = 0x4d62636f;
-pragma user_version = 1;
+pragma user_version = 2;

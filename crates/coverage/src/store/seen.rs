@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasherDefault, Hasher};
 
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, params};
 
 /// When so many requests have come into memory, minutes that are no longer in use leave it.
 const TURN: usize = 1 << 20;
@@ -32,20 +32,27 @@ impl Hasher for Same {
 #[derive(Debug, Default)]
 struct Minute {
     requests: HashSet<u64, BuildHasherDefault<Same>>,
-    /// Whether there are requests that the database lacks.
-    is_new: bool,
+    /// Those of them that the database lacks, as it keeps them.
+    new: Vec<u8>,
     is_used: bool,
 }
 
 /// The requests that were counted.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Seen {
+    /// The run that new requests belong to.
+    run: i64,
     minutes: BTreeMap<i64, Minute>,
     /// How many requests have come into memory since the last turn.
     new: usize,
 }
 
 impl Seen {
+    /// For adding to a run. The requests of all other runs are known as well.
+    pub(super) fn of(run: i64) -> Self {
+        Self { run, minutes: BTreeMap::new(), new: 0 }
+    }
+
     /// Adds a request. Returns whether it is new.
     pub(super) fn add(
         &mut self,
@@ -64,8 +71,10 @@ impl Seen {
         };
         known.is_used = true;
         let is_new = known.requests.insert(request);
-        known.is_new |= is_new;
-        self.new += usize::from(is_new);
+        if is_new {
+            known.new.extend(request.to_le_bytes());
+            self.new += 1;
+        }
         if self.new >= TURN {
             self.save(database)?;
         }
@@ -75,12 +84,10 @@ impl Seen {
     /// Writes what is new, and forgets minutes that were not used since the last time.
     pub(super) fn save(&mut self, database: &Connection) -> rusqlite::Result<()> {
         self.new = 0;
-        let mut write = database.prepare("insert or replace into seen values (?, ?)")?;
+        let mut write = database.prepare("insert into seen values (?, ?, ?)")?;
         for (minute, known) in &mut self.minutes {
-            if std::mem::take(&mut known.is_new) {
-                let bytes: Vec<u8> =
-                    known.requests.iter().flat_map(|it| it.to_le_bytes()).collect();
-                write.execute(params![minute, bytes])?;
+            if !known.new.is_empty() {
+                write.execute(params![minute, self.run, std::mem::take(&mut known.new)])?;
             }
         }
         self.minutes.retain(|_, known| std::mem::take(&mut known.is_used));
@@ -90,8 +97,9 @@ impl Seen {
 
 fn load(database: &Connection, minute: i64) -> rusqlite::Result<Minute> {
     let mut read = database.prepare("select requests from seen where minute = ?")?;
-    let bytes: Option<Vec<u8>> = read.query_row([minute], |row| row.get(0)).optional()?;
-    let numbers = bytes.iter().flat_map(|bytes| bytes.as_chunks::<8>().0);
+    let rows: Vec<Vec<u8>> =
+        read.query_map([minute], |row| row.get(0))?.collect::<Result<_, _>>()?;
+    let numbers = rows.iter().flat_map(|bytes| bytes.as_chunks::<8>().0);
     Ok(Minute {
         requests: numbers.map(|bytes| u64::from_le_bytes(*bytes)).collect(),
         ..Minute::default()
@@ -107,7 +115,7 @@ mod tests {
         let database = Connection::open_in_memory().unwrap();
         database.execute_batch(super::super::TABLES).unwrap();
         for is_new in [true, false] {
-            let mut seen = Seen::default();
+            let mut seen = Seen::of(1);
             for request in 0..3 * TURN as u64 {
                 let minute = (request / (TURN as u64 / 8)).cast_signed();
                 let request = request.wrapping_mul(0x9e37_79b9_7f4a_7c15);

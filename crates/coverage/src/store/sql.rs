@@ -26,7 +26,7 @@ pub enum Cell {
 /// The answer to a query.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answer {
-    /// The names of the columns.
+    /// The names of the columns. They differ: the second `endpoint` is called `endpoint:2`.
     pub columns: Vec<String>,
     /// The rows.
     pub rows: Vec<Vec<Cell>>,
@@ -52,13 +52,18 @@ impl Store {
     /// # Errors
     /// When it is not valid, or wants to change something.
     pub fn query(&self, query: &str) -> Result<Answer, StoreError> {
-        answer(&self.database, query).map_err(StoreError::Query)
+        answer(&self.database, query).map_err(|error| StoreError::Query(error.to_string()))
     }
 }
 
 fn answer(database: &Connection, query: &str) -> rusqlite::Result<Answer> {
     let mut statement = database.prepare(query)?;
-    let columns: Vec<String> = statement.column_names().map(str::to_owned).collect();
+    let mut columns: Vec<String> = Vec::new();
+    for name in statement.column_names() {
+        let mut names = [name.to_owned()].into_iter().chain((2..).map(|n| format!("{name}:{n}")));
+        let free = names.find(|name| !columns.contains(name));
+        columns.extend(free);
+    }
     let mut found = statement.query([])?;
     let mut rows = Vec::new();
     while let Some(row) = found.next()? {

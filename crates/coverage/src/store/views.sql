@@ -34,12 +34,16 @@ where not o.deprecated and not o.custom;
 create view newest as
 select coalesce((select max(release) from runs), (select max(release) from served)) as release;
 
+-- The conformance tests of the newest release, or of the last one before it whose list is known.
 create view test as
-select codename as testname, codename, release, null as description, null as file from conformance_tests;
+with n as (select min(release, (select max(listed) from conformance_tests)) as release from newest)
+select codename as testname, codename, (promoted / 1000) || '.' || (promoted % 1000) || '.0' as release,
+  null as description, null as file
+from conformance_tests, n where n.release between since and listed;
 
 create view audit_event_test as
 select distinct r.name as release, t.test, c.codename is not null as conformance_test, c.codename as testname,
-  null as file, c.release as promotion_release
+  null as file, (c.promoted / 1000) || '.' || (c.promoted % 1000) || '.0' as promotion_release
 from hits h join runs u on u.id = h.run join releases r on r.release = u.release join agents a on a.id = h.agent
   join specs t on t.id = a.spec left join conformance_tests c on c.codename = t.test;
 
@@ -124,7 +128,7 @@ with of (name, description) as (values
   ('audit_event', 'requests with the same user agent and operation, with an example'),
   ('endpoint_coverage', 'which operations of each release tests use'),
   ('audit_event_test', 'the tests in the logs of each release'),
-  ('test', 'conformance tests, with the release that promoted them'),
+  ('test', 'the conformance tests of the newest release, with the release that promoted them'),
   ('ineligible_endpoint', 'stable operations that need no conformance test'),
   ('pending_eligible_endpoint', 'operations that need a conformance test later'),
   ('eligible_endpoint', 'stable operations that need a conformance test'),

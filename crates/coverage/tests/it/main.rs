@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod apisnoop;
+mod changing;
 mod matching;
 mod schedule;
 mod store;

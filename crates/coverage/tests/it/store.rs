@@ -14,7 +14,7 @@ const SPEC: &str = "[sig-node] Pods should be submitted and removed [Conformance
 const OTHER: &str = "[sig-cli] Kubectl should create -- a pod";
 
 /// One event as an API server writes it, with a secret in the body.
-fn event(id: usize, agent: &str, verb: &str, uri: &str, name: &str) -> String {
+pub(crate) fn event(id: usize, agent: &str, verb: &str, uri: &str, name: &str) -> String {
     format!(
         "{{\"kind\":\"Event\",\"apiVersion\":\"audit.k8s.io/v1\",\"level\":\"RequestResponse\",\"auditID\":\"{id}\",\
          \"stage\":\"ResponseComplete\",\"requestURI\":\"{uri}\",\"verb\":\"{verb}\",\"userAgent\":\"{agent}\",\
@@ -24,12 +24,12 @@ fn event(id: usize, agent: &str, verb: &str, uri: &str, name: &str) -> String {
     )
 }
 
-fn suite(spec: &str) -> String {
+pub(crate) fn suite(spec: &str) -> String {
     format!("e2e.test.mb-1-1-1-1/v1.36.2 (linux/amd64) kubernetes/98b3519 -- {spec}")
 }
 
 /// Two specs, each in its namespace, and what other programs do there.
-fn events() -> Vec<String> {
+pub(crate) fn events() -> Vec<String> {
     let (pods, kubectl) = (suite(SPEC), suite(OTHER));
     let controller = "kube-controller-manager/v1.36.2 (linux/amd64) kubernetes/98b3519";
     let undertaker = format!("{controller}/system:serviceaccount:kube-system:namespace-controller");
@@ -52,12 +52,12 @@ fn events() -> Vec<String> {
     .collect()
 }
 
-fn log(path: &Path, run: &str) -> Log {
+pub(crate) fn log(path: &Path, run: &str) -> Log {
     Log { paths: vec![path.to_owned()], run: run.to_owned(), release: None }
 }
 
 /// A store with these events, in a folder of its own.
-fn store(events: &[String]) -> (tempfile::TempDir, PathBuf, Store) {
+pub(crate) fn store(events: &[String]) -> (tempfile::TempDir, PathBuf, Store) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("audit.log");
     fs::write(&file, events.concat()).unwrap();
@@ -206,6 +206,7 @@ fn a_new_test_can_be_watched() {
         let text = |it| match it {
             News::Uses(it) => format!("{} {}", it.operation, it.tested),
             News::Unmatched(request, _) => request,
+            News::Deprecated(name) => format!("{name} is deprecated"),
         };
         news.into_iter().map(text).collect()
     };
@@ -214,6 +215,8 @@ fn a_new_test_can_be_watched() {
     let [fourth, fifth] = [mine(4, "get", "/healthz"), mine(5, "list", old)];
     let list = format!("{{\"items\":[{},{}]}}", fourth.trim_end(), fifth.trim_end());
     assert_eq!(told(live.read(list.as_bytes()).unwrap()), ["get /healthz"]);
+    let watched = live.read(mine(6, "watch", "/api/v1/watch/pods").as_bytes()).unwrap();
+    assert_eq!(told(watched), ["watchCoreV1PodListForAllNamespaces is deprecated"]);
     assert_eq!(live.change(), [4, 1, 664]);
     assert_eq!(live.read(b"{}"), Err(Problem::Other));
 }
@@ -241,7 +244,17 @@ fn all_documented_relations_answer() {
     let untested = "select count(*) from testing.untested_stable_endpoint where release = '1.36.0'";
     assert_eq!(number(untested), [[Cell::Integer(660)]]);
     assert!(matches!(store.query("delete from hits"), Err(StoreError::Query(_))));
-    assert_eq!(store.progress().unwrap().len(), 11);
+    let tests = "select count(*), min(release) from conformance.test where release != '1.9.0'";
+    assert_eq!(number(tests)[0][1], Cell::Text("1.10.0".to_owned()));
+    assert_eq!(number("select count(*) from conformance.test"), [[Cell::Integer(446)]]);
+    let twice = store.query("select 1 as a, 2 as a, 3 as a").unwrap();
+    assert_eq!(twice.columns, ["a", "a:2", "a:3"]);
+    let progress = store.progress().unwrap();
+    assert_eq!(progress.len(), 11);
+    // What is new and not covered is debt in the next release.
+    let [.., before, last] = &progress[..] else { panic!() };
+    assert_eq!(last.old_debt + last.old_debt_paid, before.old_debt + before.still_untested);
+    assert!(last.old_debt > 500 && last.covered_later == 0, "{last:?}");
 }
 
 #[test]

@@ -34,6 +34,7 @@ pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
     let mut log = Log { paths: Vec::new(), run: String::new(), release: args.release };
     let added = if let Some(address) = args.webhook.listen {
         log.run = args.run.clone().unwrap_or_else(|| "live".to_owned());
+        store.share()?;
         receive(address, args, &mut store, &mut log)?
     } else if let Some(first) = args.paths.first() {
         log.run = args.run.clone().unwrap_or_else(|| name(first));
@@ -43,6 +44,19 @@ pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
         return Ok(Exit::SUCCESS);
     };
     complain(&added);
+    let run = shlex::try_quote(&log.run).unwrap_or_default();
+    if let (Some(other), Some(release)) = (added.other_release, added.release) {
+        warn(format_args!(
+            "the log is from a control plane of {other}, but counts for {release} (hint: `multibeam coverage remove {run}` undoes this)"
+        ));
+    }
+    if added.requests == 0 && added.events > 0 && !added.had_run && args.run.is_some() {
+        note(format_args!(
+            "these requests count for another run already, so there is no run {run} (hint: `multibeam coverage runs` lists them, and `remove` removes one)"
+        ));
+    } else if added.requests > 0 && added.had_run && args.run.is_none() {
+        note(format_args!("{run} has earlier logs too (hint: --run NAME keeps logs apart)"));
+    }
     if args.json {
         print_line(format_args!(
             "{}",

@@ -40,6 +40,14 @@ pub(super) fn run(args: &WatchArgs, path: &Path) -> Result<Exit, CliError> {
         })?,
         None => read(show)?,
     }
+    if live.events() == 0 && args.webhook.listen.is_none() {
+        return Err(CliError::input("no audit event on standard input")
+            .hint("it needs one event in each line, not compressed"));
+    }
+    if !live.has_seen_agent() {
+        let events = count_of(live.events(), "event");
+        note(format_args!("no user agent in {events} contains {:?}", args.user_agent));
+    }
     let [before, more, all] = live.change();
     print_line(format_args!(
         "tested stable operations: {before} before, {} with this test, of {all}",
@@ -71,6 +79,7 @@ fn told(news: &News, live: &Live) -> String {
             let change = format!("tests now use {} of {all} stable operations", before + more);
             format!("{}  NEW: no test used it before; {change}", clean(&it.operation))
         }
+        News::Deprecated(name) => format!("{name}  is deprecated, and does not count"),
         News::Unmatched(request, why) => format!("{}  no operation: {why}", clean(request)),
     }
 }

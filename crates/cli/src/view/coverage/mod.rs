@@ -7,5 +7,5 @@ mod text;
 pub(crate) use gate::{Gate, junit, text as gate_text};
 pub(crate) use table::Table;
 pub(crate) use text::{
-    by_sig, changes, new, parts, progress, sigs, summary, touches, unmatched, untested,
+    by_sig, changes, new, parts, progress, runs, sigs, summary, touches, unmatched, untested,
 };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_coverage::answers::{
-    Change, Counts, Coverage, Part, Progress, Scope, Summary, Touch, Unmatched, todo,
+    Change, Counts, Coverage, Part, Progress, Run, Scope, Summary, Touch, Unmatched, todo,
 };
 use multibeam_model::spec_text::sig;
 
@@ -159,9 +159,11 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
         "release",
         "new",
         "covered",
-        "by older tests",
+        "by old tests",
+        "later",
         "untested",
-        "old ones covered",
+        "old debt",
+        "debt paid",
         "new tests",
         "operations",
         "covered in all",
@@ -171,7 +173,9 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
             it.new,
             it.covered,
             it.covered_by_old_tests,
+            it.covered_later,
             it.still_untested,
+            it.old_debt,
             it.old_debt_paid,
             it.new_tests,
             it.total,
@@ -179,6 +183,17 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
         ];
         let release = [it.release.to_string()];
         table.row(release.into_iter().chain(numbers.map(|number| number.to_string())));
+    }
+    table.paint(style)
+}
+
+/// The runs of a store.
+pub(crate) fn runs(runs: &[Run], style: Style) -> String {
+    let mut table = Table::new(["run", "release", "requests", "from", "to"]);
+    for it in runs {
+        let minute = |time: &str| time.chars().take("2026-12-18T17:39".len()).collect();
+        let (release, requests) = (it.release.to_string(), it.requests.to_string());
+        table.row([it.name.clone(), release, requests, minute(&it.begins), minute(&it.ends)]);
     }
     table.paint(style)
 }

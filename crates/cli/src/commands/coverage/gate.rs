@@ -1,0 +1,101 @@
+//! `multibeam coverage gate`
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use multibeam_coverage::Store;
+use multibeam_coverage::answers::{Coverage, gate, new};
+use multibeam_coverage::operations::known;
+
+use super::answer::{json, noted};
+use crate::args::{GateArgs, GateFormat};
+use crate::error::{CliError, Exit};
+use crate::files::read_text;
+use crate::terminal::{Style, count, note, print_text, warn};
+use crate::view::coverage as view;
+
+/// Says whether the new operations of a release have conformance tests.
+pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
+    let scope = store.scope(args.release, args.run.as_deref())?;
+    store.check_earlier(scope.release)?;
+    let scope = noted(scope, store)?;
+    let logs = store.all_runs()?.iter().filter(|run| run.release == scope.release).count();
+    if logs > 1 && scope.run.is_none() {
+        note(format_args!(
+            "all {logs} runs of {} count, also the older ones (hint: --run NAME judges only one)",
+            scope.release
+        ));
+    }
+    let mut coverage = store.coverage(&scope)?;
+    if let Some(list) = &args.not_eligible {
+        let names = listed(list, &coverage)?;
+        for it in &mut coverage {
+            let is_listed = names.contains(&it.operation.to_lowercase());
+            it.not_eligible = is_listed.then(|| list.display().to_string());
+        }
+    }
+    if let Some(list) = &args.pending {
+        let names = listed(list, &coverage)?;
+        for it in &mut coverage {
+            it.pending = names.contains(&it.operation.to_lowercase());
+        }
+    }
+    let missing = gate(&coverage, scope.release);
+    let passed = missing.is_empty();
+    let new = new(&coverage, scope.release);
+    let gate = view::Gate { release: scope.release, passed, missing, new };
+    print_text(&match args.format {
+        _ if args.json => json(&gate)?,
+        GateFormat::Json => json(&gate)?,
+        GateFormat::Text => view::gate_text(&gate, style),
+        GateFormat::Junit => view::junit(&gate),
+    })?;
+    Ok(if passed { Exit::SUCCESS } else { Exit::FAILED })
+}
+
+/// The operations in a list, in lower case. Names that no release has cause a warning.
+fn listed(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliError> {
+    let text = read_text(path)?;
+    let built_in = known().into_iter().map(|known| known.operation.name.to_lowercase());
+    let all: BTreeSet<_> =
+        built_in.chain(coverage.iter().map(|it| it.operation.to_lowercase())).collect();
+    let (found, unknown): (Vec<_>, Vec<_>) =
+        names(&text).partition(|name| all.contains(&name.to_lowercase()));
+    if let Some(first) = unknown.first() {
+        let names = count(unknown.len(), "unknown operation");
+        warn(format_args!("{} has {names}, such as {first}", path.display()));
+    }
+    Ok(found.into_iter().map(str::to_lowercase).collect())
+}
+
+/// The names in lines, in the first column of a table, or in one of Kubernetes' YAML files, whose entries are `- NAME`
+/// or `- endpoint: NAME`.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    let names = text.split(['\n', '\r']).filter_map(|line| {
+        let line = line.split(" #").next()?.trim();
+        let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
+        let line = line.strip_prefix("endpoint:").unwrap_or(line);
+        Some(line.split([',', ';', '\t']).next()?.trim().trim_matches(['"', '\'']))
+    });
+    let is_header = |name: &str| ["endpoint", "operation"].contains(&&*name.to_lowercase());
+    names.filter(move |name| {
+        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric()) && !is_header(name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_are_read_as_people_write_them() {
+        for text in [
+            "# why\nlistA\nlistB # later\n",
+            "---\n- endpoint: listA\n  reason: not now, later\n- 'listB'\n",
+            "Endpoint,reason\r\n\"listA\",later\r\nlistB,\r\n",
+            "listA;\rlistB\tlater",
+        ] {
+            assert_eq!(names(text).collect::<Vec<_>>(), ["listA", "listB"], "{text}");
+        }
+    }
+}

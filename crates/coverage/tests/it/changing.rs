@@ -1,0 +1,109 @@
+//! What is in a store changes: runs are removed, descriptions come later, and the format is converted.
+
+use std::fs;
+
+use multibeam_conformance::Minor;
+use multibeam_coverage::answers::{Answer, Used};
+use multibeam_coverage::operations::Description;
+use multibeam_coverage::{Log, Store, StoreError};
+
+use crate::store::{event, events, log, store, suite};
+
+/// A store as format 1 wrote it, with the log of [`events`] as `night`.
+const FORMAT_1: &[u8] = include_bytes!("format-1.db.zst");
+
+fn requests(store: &Store) -> Answer {
+    store.query("select * from audit_event order by audit_id").unwrap()
+}
+
+#[test]
+fn a_removed_run_can_be_added_again_and_others_stay() {
+    let (directory, file, mut store) = store(&events());
+    let whole = requests(&store);
+    // In the same minute as requests of the first one.
+    let other = directory.path().join("other.log");
+    fs::write(&other, event(181, &suite("other"), "list", "/api/v1/secrets", "")).unwrap();
+    for name in ["nightly", "night/west"] {
+        assert_eq!(store.add(&log(&other, name)).unwrap().requests, 1);
+        assert_eq!(store.remove("night").unwrap().len(), if name == "nightly" { 1 } else { 2 });
+        assert_eq!(store.add(&log(&file, "night")).unwrap().requests, 11);
+        if name == "nightly" {
+            assert_eq!(store.add(&log(&other, "again")).unwrap().requests, 0);
+            assert_eq!(store.remove("nightly").unwrap(), ["nightly"]);
+        }
+    }
+    assert_eq!(requests(&store), whole);
+    assert!(matches!(store.remove("nig"), Err(StoreError::Run(..))));
+}
+
+#[test]
+fn a_release_that_the_log_contradicts_is_named() {
+    let (_directory, file, mut store) = store(&events());
+    let mut add = |release| store.add(&Log { release, ..log(&file, "x") }).unwrap().other_release;
+    assert_eq!(add(Some(Minor::new(1, 35))), Some(Minor::new(1, 36)));
+    assert_eq!(add(None), None);
+}
+
+#[test]
+fn a_description_adds_to_a_release_and_to_its_earlier_logs() {
+    let (_directory, _, mut store) = store(&events());
+    let scope = store.scope(None, None).unwrap();
+    let before = store.coverage(&scope).unwrap().len();
+    for (group, name) in [("example.com", "listThing"), ("example.org", "listOther")] {
+        let path = format!("/apis/{group}/v1/namespaces/{{namespace}}/things");
+        let text = serde_json::json!({"paths": {path: {"get": {"operationId": name}}}});
+        let found = Description::parse(text.to_string().as_bytes()).unwrap();
+        store.describe(scope.release, &found.operations).unwrap();
+    }
+    assert_eq!(store.coverage(&scope).unwrap().len(), before + 2, "nothing is dropped");
+    assert_eq!(store.touches(&scope, Used::Operation("listThing")).unwrap()[0].requests, 1);
+    assert_eq!(store.unmatched(&scope).unwrap().len(), 1);
+}
+
+#[test]
+fn links_in_a_directory_are_read_and_skipped_logs_are_named() {
+    let (directory, file, _) = store(&events());
+    let logs = directory.path().join("logs");
+    fs::create_dir(&logs).unwrap();
+    std::os::unix::fs::symlink(&file, logs.join("audit.log")).unwrap();
+    std::os::unix::fs::symlink(&logs, logs.join("again")).unwrap();
+    fs::write(logs.join("audit.log.1.xz"), b"\xfd7zXZ\0").unwrap();
+    fs::write(logs.join("audit-policy.yaml"), "rules: []").unwrap();
+    let added = Store::empty().unwrap().add(&log(&logs, "x")).unwrap();
+    assert_eq!((added.requests, added.skipped), (11, vec![logs.join("audit.log.1.xz")]));
+}
+
+#[test]
+fn a_reader_does_not_hold_up_a_shared_store() {
+    let (directory, file, _) = store(&events());
+    let path = directory.path().join("shared.db");
+    Store::create(&path).unwrap().share().unwrap();
+    assert!(!path.exists(), "nothing was added");
+    let mut store = Store::create(&path).unwrap();
+    store.share().unwrap();
+    let reader = rusqlite::Connection::open(&path).unwrap();
+    let mode: String = reader.query_row("pragma journal_mode", [], |row| row.get(0)).unwrap();
+    assert_eq!(mode, "wal", "or else the next step would wait for minutes");
+    reader.execute_batch("begin; select count(*) from runs").unwrap();
+    store.add(&log(&file, "night")).unwrap();
+    assert_eq!(Store::open(&path).unwrap().runs().unwrap(), ["night"]);
+    drop(reader);
+    drop(store);
+    assert_eq!(Store::open(&path).unwrap().runs().unwrap(), ["night"]);
+    assert!(!directory.path().join("shared.db-wal").exists());
+}
+
+#[test]
+fn format_1_is_read_and_converted() {
+    let (directory, file, new) = store(&events());
+    let path = directory.path().join("old.db");
+    fs::write(&path, zstd::decode_all(FORMAT_1).unwrap()).unwrap();
+    assert_eq!(requests(&Store::open(&path).unwrap()), requests(&new));
+    let mut old = Store::create(&path).unwrap();
+    assert_eq!(old.add(&log(&file, "again")).unwrap().requests, 0);
+    assert_eq!(requests(&old), requests(&new));
+    let tests = "select * from test order by 1";
+    assert_eq!(old.query(tests).unwrap(), new.query(tests).unwrap());
+    old.remove("night").unwrap();
+    assert_eq!(old.add(&log(&file, "again")).unwrap().requests, 11);
+}
