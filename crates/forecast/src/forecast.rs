@@ -121,18 +121,17 @@ pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
 /// # Errors
 /// As [`forecast`].
 pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-    Ok(planned_course(scene)?.0)
+    let courses = Courses::of(scene)?;
+    Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
 }
 
-/// The same with the simulated run in which everything takes as long as expected.
+/// Only the simulated run in which everything takes as long as expected.
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned_course(
-    scene: &Scene,
-) -> Result<(BTreeMap<TargetId, Planned>, Course), ForecastError> {
-    let courses = Courses::of(scene)?;
-    Ok((scene.targets().map(|(id, _)| (id, courses.planned(id))).collect(), courses.course))
+pub fn planned_course(scene: &Scene) -> Result<Course, ForecastError> {
+    check(scene)?;
+    play(scene, &Takes::new()).ok_or(ForecastError::Endless)
 }
 
 /// How many groups [`planned`] simulates, which determines how long a call takes.
@@ -161,8 +160,7 @@ struct Courses {
 
 impl Courses {
     fn of(scene: &Scene) -> Result<Self, ForecastError> {
-        check(scene)?;
-        let course = play(scene, &Takes::new()).ok_or(ForecastError::Endless)?;
+        let course = planned_course(scene)?;
         let sample = |seed| play(scene, &perturbed(scene, seed)).ok_or(ForecastError::Endless);
         let samples = (0..samples(scene.groups()) as u64).map(sample).collect::<Result<_, _>>()?;
         let at_once = Scene { costs: Costs::NOTHING, ..scene.clone() };

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Scene, planned_course, planned_groups, rest};
+use multibeam_forecast::{Bar, Scene, planned, planned_course, planned_groups, rest};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
@@ -35,7 +35,9 @@ const MANY: usize = 50_000;
 /// A forecast to make.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// For the run from its beginning.
+    /// When each group should run. This is one simulation, so that short runs have it too.
+    Course(Arc<Scene>),
+    /// How long the whole run should take, with a range. This is many simulations.
     Plan(Arc<Scene>),
     /// For the rest of the run.
     Rest {
@@ -51,8 +53,10 @@ pub(crate) enum Request {
 /// The result of a forecast.
 #[derive(Debug)]
 pub(crate) enum Forecast {
-    /// How long each target should take, and when each group should run.
-    Plan(BTreeMap<TargetId, Planned>, Vec<Bar>),
+    /// When each group should run.
+    Course(Vec<Bar>),
+    /// How long each target should take.
+    Plan(BTreeMap<TargetId, Planned>),
     /// How long each target will still take.
     Rest(BTreeMap<TargetId, Duration>),
 }
@@ -61,14 +65,21 @@ pub(crate) enum Forecast {
 #[derive(Debug)]
 pub(super) struct Forecasts {
     scene: Arc<Scene>,
-    /// Whether the first forecast was made, or will never be made.
-    planned: bool,
-    /// When each group should run, according to the first forecast.
+    /// The next of the forecasts that are made once, for the run from its beginning.
+    once: Option<Once>,
+    /// When each group should run.
     bars: Vec<Bar>,
     under_way: bool,
     /// When the next one is due, and whether a target has received its plan since the last one.
     next: Moment,
     changed: bool,
+}
+
+/// The forecasts that are made once, in their order.
+#[derive(Clone, Copy, Debug)]
+enum Once {
+    Course,
+    Plan,
 }
 
 // === impl Request ===
@@ -78,7 +89,7 @@ impl Request {
     pub(crate) fn leisure(&self) -> Leisure {
         let groups = match self {
             Self::Plan(scene) => planned_groups(scene),
-            Self::Rest { scene, .. } => scene.groups(),
+            Self::Course(scene) | Self::Rest { scene, .. } => scene.groups(),
         };
         match groups {
             0..MANY => Leisure::SmallShare,
@@ -89,10 +100,10 @@ impl Request {
     /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
     pub(crate) fn play(self) -> Forecast {
         match self {
-            Self::Plan(scene) => {
-                let (targets, course) = planned_course(&scene).unwrap_or_default();
-                Forecast::Plan(targets, course.bars)
+            Self::Course(scene) => {
+                Forecast::Course(planned_course(&scene).unwrap_or_default().bars)
             }
+            Self::Plan(scene) => Forecast::Plan(planned(&scene).unwrap_or_default()),
             Self::Rest { scheduler, scene, now } => {
                 Forecast::Rest(rest(&scheduler, &scene, now).unwrap_or_default())
             }
@@ -107,7 +118,20 @@ impl Forecasts {
     /// only a part of the run is left.
     pub(super) fn new(scene: Scene, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
-        Self { scene, planned: recovered, bars: Vec::new(), under_way: false, next, changed: false }
+        let once = (!recovered).then_some(Once::Course);
+        Self { scene, once, bars: Vec::new(), under_way: false, next, changed: false }
+    }
+
+    /// Takes the next of the forecasts that are made once.
+    fn next_once(&mut self) -> Option<Request> {
+        let scene = Arc::clone(&self.scene);
+        Some(match self.once.take()? {
+            Once::Course => {
+                self.once = Some(Once::Plan);
+                Request::Course(scene)
+            }
+            Once::Plan => Request::Plan(scene),
+        })
     }
 
     /// Adds the plan of a target.
@@ -160,19 +184,17 @@ impl ActiveRun {
             return None;
         }
         let known = |target: &super::Target| target.catalog.is_some() || target.refused;
-        let scene = || Arc::clone(&self.forecasts.scene);
         let due = self.forecasts.changed || now >= self.forecasts.next;
-        // The forecast of the rest comes first: it takes one simulation, and the first forecast takes many.
+        // The forecast of the rest comes first: people are watching.
         let request = if due && self.targets.iter().any(|it| it.catalog.is_some()) {
             self.forecasts.changed = false;
             let scheduler = Box::new(self.scheduler.clone());
-            Request::Rest { scheduler, scene: scene(), now }
-        } else if !self.forecasts.planned && self.targets.iter().all(known) {
-            Request::Plan(scene())
+            Request::Rest { scheduler, scene: Arc::clone(&self.forecasts.scene), now }
+        } else if self.targets.iter().all(known) {
+            self.forecasts.next_once()?
         } else {
             return None;
         };
-        self.forecasts.planned |= matches!(request, Request::Plan(_));
         self.forecasts.under_way = true;
         Some(request)
     }
@@ -181,14 +203,14 @@ impl ActiveRun {
     pub(crate) fn forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
         self.forecasts.under_way = false;
         let (forecast, took) = forecast.unzip();
-        // The first forecast is made only once, however long it takes.
-        if !matches!(forecast, Some(Forecast::Plan(..))) {
+        // What is made only once needs no pause, however long it takes.
+        if !matches!(forecast, Some(Forecast::Course(_) | Forecast::Plan(_))) {
             self.forecasts.next = now + EVERY.max(took.unwrap_or_default() * PAUSE);
         }
         // No event may follow the end of the run.
         match forecast.filter(|_| !self.has_shown_end()) {
-            Some(Forecast::Plan(mut targets, bars)) => {
-                self.forecasts.bars = bars;
+            Some(Forecast::Course(bars)) => self.forecasts.bars = bars,
+            Some(Forecast::Plan(mut targets)) => {
                 // A refused target has no plan, and no forecast.
                 let known = |id: TargetId| self.targets.get(id.0 as usize)?.catalog.as_ref();
                 targets.retain(|id, _| known(*id).is_some());
@@ -211,14 +233,14 @@ impl ActiveRun {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_forecast::{Costs, TargetScene};
-    use multibeam_model::GroupId;
+    use multibeam_forecast::{ClusterScene, Costs, TargetScene};
     use multibeam_model::plan::GroupPlan;
     use multibeam_model::run::Concurrency;
+    use multibeam_model::{ClusterId, GroupId};
 
     use super::*;
 
-    fn plan_of(groups: u32) -> Request {
+    fn scene_of(groups: u32) -> Scene {
         let group = |id| GroupPlan {
             id: GroupId(id),
             serial: false,
@@ -230,14 +252,27 @@ mod tests {
             tag_limits: Vec::new(),
         };
         let plan = TargetPlan { target: TargetId(0), groups: (0..groups).map(group).collect() };
-        let (name, clusters, spread) = ("t".to_owned(), Vec::new(), BTreeMap::new());
+        let (name, clusters, spread) = ("t".to_owned(), vec![ClusterId(0)], BTreeMap::new());
         let targets = vec![TargetScene { name, clusters, plan, spread }];
         let (costs, concurrency) = (Costs::default(), Concurrency::default());
-        Request::Plan(Arc::new(Scene { targets, clusters: Vec::new(), costs, concurrency }))
+        Scene { targets, clusters: vec![ClusterScene::new("c", 2)], costs, concurrency }
+    }
+
+    #[test]
+    fn the_timeline_does_not_wait_for_the_range() {
+        let mut forecasts = Forecasts::new(scene_of(3), false);
+        let made: Vec<_> =
+            std::iter::from_fn(|| forecasts.next_once()).map(Request::play).collect();
+        let [Forecast::Course(bars), Forecast::Plan(targets)] = &made[..] else {
+            panic!("{made:?}")
+        };
+        assert_eq!((bars.len(), targets.len()), (3, 1));
+        assert!(Forecasts::new(scene_of(3), true).next_once().is_none(), "only a part is left");
     }
 
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
+        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)));
         assert_eq!(plan_of(446).leisure(), Leisure::SmallShare);
         assert_eq!(plan_of(7_000).leisure(), Leisure::Leftovers);
     }
