@@ -25,6 +25,7 @@ mod finalizers;
 mod lists;
 pub(crate) mod others;
 mod owner;
+mod perform;
 mod plan;
 mod state;
 

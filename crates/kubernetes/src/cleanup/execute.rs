@@ -1,41 +1,26 @@
 //! Performs clean-ups: takes snapshots, carries out plans, and reports.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
 use std::time::Duration;
 
 use futures::future::join_all;
-use k8s_openapi::api::admissionregistration::v1::{
-    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
-};
-use k8s_openapi::api::core::v1::{Namespace, Node};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
-use kube::{Api, Resource, ResourceExt};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::action::{Action, Kind, Step};
 use super::lists::{Lists, custom_resources, list};
-use super::others::{self, Collection};
+use super::others;
+use super::perform::perform;
 use super::plan::{Scope, plan};
-use super::state::{Baseline, Snapshot, Taint};
+use super::state::{Baseline, Snapshot};
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
 use crate::repeat::Patience;
 
 /// How often deleted objects are checked until they are gone.
 const POLL: Duration = Duration::from_millis(500);
-
-/// How often a patch of a node is retried after a conflict.
-const COLLISIONS: u32 = 5;
-
-/// This program's name as a field manager.
-const MANAGER: &str = "multibeam";
 
 /// One line of a [`CleanupReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -300,115 +285,4 @@ fn stuck(held_by: &[String], patience: Duration) -> String {
         held_by => held_by.join("; "),
     };
     format!("still there {} s after its deletion ({held_by})", patience.as_secs_f64())
-}
-
-async fn perform(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
-    let done = match action {
-        Action::Delete { kind, name, uid } => match kind {
-            Kind::ValidatingWebhook => {
-                delete::<ValidatingWebhookConfiguration>(cluster, name, uid).await
-            }
-            Kind::MutatingWebhook => {
-                delete::<MutatingWebhookConfiguration>(cluster, name, uid).await
-            }
-            Kind::ApiService => delete::<APIService>(cluster, name, uid).await,
-            Kind::CustomResource => delete::<CustomResourceDefinition>(cluster, name, uid).await,
-            _ => delete::<Namespace>(cluster, name, uid).await,
-        },
-        Action::DeleteOther { place, name, uid } => delete_other(cluster, place, name, uid).await,
-        Action::RemoveResource { node, key } => {
-            let none = json!({ key: null });
-            let patch = json!({"status": {"capacity": none, "allocatable": none}});
-            let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
-            let (params, patch) = (by_us(), Patch::Merge(patch));
-            let patched = api.patch_status(node, &params, &patch);
-            let operation = format!("patch the status of node {node}");
-            cluster.connection.explained(&operation, patched).await.map(drop)
-        }
-        Action::RestoreLabel { node, key, value } => {
-            patch_node(cluster, node, json!({"metadata": {"labels": {key: value}}})).await
-        }
-        Action::Uncordon { node } => {
-            patch_node(cluster, node, json!({"spec": {"unschedulable": null}})).await
-        }
-        Action::RemoveTaint { node, taint } => remove_taint(cluster, node, taint).await,
-    };
-    match done {
-        // Already gone, or replaced by another one with the same name.
-        Err(error) if error.is_not_found() => Ok(()),
-        Err(error)
-            if error.is_conflict()
-                && matches!(action, Action::Delete { .. } | Action::DeleteOther { .. }) =>
-        {
-            Ok(())
-        }
-        other => other,
-    }
-}
-
-async fn delete<K>(cluster: &Cluster, name: &str, uid: &str) -> Result<(), ClusterError>
-where
-    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
-{
-    let api: Api<K> = Api::all(cluster.connection.client(Patience::Full));
-    let operation = format!("delete {} {name}", K::kind(&()));
-    cluster.connection.explained(&operation, api.delete(name, &only_this(uid))).await?;
-    Ok(())
-}
-
-async fn delete_other(
-    cluster: &Cluster,
-    place: &Collection,
-    name: &str,
-    uid: &str,
-) -> Result<(), ClusterError> {
-    let api = place.api(cluster.connection.client(Patience::Full));
-    let operation = format!("delete {}", place.name(name));
-    cluster.connection.explained(&operation, api.delete(name, &only_this(uid))).await?;
-    Ok(())
-}
-
-fn only_this(uid: &str) -> DeleteParams {
-    let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
-    DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() }
-}
-
-pub(super) fn by_us() -> PatchParams {
-    PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() }
-}
-
-async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<(), ClusterError> {
-    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
-    let mut tries = 0;
-    loop {
-        let current = cluster.connection.explained("read a node", api.get(node)).await?;
-        let version = current.resource_version();
-        let taints = current.spec.and_then(|spec| spec.taints).unwrap_or_default();
-        let is_it = |t: &k8s_openapi::api::core::v1::Taint| {
-            t.key == taint.key
-                && t.effect == taint.effect
-                && t.value.as_deref().unwrap_or_default() == taint.value
-        };
-        let rest: Vec<_> = taints.iter().filter(|t| !is_it(t)).collect();
-        if rest.len() == taints.len() {
-            return Ok(());
-        }
-        // With the version, the server refuses the list if somebody has changed it in the meantime.
-        let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"taints": rest}});
-        tries += 1;
-        match patch_node(cluster, node, patch).await {
-            Err(error) if error.is_conflict() && tries < COLLISIONS => {}
-            other => return other,
-        }
-    }
-}
-
-async fn patch_node(cluster: &Cluster, node: &str, patch: Value) -> Result<(), ClusterError> {
-    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
-    let operation = format!("patch the node {node}");
-    cluster
-        .connection
-        .explained(&operation, api.patch(node, &by_us(), &Patch::Merge(patch)))
-        .await?;
-    Ok(())
 }

@@ -2,16 +2,24 @@
 //! remove them at the end. After a kill they would keep their namespaces forever. The domain `example.com` is
 //! reserved for examples (RFC 2606), so no controller handles these. All other finalizers are left to their
 //! controllers.
+//!
+//! The job controller may never release a pod by itself: for some jobs it first wants to create the next pod, which a
+//! namespace that is being deleted refuses, and the namespace deletes its jobs only after its pods. So the jobs are
+//! deleted here.
 
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
-use kube::api::{ListParams, Patch, PostParams};
+use kube::api::{DeleteParams, ListParams, Patch, PostParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
-use super::execute::by_us;
+use super::perform::by_us;
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
 use crate::repeat::Patience;
+
+/// The finalizer of the job controller.
+const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
 fn has_no_controller(finalizer: &str) -> bool {
     let domain = finalizer.split('/').next().unwrap_or_default();
@@ -24,7 +32,7 @@ fn others(finalizers: &[String]) -> Option<Vec<&String>> {
     (others.len() < finalizers.len()).then_some(others)
 }
 
-/// Removes these finalizers from a namespace and the pods in it.
+/// Removes these finalizers from a namespace and the pods in it, and deletes its jobs if they hold pods.
 ///
 /// # Errors
 /// If the server cannot be reached or refuses. The namespace may stay then.
@@ -33,7 +41,10 @@ pub(super) async fn free(cluster: &Cluster, name: &str) -> Result<(), ClusterErr
     let client = connection.client(Patience::Full);
     let pods: Api<Pod> = Api::namespaced(client.clone(), name);
     let all = ListParams::default();
-    for pod in connection.explained("list pods", pods.list_metadata(&all)).await?.items {
+    let found = connection.explained("list pods", pods.list_metadata(&all)).await?.items;
+    let has_jobs = found.iter().flat_map(ResourceExt::finalizers).any(|it| it == JOB_TRACKING);
+    let deleted = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
+    for pod in found {
         let Some(others) = others(pod.finalizers()) else { continue };
         let version = pod.resource_version();
         let patch = json!({"metadata": {"finalizers": others, "resourceVersion": version}});
@@ -50,7 +61,21 @@ pub(super) async fn free(cluster: &Cluster, name: &str) -> Result<(), ClusterErr
         let finalized = namespaces.replace_subresource("finalize", name, &params, &namespace);
         connection.explained("finalize a namespace", finalized).await?;
     }
-    Ok(())
+    deleted
+}
+
+/// Deletes all jobs of a namespace, also if one of them fails or has just gone.
+async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
+    let connection = &cluster.connection;
+    let jobs: Api<Job> = Api::namespaced(connection.client(Patience::Full), namespace);
+    let (all, params) = (ListParams::default(), DeleteParams::background());
+    let mut deleted = Ok(());
+    for job in connection.explained("list jobs", jobs.list_metadata(&all)).await?.items {
+        let name = job.name_any();
+        let one = connection.explained("delete a job", jobs.delete(&name, &params)).await;
+        deleted = deleted.and(one.map(drop));
+    }
+    deleted
 }
 
 #[cfg(test)]

@@ -314,6 +314,7 @@ async fn what_has_a_fixed_name_is_free_for_the_next_attempt() {
 #[tokio::test]
 async fn finalizers_without_a_controller_are_removed() {
     const PODS: &str = "/api/v1/namespaces/pods-1/pods";
+    const JOB: &str = "/apis/batch/v1/namespaces/pods-1/jobs/indexed";
     let server = StandIn::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
@@ -325,6 +326,9 @@ async fn finalizers_without_a_controller_are_removed() {
         let held =
             json!({"metadata": {"finalizers": ["example.com/test-finalizer", "vendor.io/hold"]}});
         objects.put(&format!("{PODS}/victim-pod"), held);
+        let tracked = json!({"metadata": {"finalizers": ["batch.kubernetes.io/job-tracking"]}});
+        objects.put(&format!("{PODS}/indexed-1"), tracked);
+        objects.put(JOB, json!({}));
         objects.linger = 1;
     });
     let report = clean_up(&cluster, &baseline, &dead("aaaa"), LONG).await.unwrap();
@@ -333,4 +337,5 @@ async fn finalizers_without_a_controller_are_removed() {
     assert_eq!(pod["metadata"]["finalizers"], json!(["vendor.io/hold"]), "it has a controller");
     let finalized = server.log().into_iter().find(|asked| asked.path.ends_with("/finalize"));
     assert_eq!(finalized.unwrap().body["spec"]["finalizers"], json!(["kubernetes"]));
+    assert!(!server.objects(|objects| objects.all.contains_key(JOB)), "it would hold its pod");
 }
