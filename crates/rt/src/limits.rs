@@ -63,3 +63,7 @@ pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes of a request to the admin pages.
 pub const ADMIN_REQUEST_BYTES: usize = 16 << 10;
+
+/// The most that a variable may ask for: spans in the exporter's queue or in a batch, and attributes, events, or
+/// links of a span.
+pub const TRACE_ITEMS: u32 = 65_536;

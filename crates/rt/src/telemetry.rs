@@ -2,6 +2,8 @@
 
 #[cfg(feature = "otlp")]
 mod environment;
+#[cfg(feature = "otlp")]
+mod sizes;
 
 use std::io::{self, IsTerminal};
 
@@ -110,7 +112,6 @@ impl Telemetry {
     #[cfg(feature = "otlp")]
     fn traces(&self) -> Result<(Option<BoxedLayer>, TelemetryGuard), TelemetryError> {
         use opentelemetry::trace::TracerProvider;
-        use opentelemetry_sdk::trace::SdkTracerProvider;
 
         let Some(endpoint) = &self.otlp_endpoint else {
             return Ok((None, TelemetryGuard { provider: None, warning: None }));
@@ -122,10 +123,8 @@ impl Telemetry {
                 return Ok((None, TelemetryGuard { provider: None, warning: Some(warning) }));
             }
         };
-        let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(exporter)
-            .with_resource(resource(self.service))
-            .build();
+        let excess = sizes::Excess::from_variables(|name| std::env::var(name).ok());
+        let provider = excess.provider(exporter).with_resource(resource(self.service)).build();
         opentelemetry::global::set_text_map_propagator(
             opentelemetry_sdk::propagation::TraceContextPropagator::new(),
         );
@@ -140,7 +139,7 @@ impl Telemetry {
             .with_filter(filter_fn(is_exported).with_max_level_hint(LevelFilter::DEBUG))
             .boxed();
         let provider = Some(provider);
-        Ok((Some(layer), TelemetryGuard { provider, warning: None }))
+        Ok((Some(layer), TelemetryGuard { provider, warning: excess.warning() }))
     }
 }
 
@@ -201,7 +200,7 @@ fn parse(filter: String) -> Result<EnvFilter, TelemetryError> {
 }
 
 impl TelemetryGuard {
-    /// Why traces are not exported although a collector is configured.
+    /// Why traces are not exported although a collector is configured, or not as the variables ask.
     #[must_use]
     pub fn warning(&self) -> Option<&str> {
         self.warning.as_deref()

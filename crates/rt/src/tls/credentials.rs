@@ -1,9 +1,6 @@
 //! The certificates of a service or user: read, checked, and read again when their files change.
 
 use std::fmt;
-use std::fs::File;
-use std::io::Read;
-use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -14,23 +11,16 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
-use rustls::client::ClientConfig;
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ServerConfig, WebPkiClientVerifier};
-use rustls::{RootCertStore, sign};
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::load::{Contents, Loaded, load};
 use super::{PemFiles, TlsError};
 use crate::admin::Latch;
 use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::{clock, limits};
-
-/// HTTP/2, the only protocol in use.
-const ALPN: &[u8] = b"h2";
 
 /// What a service or user needs for mutual TLS, read and checked. Cheap to clone; all clones share their
 /// state.
@@ -56,26 +46,6 @@ struct State {
     errors: u64,
     /// What was wrong the last time. The same problem is not logged or counted again.
     refused: Option<String>,
-}
-
-/// The content of the three files.
-#[derive(PartialEq, Eq)]
-struct Contents {
-    authority: Vec<u8>,
-    chain: Vec<u8>,
-    key: Vec<u8>,
-}
-
-/// The TLS settings made from them. Both are replaced as a whole, not through resolvers inside of them. That
-/// way the sessions that a config remembers disappear with it, and nobody can resume a session that began
-/// with a certificate of an authority that is no longer trusted.
-pub(super) struct Loaded {
-    contents: Contents,
-    pub(super) server: Arc<ServerConfig>,
-    pub(super) client: Arc<ClientConfig>,
-    clients: Arc<dyn ClientCertVerifier>,
-    /// When the certificate expires, in seconds since 1970.
-    not_after: Option<u64>,
 }
 
 /// Makes the cryptography of this program the default for all libraries in it.
@@ -268,149 +238,6 @@ impl Collector for Credentials {
             ConstCounter::new(count).encode(descriptor)?;
         }
         Ok(())
-    }
-}
-
-impl Contents {
-    fn read(files: &PemFiles) -> Result<Self, TlsError> {
-        Ok(Self {
-            authority: read(&files.authority)?,
-            chain: read(&files.certificate)?,
-            key: read(&files.key)?,
-        })
-    }
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    let failed = |source| TlsError::Read { path: path.to_owned(), source };
-    let (mut bytes, limit) = (Vec::new(), limits::CERTIFICATE_BYTES);
-    let file = File::open(path).map_err(failed)?;
-    file.take(limit + 1).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > limit {
-        return Err(TlsError::TooLarge { path: path.to_owned(), limit });
-    }
-    Ok(bytes)
-}
-
-/// Checks the content of the files and makes TLS settings from it.
-fn load(files: &PemFiles, contents: Contents) -> Result<(Loaded, Identity), TlsError> {
-    let authority = certificates(&files.authority, &contents.authority)?;
-    let chain = certificates(&files.certificate, &contents.chain)?;
-    let not_valid = |source| TlsError::NotValid {
-        path: files.certificate.clone(),
-        authority: files.authority.clone(),
-        source,
-    };
-    check_chain(&authority, &chain, UnixTime::now()).map_err(not_valid)?;
-    let identity = Identity::from_certificate(&chain[0])
-        .map_err(|source| TlsError::Identity { path: files.certificate.clone(), source })?;
-    let key = check_key(files, &chain, &contents.key)?;
-    let not_after = not_after(&authority, &chain);
-
-    let setup = |source| TlsError::Setup {
-        certificate: files.certificate.clone(),
-        authority: files.authority.clone(),
-        source,
-    };
-    let mut roots = RootCertStore::empty();
-    for anchor in authority {
-        roots.add(anchor).map_err(setup)?;
-    }
-    let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
-    let clients =
-        WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
-            .build()
-            .map_err(|error| setup(rustls::Error::General(error.to_string())))?;
-    let server =
-        server_config(&clients, &provider, chain.clone(), key.clone_key()).map_err(setup)?;
-    let client = client_config(&roots, &provider, chain, key).map_err(setup)?;
-    let (server, client) = (Arc::new(server), Arc::new(client));
-    Ok((Loaded { contents, server, client, clients, not_after }, identity))
-}
-
-fn server_config(
-    clients: &Arc<dyn ClientCertVerifier>,
-    provider: &Arc<CryptoProvider>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-) -> Result<ServerConfig, rustls::Error> {
-    let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
-        .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(Arc::clone(clients))
-        .with_single_cert(chain, key)?;
-    config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(config)
-}
-
-fn client_config(
-    roots: &Arc<RootCertStore>,
-    provider: &Arc<CryptoProvider>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-) -> Result<ClientConfig, rustls::Error> {
-    let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(Arc::clone(roots))
-        .with_client_auth_cert(chain, key)?;
-    config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(config)
-}
-
-fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    CertificateDer::pem_slice_iter(pem)
-        .collect::<Result<Vec<_>, _>>()
-        .ok()
-        .filter(|found| !found.is_empty())
-        .ok_or_else(|| TlsError::Pem { path: path.to_owned(), expected: "certificate" })
-}
-
-fn check_chain(
-    authority: &[CertificateDer<'_>],
-    chain: &[CertificateDer<'_>],
-    at: UnixTime,
-) -> Result<(), webpki::Error> {
-    let anchors =
-        authority.iter().map(webpki::anchor_from_trusted_cert).collect::<Result<Vec<_>, _>>()?;
-    let (own, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
-    // Every server is also a client of another one. Names of servers are checked in the handshake.
-    webpki::EndEntityCert::try_from(own)?
-        .verify_for_usage(
-            webpki::ALL_VERIFICATION_ALGS,
-            &anchors,
-            intermediates,
-            at,
-            webpki::KeyUsage::client_auth(),
-            None,
-            None,
-        )
-        .map(|_| ())
-}
-
-/// When the chain expires. The library says this only about a chain that has expired, so it is asked about a
-/// time in the far future.
-fn not_after(authority: &[CertificateDer<'_>], chain: &[CertificateDer<'_>]) -> Option<u64> {
-    let late = UnixTime::since_unix_epoch(std::time::Duration::from_secs(u32::MAX.into()) * 64);
-    match check_chain(authority, chain, late) {
-        Err(webpki::Error::CertExpired { not_after, .. }) => Some(not_after.as_secs()),
-        _ => None,
-    }
-}
-
-fn check_key(
-    files: &PemFiles,
-    chain: &[CertificateDer<'static>],
-    pem: &[u8],
-) -> Result<PrivateKeyDer<'static>, TlsError> {
-    let key = PrivateKeyDer::from_pem_slice(pem)
-        .map_err(|_| TlsError::Pem { path: files.key.clone(), expected: "private key" })?;
-    let provider = aws_lc_rs::default_provider();
-    match sign::CertifiedKey::from_der(chain.to_vec(), key.clone_key(), &provider) {
-        Ok(_) => Ok(key),
-        Err(source) => Err(TlsError::KeyMismatch {
-            key: files.key.clone(),
-            certificate: files.certificate.clone(),
-            source,
-        }),
     }
 }
 

@@ -8,6 +8,7 @@
 mod accept;
 mod credentials;
 mod dial;
+mod load;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,5 +1,6 @@
 //! What a worker has for its runs: prepared targets, suite processes, and locks on the cluster.
 
+mod launch;
 mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +11,8 @@ use std::time::Duration;
 use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::link::{
     CoordinatorMessage, Prepare, PrepareError, ProcessNews, ProcessOrder, SessionFact,
-    StartProcess, WorkerMessage,
+    WorkerMessage,
 };
-use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -22,22 +22,18 @@ use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::trace::{Inject, TARGET, child_of};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tracing::{Instrument as _, Span, debug_span, info_span};
+use tracing::{Instrument as _, debug_span};
 
 use self::pace::Pace;
 use super::ahead::Ahead;
-use super::holds::{Holds, directories_of_processes, mark_of};
+use super::holds::{Holds, directories_of_processes};
 use super::prepare::Workshop;
-use super::process::{self, Context, ToProcess};
+use super::process::ToProcess;
 use super::shared::Shared;
-use super::ship::Shipper;
 use super::uploads::Uploads;
 use super::{AgentConfig, lease};
 use crate::guard::clock::BootMillis;
 use crate::retention::{self, Keep};
-
-/// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
-const ORDER_QUEUE: usize = 256;
 
 /// Everything that a worker takes care of.
 #[derive(Debug)]
@@ -294,55 +290,6 @@ impl Runs {
         });
     }
 
-    fn start(
-        &mut self,
-        run: RunId,
-        process: ProcessId,
-        start: StartProcess,
-        context: Option<&str>,
-    ) {
-        let (orders, inbox) = mpsc::channel(ORDER_QUEUE);
-        let shared = Arc::clone(&self.shared);
-        let Some(target) = shared.target(&run, start.target) else {
-            let last_output = format!("target {} is not prepared on this worker", start.target);
-            let end = ProcessEnd::NotStarted;
-            let news = ProcessNews::Ended { end, complete: false, last_output };
-            self.tasks.spawn(async move {
-                // The worker ends when it no longer listens.
-                let _ = shared.news.send(WorkerMessage::Process { run, process, news }).await;
-            });
-            return;
-        };
-        self.ahead.begin(&shared, &target);
-        let span = process_span(&run, process, &shared.config, context);
-        let context = Context {
-            directory: shared.config.data.join(&run.0).join(process.to_string()),
-            guard: shared.config.guard.clone(),
-            memory: shared.config.limits.memory.clone(),
-            lease: self.lease.subscribe(),
-            shipper: Shipper::new(
-                shared.ledger.clone(),
-                run.clone(),
-                shared.config.metrics.clone(),
-            ),
-            reports: Arc::clone(&shared.reports),
-            cluster_name: shared.config.cluster.clone(),
-            cluster: shared.cluster.get().cloned().flatten(),
-            news: shared.news.clone(),
-            alive: shared.config.alive.clone(),
-            mark: mark_of(&run, process),
-            run: run.clone(),
-            process,
-            target,
-            start,
-        };
-        // This happens here, so that processes start in the order of their orders.
-        let turn_request = shared.config.limits.starts.line_up();
-        self.running.spawn(process::run(context, turn_request, inbox).instrument(span));
-        self.started.insert((run.clone(), process));
-        self.processes.insert((run, process), orders);
-    }
-
     fn clean_up(&mut self, run: RunId, process: ProcessId, context: Option<&str>) {
         let span = child_of(
             context,
@@ -386,23 +333,6 @@ impl Runs {
             let tidy = move || retention::tidy(&data, keep, &under_way, directories_of_processes);
             self.tasks.spawn_blocking(tidy);
         }
-    }
-}
-
-/// The log lines of a process get this span even if no traces are exported.
-fn process_span(
-    run: &RunId,
-    process: ProcessId,
-    config: &AgentConfig,
-    context: Option<&str>,
-) -> Span {
-    let (worker, cluster) = (&config.worker, &config.cluster);
-    match context {
-        Some(_) => child_of(
-            context,
-            || info_span!(target: TARGET, parent: None, "process", %run, %process, %worker, cluster),
-        ),
-        None => info_span!(parent: None, "process", %run, %process, %worker, cluster),
     }
 }
 

@@ -246,6 +246,30 @@ fn variables_of_the_host_never_make_a_run_fail() {
 }
 
 #[test]
+fn sizes_that_cannot_be_allocated_are_capped() {
+    let (scratch, collector) = (Scratch::new(), Collector::start());
+    let file = zoo(suites::KUBERNETES).set(&["suite", "focus"], ["States passes"]);
+    let _ = scratch.run_file("run.yaml", file.processes(1).target("one", &["a"]));
+    let sizes = [
+        "OTEL_BSP_MAX_QUEUE_SIZE",
+        "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
+        "OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT",
+        "OTEL_SPAN_EVENT_COUNT_LIMIT",
+        "OTEL_SPAN_LINK_COUNT_LIMIT",
+    ];
+    for (before, size) in ["2147483647", "9999999999999999999"].into_iter().enumerate() {
+        let mut command = traced(&scratch, &collector, &["run", "--plain", "-f", "run.yaml"]);
+        command.envs(sizes.map(|name| (name, size)));
+        command
+            .envs(["OTEL_BSP_SCHEDULE_DELAY", "OTEL_EXPORTER_OTLP_TIMEOUT"].map(|it| (it, size)));
+        let ended = Program::start(command).wait().expect(0);
+        let warning = format!("warning: {} are too large, using 65536", sizes.join(", "));
+        assert!(ended.stderr.contains(&warning), "{}", ended.stderr);
+        assert_eq!(named(&collector.spans(), "run").len(), before + 1, "{}", ended.stderr);
+    }
+}
+
+#[test]
 fn traces_go_over_https_only_to_a_collector_that_is_trusted() {
     let scratch = Scratch::new();
     scratch.certificates(&[]);
