@@ -138,7 +138,7 @@ impl Hub {
 
     /// Waits until this coordinator becomes active or goes on standby. Returns `None` if it is active, and
     /// otherwise the name of the active one, or why that is not known. The first call returns at once.
-    pub async fn standing(&mut self) -> Option<String> {
+    pub async fn role_changed(&mut self) -> Option<String> {
         // The sender lives as long as the hub's task. After that, nothing changes.
         if self.told && self.role.changed().await.is_err() {
             std::future::pending::<()>().await;
@@ -148,6 +148,12 @@ impl Hub {
             Role::Active(_) => None,
             Role::Standby(who) => Some(who.clone()),
         }
+    }
+
+    /// The former name of [`Hub::role_changed`].
+    #[doc(hidden)]
+    pub async fn standing(&mut self) -> Option<String> {
+        self.role_changed().await
     }
 
     /// Waits until the reason why this coordinator cannot reach its ledger differs from `known`, and returns
@@ -352,7 +358,7 @@ mod tests {
         let ledger = FakeLedger::default();
         let (aggregator, name) = (ledger.serve_at(&servers.spawner()), "one".to_owned());
         let mut hub = Hub::stand_by(aggregator, name, "host".to_owned(), false, &tasks.spawner());
-        while hub.standing().await.is_some() {}
+        while hub.role_changed().await.is_some() {}
         assert_eq!(hub.active().unwrap().epoch, Epoch(1));
         assert_eq!(ledger.left(), Vec::<u64>::new(), "it stays active as long as it serves");
         let forced = tasks.shutdown(Duration::from_secs(60)).await.unwrap();

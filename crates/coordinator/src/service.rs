@@ -1,5 +1,6 @@
 //! The gRPC service of the coordinator: turns calls into messages to the hub.
 
+mod fresh;
 mod resume;
 mod watch;
 
@@ -23,6 +24,7 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
+pub use self::fresh::{new_run_id, random_seed};
 use crate::clock::wall;
 use crate::election::Hub;
 use crate::expected::Expected;
@@ -382,20 +384,4 @@ fn expect(replies: Vec<Reply>) -> Result<(), Status> {
         }
     }
     Ok(())
-}
-
-/// The id of a new run: `YYYYMMDD-HHMMSS-xxxx` in UTC, so that ids sort by start time.
-#[must_use]
-pub fn new_run_id() -> String {
-    let now = jiff::Timestamp::from_nanosecond(i128::from(wall().0)).unwrap_or_default();
-    format!("{}-{:04x}", now.strftime("%Y%m%d-%H%M%S"), random_seed() & 0xffff)
-}
-
-/// A random seed that Ginkgo accepts: not negative, 31 bits.
-#[must_use]
-pub fn random_seed() -> i64 {
-    use std::hash::{BuildHasher as _, Hasher as _};
-    // The keys of a new hasher come from the system's random numbers.
-    let hash = std::collections::hash_map::RandomState::new().build_hasher().finish();
-    i64::from((hash >> 33) as u32 & 0x7fff_ffff)
 }

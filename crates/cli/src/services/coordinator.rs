@@ -55,10 +55,10 @@ pub(crate) async fn serve(
             }
         }
     });
-    let mut standing = hub.clone();
+    let mut watched = hub.clone();
     spawner.spawn_until_drain("office watch", async move {
         loop {
-            match standing.standing().await {
+            match watched.role_changed().await {
                 None => active.ready(),
                 Some(who) => active.unready(format!("standby; active coordinator: {who}")),
             }
