@@ -11,7 +11,7 @@ use crate::results::find::{Found, look};
 use crate::results::paste::RunAt;
 use crate::results::read::RunResults;
 use crate::running::end;
-use crate::running::follow::{CtrlC, follow};
+use crate::running::watch::{print_status, watch};
 use crate::terminal::{print_text, style};
 use crate::view::Look;
 
@@ -26,9 +26,13 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         ));
     };
     let view = Look { json: args.json, plain: args.plain, color };
-    let status = follow(&served, view, CtrlC::Leaves).await?;
+    let status = watch(&served, view).await?;
     let Some(verdict) = status.verdict else { return Ok(Exit::SUCCESS) };
-    if !served.is_standing() {
+    if served.is_service() {
+        if !args.json {
+            print_status(&status, color)?;
+        }
+    } else {
         // Its program writes the results before it ends, and scripts read them after this command.
         while let Found::Served(_) = look(&args.location, Some(&served.run)).await? {
             tokio::time::sleep(PAUSE).await;

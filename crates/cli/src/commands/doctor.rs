@@ -1,7 +1,5 @@
 //! `multibeam doctor`
 
-use std::collections::BTreeSet;
-
 use futures::future::join_all;
 use multibeam_kubernetes::pull::{PullSettings, pull};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Diagnosis, Timeouts, Wanted, diagnose};
@@ -11,13 +9,11 @@ use tokio::sync::watch;
 use crate::args::{ColorChoice, DoctorArgs};
 use crate::certification::releases::too_old;
 use crate::error::{CliError, Exit, OrFail as _};
-use crate::files::read_text;
 use crate::run_file::clusters::{accesses, told};
 use crate::run_file::disk::Extent;
 use crate::run_file::load::{Loaded, load};
-use crate::suites::conformance::conformance_images;
 use crate::suites::pulls;
-use crate::suites::releases::{fetch, of_cluster, of_suites};
+use crate::suites::releases::{of_cluster, of_suites};
 use crate::terminal::{columns, count, print, say, style, with_progress};
 use crate::view::doctor::{Examined, json, text};
 
@@ -26,7 +22,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     let extent = Extent { kubeconfigs: true, ..Extent::NOTHING };
     let loaded = args.file.as_deref().map(|file| load(file, None, extent, color)).transpose()?;
     let clusters = accesses(loaded.as_ref(), &args.clusters)?;
-    let named = named_images(&args).await?;
+    let named = pulls::named(&args).await?;
     let wanted = wanted(&args, loaded.as_ref(), clusters.len()).await;
     let looks = clusters.into_iter().zip(&wanted).map(|(access, wanted)| look(access, wanted));
     let mut looked = join_all(looks).await;
@@ -75,58 +71,18 @@ async fn pull_all(
     named: Vec<String>,
     looked: &mut [(Option<Cluster>, Examined)],
 ) -> Result<bool, CliError> {
-    let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
-    let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
-    let secret = config.map(pulls::secret).transpose()?;
+    let settings =
+        PullSettings { secret: pulls::secret_of(loaded.as_ref())?, ..PullSettings::default() };
     let images = match named.is_empty() {
-        true => images_of_suites(args, loaded.as_mut(), looked).await?,
+        true => {
+            let diagnoses = looked.iter().map(|(_, examined)| examined.outcome.as_ref().ok());
+            let versions: Vec<_> =
+                diagnoses.map(|it| Some(it?.facts.git_version.as_str())).collect();
+            pulls::of_clusters(args, loaded.as_mut(), &versions).await?
+        }
         false => vec![named; looked.len()],
     };
-    let settings = PullSettings { secret, ..PullSettings::default() };
     try_images(looked, &images, &settings).await
-}
-
-/// The images that the command line names.
-async fn named_images(args: &DoctorArgs) -> Result<Vec<String>, CliError> {
-    let mut images: BTreeSet<String> = args.image.iter().cloned().collect();
-    if let Some(suite) = &args.suite {
-        images.extend(conformance_images(suite).await?);
-    }
-    if let Some(file) = &args.images {
-        let text = read_text(file)?;
-        let lines = text.lines().map(str::trim);
-        images.extend(lines.filter(|it| !it.is_empty() && !it.starts_with('#')).map(str::to_owned));
-        if images.is_empty() {
-            let what = format!("expected images to pull in {}, got none", file.display());
-            return Err(CliError::input(what));
-        }
-    }
-    Ok(images.into_iter().collect())
-}
-
-/// The images that each cluster needs: for its suites in the run file, or else for that of its release.
-async fn images_of_suites(
-    args: &DoctorArgs,
-    mut loaded: Option<&mut Loaded>,
-    looked: &[(Option<Cluster>, Examined)],
-) -> Result<Vec<Vec<String>>, CliError> {
-    if let Some(loaded) = &mut loaded {
-        fetch(loaded).await?;
-    }
-    // Only a release with a patch number has an image.
-    let named = args.release.map(|it| it.to_string()).filter(|it| it.split('.').count() > 2);
-    let mut images = Vec::new();
-    for (index, (_, examined)) in (0..).zip(looked) {
-        images.push(match (&examined.outcome, &loaded) {
-            (Err(_), _) => Vec::new(),
-            (Ok(_), Some(loaded)) => pulls::of_run(loaded, index).await?,
-            (Ok(diagnosis), None) => {
-                let version = named.as_ref().unwrap_or(&diagnosis.facts.git_version);
-                pulls::of_version(version, args.registry.as_deref()).await?
-            }
-        });
-    }
-    Ok(images)
 }
 
 async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {

@@ -12,10 +12,9 @@ use crate::results::find::{Found, look};
 use crate::results::read::RunResults;
 use crate::results::status::current;
 use crate::results::stored::Stored;
-use crate::running::follow::{CtrlC, follow};
-use crate::terminal::{columns, now, print_text, say, style};
+use crate::running::watch::{print_status, watch};
+use crate::terminal::{print_text, say};
 use crate::view::Look;
-use crate::view::layout::status_text;
 
 /// A status, with the format of the events that it is made from.
 #[derive(Serialize)]
@@ -30,7 +29,10 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
     let status = match look(&args.location, args.run.as_deref()).await? {
         Found::Served(served) if args.watch => {
             let look = Look { json: args.json, plain: false, color };
-            let status = follow(&served, look, CtrlC::Leaves).await?;
+            let status = watch(&served, look).await?;
+            if status.verdict.is_some() && !args.json {
+                print_status(&status, color)?;
+            }
             return Ok(exit_of(&status));
         }
         Found::Served(served) => {
@@ -69,12 +71,9 @@ fn exit_of(status: &RunStatus) -> Exit {
 }
 
 fn show(status: &RunStatus, json: bool, color: ColorChoice) -> Result<(), CliError> {
-    let text = if json {
-        let printed = Printed { format: EVENT_FORMAT, status };
-        serde_json::to_string(&printed).or_fail(Exit::ENVIRONMENT)? + "\n"
-    } else {
-        let at = if status.verdict.is_some() { status.updated } else { now() };
-        status_text(status, at, columns(), style(color))
-    };
-    Ok(print_text(&text)?)
+    if !json {
+        return print_status(status, color);
+    }
+    let printed = Printed { format: EVENT_FORMAT, status };
+    Ok(print_text(&(serde_json::to_string(&printed).or_fail(Exit::ENVIRONMENT)? + "\n"))?)
 }

@@ -20,7 +20,7 @@ pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
     let Found::Served(served) = look(&args.location, args.run.as_deref()).await? else {
         return Err(CliError::input("the run is not under way"));
     };
-    if served.is_standing() {
+    if served.is_service() {
         let what = "a run on a coordinator service cannot be stopped";
         return Err(CliError::input(what).hint("`multibeam cancel` ends it for good"));
     }

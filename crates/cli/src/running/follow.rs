@@ -14,7 +14,7 @@ use tonic::{Code, Status, Streaming};
 use super::cancels::{Cancels, Heard};
 use crate::error::{CliError, Exit};
 use crate::services::connect;
-use crate::services::embedded::Workers;
+use crate::services::own_workers::Workers;
 use crate::services::served::Served;
 use crate::terminal::{OutputError, Style, now};
 use crate::view::{Look, PlainView, Update};
@@ -68,7 +68,7 @@ pub(crate) async fn follow(
                     view.update(&status, event.as_ref()).map_err(output)?;
                 }
                 Ok(None) => break,
-                Err(error) if served.is_standing() && error.recovery() == Recovery::Retry => {
+                Err(error) if served.is_service() && error.recovery() == Recovery::Retry => {
                     view.note("lost the coordinator; looking for the active one")
                         .map_err(output)?;
                     updates = None;
@@ -76,7 +76,7 @@ pub(crate) async fn follow(
                 }
                 Err(error) => {
                     view.finish(&status).map_err(output)?;
-                    let stopped = !served.is_standing() && error.code() == Code::Unavailable;
+                    let stopped = !served.is_service() && error.code() == Code::Unavailable;
                     return Err(if stopped { has_stopped(&served.run) } else { error.into() });
                 }
             },

@@ -10,3 +10,4 @@ mod here;
 pub(crate) mod new;
 pub(crate) mod resume;
 mod there;
+pub(crate) mod watch;

@@ -1,39 +1,30 @@
 //! A run in one process: a coordinator, an aggregator, and workers, which speak gRPC over an in-memory
 //! transport. The code is the same as for separate services.
 
-use std::fs::{File, TryLockError};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_aggregator::services::{ledger_server, results_server};
 use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
+use multibeam_model::RunId;
 use multibeam_model::lesson::Lesson;
-use multibeam_model::run::{ClusterSpec, RunSpec};
-use multibeam_model::{RunId, WorkerId};
+use multibeam_model::run::RunSpec;
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
 use multibeam_results::layout::RunDirectory;
-use multibeam_rt::tasks::{Spawner, Task, TaskGroup};
+use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
-use multibeam_worker::agent::{Agent, AgentConfig, HostLimits, Probing};
-use multibeam_worker::metrics::WorkerMetrics;
-use multibeam_worker::retention::Keep;
-use multibeam_worker::suite::process::GuardProgram;
-use tokio::sync::watch;
 
 use super::lifecycle::{host_name, spawn_server};
+use super::own_workers::{Workers, alive_file, start_workers};
 use super::pods::Pods;
 use super::roles;
 use super::served::Served;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::run_file::kubeconfigs;
-use crate::suites::cache;
-use crate::terminal::say;
 
 /// How long the parts may take to shut down.
 const GRACE: Duration = Duration::from_secs(20);
@@ -52,20 +43,6 @@ pub(crate) struct Embedded {
     pub(crate) workers: Workers,
     /// The control socket. It is removed when this is dropped.
     _socket: uds::SocketFile,
-}
-
-/// The workers of a run.
-#[derive(Debug)]
-pub(crate) enum Workers {
-    /// In this process.
-    Here {
-        /// Asks them to stop.
-        asked: watch::Sender<bool>,
-        /// Each of them.
-        tasks: Vec<Task>,
-    },
-    /// In pods of the clusters.
-    InPods(Pods),
 }
 
 /// What to run.
@@ -152,24 +129,6 @@ impl Embedded {
             pods.remove().await;
         }
         end(self.tasks, self.ledger).await
-    }
-}
-
-// === impl Workers ===
-
-impl Workers {
-    /// Interrupts all specs, so that they clean up, and waits until the workers have ended. The specs have no
-    /// result then, and a resumed run runs them again.
-    pub(crate) async fn stop(&self) {
-        match self {
-            Self::Here { asked, tasks } => {
-                asked.send_replace(true);
-                for task in tasks {
-                    task.ended().await;
-                }
-            }
-            Self::InPods(pods) => pods.remove().await,
-        }
     }
 }
 
@@ -274,42 +233,6 @@ async fn begin(
     }
 }
 
-fn start_workers(
-    spec: &RunSpec,
-    directory: &RunDirectory,
-    alive: &Arc<File>,
-    spawner: &Spawner,
-    coordinator: &tonic::transport::Channel,
-    aggregator: &tonic::transport::Channel,
-    host: &str,
-) -> Result<Workers, CliError> {
-    let guard = GuardProgram::this_program().or_fail(Exit::ENVIRONMENT)?;
-    let limits = HostLimits::of_this_host();
-    let (stop, mut tasks) = (watch::Sender::new(false), Vec::new());
-    for cluster in &spec.clusters {
-        for number in 1..=cluster.workers {
-            let config = worker_config(cluster, number, directory, alive, &guard, &limits, host);
-            let agent = Agent::new(config, coordinator.clone().into(), aggregator.clone().into());
-            let (mut asked, drain) = (stop.subscribe(), spawner.drain());
-            let name = format!("worker {} {number}", cluster.name);
-            tasks.push(spawner.spawn(name, async move {
-                let over = drain.clone();
-                let asked = async {
-                    tokio::select! {
-                        _ = asked.wait_for(|asked| *asked) => {}
-                        () = over.requested() => {}
-                    }
-                };
-                // When the program ends, nothing is waited for.
-                if let Err(error) = agent.serve(asked, drain.requested()).await {
-                    tracing::error!(%error, "a worker has ended");
-                }
-            }));
-        }
-    }
-    Ok(Workers::Here { asked: stop, tasks })
-}
-
 /// Waits until a moment after a run was stopped. Its log has no end then, so those who follow it are not waited for.
 async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
     drain.requested().await;
@@ -358,67 +281,4 @@ fn stored_spec(ledger: &Handle, directory: &RunDirectory) -> Result<RunSpec, Cli
         ))
         .hint("do not rename a run's directory, and resume it with the same version of multibeam")
     })
-}
-
-fn worker_config(
-    cluster: &ClusterSpec,
-    number: u32,
-    directory: &RunDirectory,
-    alive: &Arc<File>,
-    guard: &GuardProgram,
-    limits: &HostLimits,
-    host: &str,
-) -> AgentConfig {
-    let name = format!("{}-{number}", cluster.name);
-    AgentConfig {
-        worker: WorkerId(format!("{name}-{}", std::process::id())),
-        cluster: cluster.name.clone(),
-        kubeconfig: cluster.kubeconfig.as_ref().map(PathBuf::from),
-        context: cluster.context.clone(),
-        slots: cluster.processes,
-        suite: None,
-        data: absolute(directory.workers().join(name)),
-        // The output belongs to the run's directory and is deleted with it.
-        keep: Keep::default(),
-        cache: cache::directory(),
-        guard: guard.clone(),
-        limits: limits.clone(),
-        host: host.to_owned(),
-        probing: Probing::from_environment(),
-        alive: Some(Arc::clone(alive)),
-        metrics: WorkerMetrics::default(),
-    }
-}
-
-/// An absolute path: suite processes have other working directories.
-fn absolute(path: PathBuf) -> PathBuf {
-    std::path::absolute(&path).unwrap_or(path)
-}
-
-/// Waits until all suite processes from an earlier start of this run are gone, and locks the file for the new
-/// ones. The lock belongs to the open file, which every guard inherits.
-async fn alive_file(path: &Path) -> Result<Arc<File>, CliError> {
-    let failed = |error: std::io::Error| {
-        CliError::environment(format!("cannot lock {}: {error}", path.display()))
-    };
-    let open = || File::options().create(true).append(true).open(path).map_err(failed);
-    let probe = open()?;
-    let mut told = false;
-    // This is short: guards notice when their worker is gone, at the latest when its lease ends.
-    loop {
-        match probe.try_lock() {
-            Ok(()) => break,
-            Err(TryLockError::WouldBlock) => {
-                if !std::mem::replace(&mut told, true) {
-                    say("waiting for earlier suite processes of this run to end");
-                }
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            Err(TryLockError::Error(error)) => return Err(failed(error)),
-        }
-    }
-    drop(probe);
-    let held = open()?;
-    held.lock_shared().map_err(failed)?;
-    Ok(Arc::new(held))
 }

@@ -7,6 +7,7 @@ pub(crate) mod coordinator;
 pub(crate) mod embedded;
 pub(crate) mod group;
 pub(crate) mod lifecycle;
+pub(crate) mod own_workers;
 mod pods;
 pub(crate) mod roles;
 pub(crate) mod served;

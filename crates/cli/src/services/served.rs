@@ -72,7 +72,7 @@ impl Served {
     }
 
     /// Whether it is a coordinator service. Then another coordinator may take over.
-    pub(crate) fn is_standing(&self) -> bool {
+    pub(crate) fn is_service(&self) -> bool {
         !self.endpoints.current().is_empty()
     }
 

@@ -8,16 +8,67 @@ use multibeam_kubernetes::PullSecret;
 
 use super::conformance::conformance_images;
 use super::images::download;
-use super::releases::OFFICIAL;
+use super::releases::{OFFICIAL, fetch};
+use crate::args::DoctorArgs;
 use crate::error::CliError;
 use crate::files::read_text;
 use crate::run_file::load::Loaded;
+
+/// The images that the command line names.
+///
+/// # Errors
+/// When a suite does not list its images, or a file has none.
+pub(crate) async fn named(args: &DoctorArgs) -> Result<Vec<String>, CliError> {
+    let mut images: BTreeSet<String> = args.image.iter().cloned().collect();
+    if let Some(suite) = &args.suite {
+        images.extend(conformance_images(suite).await?);
+    }
+    if let Some(file) = &args.images {
+        let text = read_text(file)?;
+        let lines = text.lines().map(str::trim);
+        images.extend(lines.filter(|it| !it.is_empty() && !it.starts_with('#')).map(str::to_owned));
+        if images.is_empty() {
+            let what = format!("expected images to pull in {}, got none", file.display());
+            return Err(CliError::input(what));
+        }
+    }
+    Ok(images.into_iter().collect())
+}
+
+/// The images that each cluster needs: for its suites in the run file, or else for that of its release.
+/// `versions` has the version of each cluster, or `None` if it does not answer.
+///
+/// # Errors
+/// When a suite cannot be had, or does not list its images.
+pub(crate) async fn of_clusters(
+    args: &DoctorArgs,
+    mut loaded: Option<&mut Loaded>,
+    versions: &[Option<&str>],
+) -> Result<Vec<Vec<String>>, CliError> {
+    if let Some(loaded) = &mut loaded {
+        fetch(loaded).await?;
+    }
+    // Only a release with a patch number has an image.
+    let named = args.release.map(|it| it.to_string()).filter(|it| it.split('.').count() > 2);
+    let mut images = Vec::new();
+    for (index, version) in (0..).zip(versions) {
+        images.push(match (*version, &loaded) {
+            (None, _) => Vec::new(),
+            (Some(_), Some(loaded)) => of_run(loaded, index).await?,
+            (Some(version), None) => {
+                let version = named.as_deref().unwrap_or(version);
+                of_version(version, args.registry.as_deref()).await?
+            }
+        });
+    }
+    Ok(images)
+}
 
 /// The images for the cluster with this index in a run file, whose suites have been fetched.
 ///
 /// # Errors
 /// When a suite does not list its images.
-pub(crate) async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>, CliError> {
+async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>, CliError> {
     let targets = loaded.run.targets.iter().filter(|it| it.clusters.contains(&cluster));
     let suites: BTreeSet<&str> = targets.map(|it| it.suite.binary.as_str()).collect();
     let mut images = BTreeSet::new();
@@ -31,10 +82,7 @@ pub(crate) async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>,
 ///
 /// # Errors
 /// When the suite cannot be had.
-pub(crate) async fn of_version(
-    version: &str,
-    registry: Option<&str>,
-) -> Result<Vec<String>, CliError> {
+async fn of_version(version: &str, registry: Option<&str>) -> Result<Vec<String>, CliError> {
     let source = SuiteSource::parse(registry.unwrap_or(OFFICIAL))?;
     let files = download(&source, release_of(version).as_deref().unwrap_or(version)).await?;
     let mirror = registry.filter(|_| matches!(source, SuiteSource::Registry(_)));
@@ -46,6 +94,16 @@ fn mirrored(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Cl
     let Some(mirror) = mirror else { return Ok(images) };
     let planned = plan(&images, &MirrorTarget::parse(mirror)?)?;
     Ok(planned.into_iter().map(|image| image.to).collect())
+}
+
+/// The logins of the first target in a run file that has some.
+///
+/// # Errors
+/// When their file cannot be used.
+pub(crate) fn secret_of(loaded: Option<&Loaded>) -> Result<Option<PullSecret>, CliError> {
+    let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
+    let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
+    config.map(secret).transpose()
 }
 
 /// Reads the file of `images.dockerConfig`.

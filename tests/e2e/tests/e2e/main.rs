@@ -12,6 +12,7 @@ mod commands;
 mod concurrency;
 mod coverage;
 mod deploy;
+mod ended_runs;
 mod faults;
 mod flags;
 mod group;

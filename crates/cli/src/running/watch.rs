@@ -1,0 +1,40 @@
+//! Watching a run that another program runs.
+
+use multibeam_model::status::RunStatus;
+
+use super::follow::{CtrlC, follow};
+use crate::args::ColorChoice;
+use crate::error::CliError;
+use crate::results::status::current;
+use crate::services::served::Served;
+use crate::terminal::{columns, now, print_text, style};
+use crate::view::Look;
+use crate::view::layout::status_text;
+
+/// Follows a run until it ends or the user leaves, and gives its last status. Of a run that has already ended, only
+/// the JSON view has something to show.
+///
+/// # Errors
+/// When the run cannot be watched, or the output cannot be written.
+pub(crate) async fn watch(served: &Served, look: Look) -> Result<RunStatus, CliError> {
+    if !look.json
+        && let Some(status) = final_status(served).await
+    {
+        return Ok(status);
+    }
+    follow(served, look, CtrlC::Leaves).await
+}
+
+/// The status of a run that has ended. `None` also if that is not known: the caller's next call then says why.
+pub(crate) async fn final_status(served: &Served) -> Option<RunStatus> {
+    current(served).await.ok().filter(|status| status.verdict.is_some())
+}
+
+/// Prints a status for people, with the causes and warnings that it has.
+///
+/// # Errors
+/// When the output cannot be written.
+pub(crate) fn print_status(status: &RunStatus, color: ColorChoice) -> Result<(), CliError> {
+    let at = if status.verdict.is_some() { status.updated } else { now() };
+    Ok(print_text(&status_text(status, at, columns(), style(color)))?)
+}
