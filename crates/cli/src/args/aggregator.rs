@@ -11,7 +11,7 @@ use super::location::TlsArgs;
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct AggregatorArgs {
-    /// A command for a group or a directory. Without one, the aggregator serves.
+    /// A command for a group or a directory. Without one, the aggregator starts.
     #[command(subcommand)]
     pub command: Option<AggregatorCommand>,
     /// Settings for serving.
@@ -27,7 +27,7 @@ Example of a group of three, each member on its own host:
   multibeam aggregator --node 1 $members ...        # on host a
   multibeam aggregator --node 2 $members ...        # on host b
   multibeam aggregator --node 3 $members ...        # on host c
-The list of members is only used to found the group. Later starts read it from --data.")]
+The list of members is only used to create the group. Later starts read it from --data.")]
 pub struct AggregatorServeArgs {
     /// Address to serve on. With port 0, the system picks a port; see --address-file.
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7401")]
@@ -57,7 +57,7 @@ pub struct AggregatorServeArgs {
     /// Name of the group. Groups that can reach each other need different names.
     #[arg(long, value_name = "NAME", default_value = "multibeam")]
     pub group: String,
-    /// Delete runs from the ledger this many days after their end. 0 keeps them forever.
+    /// Delete runs from the ledger this many days after they end. 0 keeps them forever.
     #[arg(long, value_name = "DAYS", default_value_t = 0)]
     pub keep_days: u32,
     /// Address for /live, /ready, and /metrics. Default: they are not served.
@@ -96,13 +96,13 @@ impl FromStr for MemberArg {
 pub enum AggregatorCommand {
     /// List the members of a group and their state.
     ///
-    /// The answer comes from the leader. Without a leader, it is what another member knew last: it is
+    /// The answer comes from the leader. Without a leader, it is the last state that another member knows,
     /// marked as possibly outdated, and the exit status is 4.
     List {
         /// The group.
         #[command(flatten)]
         location: GroupLocation,
-        /// Do not ask the leader. The answer is what any of the members knows, and may be outdated.
+        /// Do not ask the leader. Any member may answer, and the answer may be outdated.
         #[arg(long)]
         stale: bool,
         /// Print JSON.
@@ -113,7 +113,7 @@ pub enum AggregatorCommand {
     ///
     /// Start the new member before or after this command, with --node N --join --address URL. The command
     /// needs the certificate of an aggregator. The new member must be able to reach the others at the
-    /// addresses that `list` shows. If the group was founded without --member, that is the address from
+    /// addresses that `list` shows. If the group was created without --member, that is the address from
     /// --listen.
     Add {
         /// Number of the new member. The number of a removed member cannot be used again.
@@ -129,7 +129,7 @@ pub enum AggregatorCommand {
         #[command(flatten)]
         location: GroupLocation,
     },
-    /// Remove a member for good. This needs the certificate of an aggregator.
+    /// Remove a member permanently. This needs the certificate of an aggregator.
     Remove {
         /// Number of the member.
         #[arg(value_name = "N")]
@@ -161,8 +161,8 @@ pub enum AggregatorCommand {
     },
     /// Restore a backup, or continue with one survivor when the majority is lost.
     ///
-    /// Restore a backup only to start the whole group again from it. A backup does not have what the member
-    /// has acknowledged to the others since. To replace a single member, remove it and add a new one.
+    /// Restore a backup only to start the whole group again from it. A backup lacks everything that the
+    /// member has acknowledged since it was made. To replace a single member, remove it and add a new one.
     Restore {
         /// With --from: the directory to restore to, which must be empty or missing. With --alone: the
         /// directory of the survivor.
@@ -174,11 +174,11 @@ pub enum AggregatorCommand {
         /// Number of the member to restore, if it is not the one that the backup is from.
         #[arg(long, value_name = "N", requires = "from")]
         node: Option<u64>,
-        /// If the majority is gone for good: make the survivor a new group with this name, and say what may
+        /// If the majority is lost permanently: make the survivor a new group with this name, and say what may
         /// be missing. The other members must never come back.
         #[arg(long, value_name = "GROUP", conflicts_with = "from")]
         alone: Option<String>,
-        /// URL where the survivor is reached. Only needed if its directory does not have it.
+        /// URL of the survivor. Only needed if it is not stored in its directory.
         #[arg(long, value_name = "URL", requires = "alone")]
         address: Option<String>,
     },

@@ -54,7 +54,7 @@ pub struct BundleArgs {
     #[arg(long)]
     pub force: bool,
 
-    /// The newest release of Kubernetes. It and the two before it qualify, whatever the product file says.
+    /// The newest release of Kubernetes. It and the two before it qualify, regardless of the product file.
     #[arg(long, value_name = "vX.Y")]
     pub latest: Option<Minor>,
 

@@ -10,12 +10,12 @@ use super::clusters::ClusterArgs;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Exit status:
-  0  nothing is left, or --dry-run has shown it
+  0  nothing is left, or --dry-run was given
   1  something is still there: it was not confirmed, is in use, or could not be removed
   3  the input is wrong
   4  a cluster cannot be reached")]
 pub struct CleanArgs {
-    /// The run file whose clusters are cleaned.
+    /// Clean the clusters of this run file.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context"])]
     pub file: Option<PathBuf>,
 
@@ -27,16 +27,16 @@ pub struct CleanArgs {
     #[arg(long, conflicts_with_all = ["yes", "force"])]
     pub dry_run: bool,
 
-    /// Do not ask. Without a terminal, nothing is removed unless this is given.
+    /// Do not ask for confirmation. Without a terminal, nothing is removed unless this is given.
     #[arg(short, long)]
     pub yes: bool,
 
-    /// Also remove what a program called e2e.test has made outside of the namespaces of specs, such as webhooks and
-    /// priority classes. Kubernetes' suite has this name, but so may the tests of other projects.
+    /// Also remove objects that a program called e2e.test created outside the namespaces of specs, such as webhooks
+    /// and priority classes. Kubernetes' suite has this name, but other projects' tests may have it too.
     #[arg(long)]
     pub by_name: bool,
 
-    /// Also remove what a run may be using that is still going on.
+    /// Also remove objects that an active run may still be using.
     #[arg(long)]
     pub force: bool,
 

@@ -7,12 +7,12 @@ use clap::Args;
 /// The clusters to use.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ClusterArgs {
-    /// The kubeconfig of a cluster. Several flags name several clusters. Default: $KUBECONFIG, or else
+    /// The kubeconfig of a cluster. Can be repeated. Default: $KUBECONFIG, or else
     /// ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Vec<PathBuf>,
 
-    /// A context in the kubeconfig. Several flags name several clusters. Default: the current context.
+    /// A context in the kubeconfig. Can be repeated. Default: the current context.
     #[arg(long, value_name = "NAME")]
     pub context: Vec<String>,
 }

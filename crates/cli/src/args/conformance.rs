@@ -23,12 +23,12 @@ pub struct VerifyArgs {
     pub paths: Vec<PathBuf>,
 
     /// The release to verify for. Default: the release in the directory's name, or else in the log. A patch
-    /// release (vX.Y.Z) is used if the log does not have that of the suite.
+    /// release (vX.Y.Z) is used if the log does not name the suite's version.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Release>,
 
     /// The newest release of Kubernetes, which decides what still qualifies. Default: what --online finds, or
-    /// else the newest release that is built in.
+    /// else the newest built-in release.
     #[arg(long, value_name = "vX.Y")]
     pub latest: Option<Minor>,
 
@@ -107,20 +107,20 @@ pub enum ConformanceCommand {
     Releases(ReleasesArgs),
     /// List the tests that a release requires, each with the release that promoted it.
     ///
-    /// Without a list, this is the newest release that is built in.
+    /// Without a list, this uses the newest built-in release.
     List(ListsArgs),
     /// Compare two lists, the older one first: added, removed, and renamed tests, by SIG.
     Diff(ListsArgs),
     /// Count the tests of a list by SIG, Serial, Slow, Disruptive, and LinuxOnly, with their expected time.
     ///
-    /// Without a list, this is the newest release that is built in.
+    /// Without a list, this uses the newest built-in release.
     Stats(StatsArgs),
 }
 
 /// `multibeam conformance releases`
 #[derive(Args, Debug)]
 pub struct ReleasesArgs {
-    /// The newest release of Kubernetes. Default: the newest release that is built in.
+    /// The newest release of Kubernetes. Default: the newest built-in release.
     #[arg(long, value_name = "vX.Y")]
     pub latest: Option<Minor>,
 

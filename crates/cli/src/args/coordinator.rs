@@ -18,7 +18,7 @@ pub struct CoordinatorArgs {
     /// URL of an aggregator. Can be repeated: name all members of a group, so that any of them can fail.
     #[arg(long, value_name = "URL", default_value = "https://localhost:7401")]
     pub aggregator: Vec<String>,
-    /// Name in the ledger and in messages. Default: its address and host name.
+    /// Name of this coordinator in the ledger and in messages. Default: its address and host name.
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     /// Address for /live, /ready, and /metrics. Only the active coordinator is ready. Default: they are not

@@ -13,11 +13,11 @@ use super::clusters::ClusterArgs;
 Exit status:
   0  ready: nothing was found, or only warnings
   1  not ready: there is at least one error
-  2  the images were not all tried, because of Ctrl-C
+  2  stopped with Ctrl-C before all images were tried
   3  the input is wrong
   4  a cluster cannot be reached")]
 pub struct DoctorArgs {
-    /// The run file whose clusters are looked at.
+    /// Check the clusters of this run file.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context"])]
     pub file: Option<PathBuf>,
 
@@ -25,21 +25,21 @@ pub struct DoctorArgs {
     #[command(flatten)]
     pub clusters: ClusterArgs,
 
-    /// The release of the suite. It must be that of the cluster.
+    /// The release of the suite. It must match the cluster's release.
     #[arg(long, value_name = "vX.Y.Z")]
     pub release: Option<Release>,
 
     /// Also check whether every node can pull the images that specs need. This starts a small pod for each. The
-    /// suites of the run file say which images, or else that of each cluster's release.
+    /// images are those of the run file's suites, or else of the suite for each cluster's release.
     #[arg(long)]
     pub pull: bool,
 
-    /// A mirror with the suite and its images, or an archive or folder with the suite.
+    /// A mirror with the suite and its images, or an archive or directory with the suite.
     #[arg(long, value_name = "REGISTRY|PATH", requires = "pull")]
     #[arg(conflicts_with_all = ["file", "image", "images", "suite"])]
     pub registry: Option<String>,
 
-    /// An image to pull. Several flags name several images.
+    /// An image to pull. Can be repeated.
     #[arg(long, value_name = "NAME", requires = "pull")]
     pub image: Vec<String>,
 

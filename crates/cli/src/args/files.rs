@@ -19,7 +19,7 @@ pub enum Example {
     Full,
     /// A run file with one target and one cluster.
     Minimal,
-    /// A run file for several versions, CNIs, and modes of kube-proxy.
+    /// A run file for several versions, CNIs, and kube-proxy modes.
     Matrix,
     /// A run file for all releases of Kubernetes that can be certified.
     Certification,

@@ -9,7 +9,7 @@ use super::location::RunLocation;
 /// `multibeam history`
 #[derive(Args, Debug)]
 pub struct HistoryArgs {
-    /// Use the durations of this run file's results directory, as `plan` and `run` do.
+    /// Use the durations in this run file's results directory, as `plan` and `run` do.
     #[arg(short, long, value_name = "FILE", global = true)]
     pub file: Option<PathBuf>,
     /// What to do with the durations.

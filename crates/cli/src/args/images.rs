@@ -17,12 +17,12 @@ pub struct ImagesArgs {
 pub enum ImagesCommand {
     /// List the images that the specs of a suite use.
     ///
-    /// A suite names its images for all of its specs together, so the list is the same for every selection.
+    /// A suite has one list of images for all of its specs, so it is the same for every selection.
     List(ImagesListArgs),
-    /// Copy the images of a suite to another registry, a folder, or an archive, for all architectures.
+    /// Copy the images of a suite to another registry, a directory, or an archive, for all architectures.
     ///
-    /// The conformance image is copied as well. What is there already is not sent again, so the same command
-    /// goes on where it stopped.
+    /// The conformance image is copied as well. Nothing is sent twice, so an interrupted command that is run again
+    /// continues where it stopped.
     Mirror(ImagesMirrorArgs),
 }
 
@@ -33,15 +33,15 @@ pub struct ImagesOf {
     #[arg(long, value_name = "FILE")]
     pub suite: Option<PathBuf>,
 
-    /// The release of Kubernetes. Its suite is downloaded, unless it is there from an earlier time.
+    /// The release of Kubernetes. Its suite is downloaded, unless it is cached.
     #[arg(long, value_name = "vX.Y.Z", conflicts_with = "suite")]
     pub release: Option<String>,
 
-    /// Where the conformance image of --release is: a registry, an archive, or a folder.
+    /// Where the conformance image of --release is: a registry, an archive, or a directory.
     #[arg(long, value_name = "REGISTRY|PATH", default_value = "registry.k8s.io")]
     pub registry: String,
 
-    /// Only those images of the suite that conformance specs use.
+    /// Include only the images that conformance specs use.
     #[arg(long)]
     pub conformance: bool,
 }
@@ -62,17 +62,17 @@ pub struct ImagesListArgs {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Exit status:
-  0  all images are there
+  0  all images are at the destination
   1  at least one image could not be copied
   3  the input is wrong, and nothing was copied
   4  the environment failed
 
 Examples:
   multibeam images mirror --release v1.36.2 registry.example.com/k8s
-  multibeam images mirror --release v1.36.2 images.tar                     # where there is a network
-  multibeam images mirror --from images.tar registry.example.com/k8s       # where there is none")]
+  multibeam images mirror --release v1.36.2 images.tar                # with internet access
+  multibeam images mirror --from images.tar registry.example.com/k8s  # without it")]
 pub struct ImagesMirrorArgs {
-    /// Where to copy them: a registry, a folder such as ./images, or an archive that ends with .tar.
+    /// Where to copy them: a registry, a directory such as ./images, or an archive whose name ends in .tar.
     #[arg(value_name = "TO")]
     pub to: String,
 
@@ -84,11 +84,11 @@ pub struct ImagesMirrorArgs {
     #[command(flatten)]
     pub of: ImagesOf,
 
-    /// Take the images from this folder or archive instead of their registries. Default: all that it has.
+    /// Take the images from this directory or archive instead of their registries. Default: all images in it.
     #[arg(long, value_name = "PATH")]
     pub from: Option<PathBuf>,
 
-    /// Copy only what is for this platform, such as linux/amd64. Can be repeated. Default: all platforms.
+    /// Copy images only for this platform, such as linux/amd64. Can be repeated. Default: all platforms.
     #[arg(long, value_name = "OS/ARCH")]
     pub platform: Vec<String>,
 

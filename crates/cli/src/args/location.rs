@@ -8,7 +8,7 @@ use multibeam_runfile::DEFAULT_RESULTS_DIR;
 /// Where the run is: in a results directory, or at a coordinator.
 #[derive(Args, Clone, Debug, Default)]
 pub struct RunLocation {
-    /// Directory with the results of runs. Default: results or, if there is none, that of run.yaml.
+    /// Directory with the results of runs. Default: ./results if it exists, or else `results.dir` in run.yaml.
     #[arg(long, value_name = "DIR", env = "MULTIBEAM_RESULTS")]
     pub results: Option<PathBuf>,
 

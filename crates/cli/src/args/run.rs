@@ -89,15 +89,15 @@ pub struct RunArgs {
           conflicts_with_all = INSTEAD_OF_A_FILE)]
     pub resume: Option<Option<String>>,
 
-    /// With --resume: also resume a run that was cancelled. Specs that the cancel interrupted stay failed.
+    /// With --resume: also resume a run that was cancelled. Interrupted specs stay failed.
     #[arg(long, requires = "resume")]
     pub force: bool,
 
-    /// Start a new run with only the specs that failed in this run. It cannot lead to a certificate.
+    /// Start a new run with only the specs that failed in this run. It cannot be used for certification.
     #[arg(long, value_name = "RUN", conflicts_with = "file", conflicts_with_all = INSTEAD_OF_A_FILE)]
     pub rerun_failed: Option<String>,
 
-    /// With --rerun-failed: only the specs with this text in their names.
+    /// With --rerun-failed: run only specs whose name contains this text.
     #[arg(long, value_name = "TEXT", requires = "rerun_failed", allow_hyphen_values = true)]
     pub spec: Option<String>,
 
@@ -109,11 +109,11 @@ pub struct RunArgs {
     #[command(flatten)]
     pub pods: PodArgs,
 
-    /// Start the run and exit. It goes on in the background of this machine or, with --endpoint, there.
+    /// Start the run and exit. It continues in the background or, with --endpoint, on the coordinator.
     #[arg(long)]
     pub detach: bool,
 
-    /// Also show the run in a browser while it goes on. ADDR is a loopback address. Default: any free port.
+    /// Also show the run live in a browser. ADDR is a loopback address. Default: any free port.
     #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = ANY_PORT)]
     pub web: Option<std::net::SocketAddr>,
 

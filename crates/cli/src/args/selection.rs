@@ -23,8 +23,8 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "FILE|RELEASE")]
     pub suite: Option<String>,
 
-    /// A mirror of Kubernetes' images, such as localhost:5000/k8s, for the suite and for its specs. Or only for
-    /// the suite: an image archive, or a directory with e2e.test and kubectl. Default: registry.k8s.io.
+    /// A mirror of Kubernetes' images, such as localhost:5000/k8s, for the suite and its specs. An image
+    /// archive, or a directory with e2e.test and kubectl, provides only the suite. Default: registry.k8s.io.
     #[arg(long, value_name = "REGISTRY")]
     pub registry: Option<String>,
 
@@ -42,7 +42,7 @@ pub struct SelectionArgs {
           value_parser = clap::value_parser!(u32).range(1..=256))]
     pub processes: Option<u32>,
 
-    /// Write these settings to a run file, for the next time.
+    /// Save these settings as a run file.
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
 }

@@ -27,10 +27,10 @@ pub struct WorkerArgs {
     /// Directory for the output of suite processes. Default: worker-NAME.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
-    /// Delete the output of a run this many days after its end. 0 keeps it forever.
+    /// Delete the output of a run this many days after it ends. 0 keeps it forever.
     #[arg(long, value_name = "DAYS", default_value_t = 30)]
     pub keep_days: u32,
-    /// Above this many GiB, delete the output of the oldest runs. 0 keeps everything.
+    /// Delete the output of the oldest runs when the total exceeds this many GiB. 0 keeps everything.
     #[arg(long, value_name = "GIB", default_value_t = 10)]
     pub keep_gib: u32,
     /// URL of a coordinator. Can be repeated: give the active one and all standbys.
@@ -39,16 +39,16 @@ pub struct WorkerArgs {
     /// URL of an aggregator. Can be repeated: name all members of a group, so that any of them can fail.
     #[arg(long, value_name = "URL", default_value = "https://localhost:7401")]
     pub aggregator: Vec<String>,
-    /// Instead of connecting to them, wait for `multibeam run` to connect to this port of the loopback
-    /// interface. For pods: whoever can connect there decides what the worker runs.
+    /// Instead of connecting to services, wait for `multibeam run` to connect to this loopback port. Meant for
+    /// pods: anyone who can connect to the port decides what the worker runs.
     #[arg(long, value_name = "PORT", conflicts_with_all = ["coordinator", "aggregator", "plaintext"])]
     pub accept: Option<u16>,
-    /// With --accept: end after so many seconds without a connection.
+    /// With --accept: exit after this many seconds without a connection.
     #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "accept",
           value_parser = clap::value_parser!(u64).range(30..))]
     pub patience: u64,
-    /// With --accept: the worker's pod, as NAMESPACE/NAME. When no worker pod of the namespace is needed any
-    /// more, the namespace is deleted.
+    /// With --accept: the worker's pod, as NAMESPACE/NAME. The namespace is deleted once none of its
+    /// worker pods is needed.
     #[arg(long, value_name = "POD", env = "MULTIBEAM_POD", requires_all = ["accept", "service_account"])]
     pub pod: Option<String>,
     /// Directory with the token of the pod's service account, to use instead of a kubeconfig.

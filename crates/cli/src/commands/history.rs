@@ -81,7 +81,7 @@ fn summary(found: &Imported, new: &History) -> String {
     let unknown = unknown(new);
     if unknown > 0 {
         text += &format!(
-            "; no built-in list of conformance tests has {unknown} of them, so they are only used for other suites"
+            "; {unknown} not in any built-in list of conformance tests (used only for other suites)"
         );
     }
     text

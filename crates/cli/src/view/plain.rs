@@ -86,7 +86,7 @@ impl<W: Write> PlainView<W> {
 impl<W: Write + Send> View for PlainView<W> {
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
         let Some(event) = event else {
-            let text = format!("following run {} of {}", status.run, status.name);
+            let text = format!("following run {} ({})", status.run, status.name);
             self.note(&text)?;
             return queued(status).map_or(Ok(()), |text| self.note(&text));
         };

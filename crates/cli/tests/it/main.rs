@@ -11,6 +11,7 @@ mod deploy;
 mod fixtures;
 mod formats;
 mod grid;
+mod help;
 mod images;
 mod limits;
 mod offline;

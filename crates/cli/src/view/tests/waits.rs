@@ -13,7 +13,7 @@ fn a_wait_is_told_line_by_line_and_to_who_comes_later() {
     let mut out = Vec::new();
     PlainView::new(&mut out, Style::PLAIN).update(&story.status(), None).unwrap();
     let text = String::from_utf8(out).unwrap();
-    assert_eq!(text, format!("following run 20260101-000000-ab12 of nightly\n{waits}"));
+    assert_eq!(text, format!("following run 20260101-000000-ab12 (nightly)\n{waits}"));
     story.at(9.0).tell(What::Dequeued);
     assert!(plain(&story).ends_with("[    9.0s] no longer queued: its clusters are free\n"));
 }
