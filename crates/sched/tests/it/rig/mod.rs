@@ -295,6 +295,13 @@ impl Rig {
         }
     }
 
+    /// How long the attempt that a process runs should still take, as forecasts are told.
+    pub(crate) fn time_left(&self, id: &str) -> Duration {
+        let all = self.sched.processes(self.now).expect("the processes are known");
+        let found = all.into_iter().find(|it| it.process == process(id));
+        found.and_then(|it| it.running).expect("it runs an attempt").1
+    }
+
     /// Ignores the outputs so far.
     pub(crate) fn skip(&mut self) {
         self.out.clear();
