@@ -4,10 +4,12 @@
 //!
 //! The source is read as tokens. A file uses another one if it names a path into it: `crate::terminal::clean`
 //! is in `terminal/mod.rs`, which may re-export it from `terminal/text.rs`. Tests may use everything.
+//!
+//! The length of files is checked here too, for all crates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 
@@ -68,6 +70,12 @@ const ROOMS: &[(&str, &[&str])] = &[
     ),
 ];
 
+/// The most lines of a file with shipped code.
+const MOST_LINES: usize = 400;
+
+/// Tables of data, which may be longer.
+const TABLES: &[&str] = &["ginkgo/src/order/shuffle/state.rs"];
+
 /// The path of a module, from the root of the crate.
 type Module = Vec<String>;
 
@@ -116,6 +124,43 @@ fn a_planted_cycle_is_found() {
     }
 }
 
+#[test]
+fn no_file_of_shipped_code_is_too_long() {
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let entries = |directory: &Path| {
+        fs::read_dir(directory).into_iter().flatten().map(|entry| entry.unwrap().path())
+    };
+    let mut roots = Vec::new();
+    for source in entries(crates).map(|one| one.join("src")) {
+        roots.extend([source.join("lib.rs"), source.join("main.rs")]);
+        roots.extend(entries(&source.join("bin")));
+    }
+    let files = roots.iter().filter(|root| root.is_file()).flat_map(|root| modules(root));
+    let long = files.filter_map(|(_, file, text)| {
+        let name = file.strip_prefix(crates).unwrap().display().to_string();
+        (text.lines().count() > MOST_LINES).then_some(name)
+    });
+    let mut long: Vec<String> = long.collect();
+    long.sort();
+    assert_eq!(long, TABLES, "split files with more than {MOST_LINES} lines by topic");
+}
+
+/// The modules of a crate outside of tests, each with its file and source.
+fn modules(root: &Path) -> Vec<(Module, PathBuf, String)> {
+    let mut found = Vec::new();
+    let mut open = vec![(Module::new(), root.to_owned(), root.parent().unwrap().to_owned())];
+    while let Some((module, file, below)) = open.pop() {
+        let text = fs::read_to_string(&file).unwrap();
+        for child in children(&tokens(&text)) {
+            let (alone, folder) = (below.join(format!("{child}.rs")), below.join(&child));
+            let file = if alone.is_file() { alone } else { folder.join("mod.rs") };
+            open.push(([&module[..], &[child]].concat(), file, folder));
+        }
+        found.push((module, file, text));
+    }
+    found
+}
+
 /// The source of each module outside of tests.
 struct Sources(BTreeMap<Module, String>);
 
@@ -123,18 +168,9 @@ struct Sources(BTreeMap<Module, String>);
 
 impl Sources {
     fn of_the_program() -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/src");
-        let mut sources = BTreeMap::new();
-        let mut open = vec![(Module::new(), root.join("lib.rs"), root)];
-        while let Some((module, file, below)) = open.pop() {
-            let text = fs::read_to_string(&file).unwrap();
-            for child in children(&tokens(&text)) {
-                let (alone, folder) = (below.join(format!("{child}.rs")), below.join(&child));
-                let file = if alone.is_file() { alone } else { folder.join("mod.rs") };
-                open.push(([&module[..], &[child]].concat(), file, folder));
-            }
-            sources.insert(module, text);
-        }
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/src/lib.rs");
+        let sources: BTreeMap<Module, String> =
+            modules(&root).into_iter().map(|(module, _, text)| (module, text)).collect();
         assert!(sources.len() > 80, "{} files", sources.len());
         Self(sources)
     }
