@@ -62,6 +62,8 @@ pub struct Evidence {
     pub files: Vec<ListedFile>,
     /// junit_01.xml, with its actual name.
     pub junit: Option<(String, Result<Junit, JunitError>)>,
+    /// The JUnit files after the first one. Only [`input::results`](crate::input::results) reads them.
+    pub more_junit: Vec<(String, Result<Junit, JunitError>)>,
     /// e2e.log, with its actual name.
     pub log: Option<(String, Result<Log, LogError>)>,
     /// PRODUCT.yaml, with its actual name.
@@ -84,6 +86,7 @@ impl Evidence {
             folder: None,
             files: Vec::new(),
             junit: None,
+            more_junit: Vec::new(),
             log: None,
             product: None,
             readme: None,

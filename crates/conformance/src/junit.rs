@@ -45,6 +45,8 @@ pub enum CaseState {
 pub struct Case {
     /// The `name`, with its entities replaced.
     pub name: String,
+    /// The `classname`, or else the name of its suite. Only a tolerant reader fills it in.
+    pub class: String,
     /// The line of its tag, from 1.
     pub line: u64,
     /// How it ended.
@@ -105,6 +107,8 @@ pub struct JunitReader<R> {
     cases: u64,
     /// Whether a suite may be the root, or lie in another one.
     is_tolerant: bool,
+    /// The name of the suite that began last.
+    suite: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,7 +126,8 @@ impl<R: Read> JunitReader<R> {
     /// A reader that starts at the first byte of a file.
     pub fn new(input: R) -> Self {
         let xml = Xml::new(input);
-        Self { xml, open: Vec::new(), case: None, cases: 0, is_tolerant: false }
+        let suite = String::new();
+        Self { xml, open: Vec::new(), case: None, cases: 0, is_tolerant: false, suite }
     }
 
     /// The same for files that the bot never sees: a suite may also be the root, or lie in another one.
@@ -212,7 +217,13 @@ impl<R: Read> JunitReader<R> {
             (Some(Element::Suite), "testcase") => {
                 let (name, time) = (text("name"), text("time"));
                 let (state, message) = (CaseState::Passed, String::new());
-                self.case = Some(Case { name, line, state, time, message, printed: None });
+                let class = match tag.text("classname") {
+                    _ if !self.is_tolerant => "",
+                    "" => self.suite.as_str(),
+                    class => class,
+                };
+                let class = class[..class.floor_char_boundary(MESSAGE)].to_owned();
+                self.case = Some(Case { name, class, line, state, time, message, printed: None });
                 (Element::Case, None)
             }
             (Some(Element::Case), name) => {
@@ -226,6 +237,9 @@ impl<R: Read> JunitReader<R> {
             }
             _ => (Element::Other, None),
         };
+        if element == Element::Suite {
+            self.suite = text("name");
+        }
         self.open.push(element);
         Ok(item)
     }

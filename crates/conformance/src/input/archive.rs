@@ -8,7 +8,7 @@ use std::path::{Component, Path};
 use flate2::read::MultiGzDecoder;
 use tar::{Archive, Entry, EntryType};
 
-use super::collector::Collector;
+use super::collector::{Collector, Reading};
 use super::{EntryFault, InputError};
 use crate::Evidence;
 use crate::evidence::FileKind;
@@ -46,37 +46,48 @@ impl Compression {
 }
 
 /// Reads an archive. Returns `None` if the stream does not begin like one.
-pub(super) fn read(mut input: impl Read, shown: &str) -> Result<Option<Vec<Evidence>>, InputError> {
+pub(super) fn read(
+    mut input: impl Read,
+    shown: &str,
+    reading: Reading,
+) -> Result<Option<Vec<Evidence>>, InputError> {
     let mut head = Vec::new();
     let io = |source| InputError::Io { path: shown.to_owned(), source };
     input.by_ref().take(HEAD).read_to_end(&mut head).map_err(io)?;
     let Some(compression) = Compression::of(&head) else { return Ok(None) };
-    members(io::Cursor::new(head).chain(input), compression, shown).map(Some)
+    members(io::Cursor::new(head).chain(input), compression, shown, reading).map(Some)
 }
 
 fn members(
     input: impl Read,
     compression: Compression,
     shown: &str,
+    reading: Reading,
 ) -> Result<Vec<Evidence>, InputError> {
     let passed = CompressedBytes::default();
     let compressed = Metered::new(input, passed.clone());
     match compression {
         // A plain archive is not decompressed, so the ratio is always 1.
-        Compression::None => walk(Guard::new(compressed, passed), shown),
-        Compression::Gzip => walk(Guard::new(MultiGzDecoder::new(compressed), passed), shown),
+        Compression::None => walk(Guard::new(compressed, passed), shown, reading),
+        Compression::Gzip => {
+            walk(Guard::new(MultiGzDecoder::new(compressed), passed), shown, reading)
+        }
         Compression::Zstd => {
             let broken = |source| InputError::Archive { path: shown.to_owned(), source };
             let mut decoder = zstd::Decoder::new(compressed).map_err(broken)?;
             decoder.window_log_max(ZSTD_WINDOW).map_err(broken)?;
-            walk(Guard::new(decoder, passed), shown)
+            walk(Guard::new(decoder, passed), shown, reading)
         }
     }
 }
 
-fn walk<R: Read>(guard: Guard<R>, shown: &str) -> Result<Vec<Evidence>, InputError> {
+fn walk<R: Read>(
+    guard: Guard<R>,
+    shown: &str,
+    reading: Reading,
+) -> Result<Vec<Evidence>, InputError> {
     let budget = guard.budget();
-    let mut collector = Collector::new(shown.to_owned());
+    let mut collector = Collector::new(shown.to_owned(), reading);
     let mut archive = Archive::new(guard);
     let broken = |source| explain(source, shown);
     let mut entries = archive.entries().map_err(broken)?;

@@ -24,10 +24,20 @@ enum Role {
     Required,
 }
 
+/// Which JUnit files are read, and how.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reading {
+    /// One in each place, and only if the bot can read it.
+    AsTheBot,
+    /// All of them, by the rules of Prow.
+    AllResults,
+}
+
 /// The places that have been found so far.
 pub(super) struct Collector {
     /// The directory or archive that the user named.
     root: String,
+    reading: Reading,
     places: BTreeMap<String, Evidence>,
     entries: usize,
     /// Bytes of all paths so far.
@@ -75,8 +85,8 @@ impl Role {
 // === impl Collector ===
 
 impl Collector {
-    pub(super) fn new(root: String) -> Self {
-        Self { root, places: BTreeMap::new(), entries: 0, paths: 0 }
+    pub(super) fn new(root: String, reading: Reading) -> Self {
+        Self { root, reading, places: BTreeMap::new(), entries: 0, paths: 0 }
     }
 
     /// Adds anything but a directory; `path` is relative to the root, with slashes. `open` is called only for
@@ -94,7 +104,10 @@ impl Collector {
             return Err(self.limit(format!("more than {PATHS} bytes of paths")));
         }
         let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let role = Role::of(name).filter(|_| kind == FileKind::File);
+        let reading = self.reading;
+        let of_bazel =
+            (reading == Reading::AllResults && name == "test.xml").then_some(Role::Junit);
+        let role = Role::of(name).or(of_bazel).filter(|_| kind == FileKind::File);
         let evidence = self.place(directory);
         evidence.files.push(ListedFile { name: name.to_owned(), kind, size });
         let Some(role) = role else { return Ok(()) };
@@ -102,13 +115,14 @@ impl Collector {
         match name_of(evidence, role) {
             // Only in an archive. Unpacking it could give another file than the one that is read here.
             Some(taken) if taken == name => return Err(InputError::Again { path: shown }),
+            Some(_) if role == Role::Junit && reading == Reading::AllResults => {}
             // A run in shards writes several JUnit files, and names may differ only by case. The file with
             // exactly the name for submissions is used, or else the first one.
             Some(_) if name != role.name() => return Ok(()),
             _ => {}
         }
         let input = open().map_err(|source| InputError::Io { path: shown, source })?;
-        fill(evidence, role, name, input)
+        fill(evidence, role, name, input, reading)
     }
 
     /// Counts a directory or any other entry, up to the limit.
@@ -131,6 +145,7 @@ impl Collector {
         size: u64,
         input: impl Read,
     ) -> Result<(), InputError> {
+        let reading = self.reading;
         let evidence = self.place("");
         let path = evidence.path(name);
         let Some(role) = Role::of_bare(name) else { return Err(InputError::Unknown { path }) };
@@ -138,7 +153,7 @@ impl Collector {
             return Err(InputError::Twice { path, what: role.name() });
         }
         evidence.files.push(ListedFile { name: name.to_owned(), kind: FileKind::File, size });
-        fill(evidence, role, name, input)
+        fill(evidence, role, name, input, reading)
     }
 
     fn place(&mut self, directory: &str) -> &mut Evidence {
@@ -255,11 +270,17 @@ fn fill(
     role: Role,
     name: &str,
     input: impl Read,
+    reading: Reading,
 ) -> Result<(), InputError> {
     let path = evidence.path(name);
     let io = |source| InputError::Io { path: path.clone(), source };
     let name = name.to_owned();
     match role {
+        Role::Junit if reading == Reading::AllResults => match Junit::tolerant(input) {
+            Err(JunitError::Read(source)) => return Err(io(source)),
+            read if evidence.junit.is_some() => evidence.more_junit.push((name, read)),
+            read => evidence.junit = Some((name, read)),
+        },
         Role::Junit => match Junit::read(input) {
             Err(JunitError::Read(source)) => return Err(io(source)),
             read => evidence.junit = Some((name, read)),

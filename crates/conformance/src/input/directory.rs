@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use super::InputError;
-use super::collector::Collector;
+use super::collector::{Collector, Reading};
 use crate::Evidence;
 use crate::evidence::FileKind;
 use crate::limits::TREE_DEPTH;
@@ -13,11 +13,11 @@ use crate::limits::TREE_DEPTH;
 const PASSED_OVER: [&str; 1] = [".git"];
 
 /// Reads a directory tree. Links are listed, but never followed.
-pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
+pub(super) fn read(root: &Path, reading: Reading) -> Result<Vec<Evidence>, InputError> {
     let shown = root.display().to_string();
     let shown = shown.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&shown);
     let absolute = fs::canonicalize(root).map_err(|source| io(root, source))?;
-    let mut collector = Collector::new(shown.to_owned());
+    let mut collector = Collector::new(shown.to_owned(), reading);
     walk(root, "", 0, &mut collector)?;
     collector.finish(&absolute)
 }

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 pub use error::{EntryFault, InputError};
 
 use crate::Evidence;
-use collector::Collector;
+use collector::{Collector, Reading};
 
 /// Reads all paths, and returns the evidence for each place, in the order of the paths. Single files in the
 /// same directory are one place. If several paths lead to the same place, it is returned only for the first.
@@ -26,6 +26,19 @@ use collector::Collector;
 /// # Errors
 /// If a path cannot be read, is of an unknown kind, or has nothing to verify.
 pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
+    read(paths, Reading::AsTheBot)
+}
+
+/// Reads results that are to be shown, and not verified: all JUnit files of each place, also those of a shape
+/// that the bot refuses.
+///
+/// # Errors
+/// As [`collect`].
+pub fn results(path: &Path) -> Result<Vec<Evidence>, InputError> {
+    read(&[path.to_owned()], Reading::AllResults)
+}
+
+fn read(paths: &[PathBuf], reading: Reading) -> Result<Vec<Evidence>, InputError> {
     let mut all = Vec::new();
     let mut known = BTreeSet::new();
     let mut add = |found: Vec<Evidence>| {
@@ -37,11 +50,11 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
         let io = |source| InputError::Io { path: path.display().to_string(), source };
         let metadata = fs::metadata(path).map_err(io)?;
         if metadata.is_dir() {
-            add(directory::read(path)?);
+            add(directory::read(path, reading)?);
         } else if !metadata.is_file() {
             return Err(InputError::Special { path: path.display().to_string() });
         } else if let Some(mut found) =
-            archive(File::open(path).map_err(io)?, &path.display().to_string())?
+            archive::read(File::open(path).map_err(io)?, &path.display().to_string(), reading)?
         {
             let file = fs::canonicalize(path).map_err(io)?;
             for evidence in &mut found {
@@ -59,7 +72,7 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
     }
     for (_, files) in bare {
         let shown = files.first().and_then(|file| file.parent()).unwrap_or(Path::new(""));
-        all.push(bare_files(shown, &files)?);
+        all.push(bare_files(shown, &files, reading)?);
     }
     Ok(all)
 }
@@ -70,13 +83,13 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
 /// # Errors
 /// If it is damaged, refused, or has nothing to verify.
 pub fn archive(input: impl Read, shown: &str) -> Result<Option<Vec<Evidence>>, InputError> {
-    archive::read(input, shown)
+    archive::read(input, shown, Reading::AsTheBot)
 }
 
 /// Reads files that were named one by one.
-fn bare_files(parent: &Path, files: &[&PathBuf]) -> Result<Evidence, InputError> {
+fn bare_files(parent: &Path, files: &[&PathBuf], reading: Reading) -> Result<Evidence, InputError> {
     let here = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-    let mut collector = Collector::new(here.display().to_string());
+    let mut collector = Collector::new(here.display().to_string(), reading);
     for path in files {
         let shown = path.display().to_string();
         let io = |source| InputError::Io { path: shown.clone(), source };

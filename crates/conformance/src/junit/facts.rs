@@ -49,7 +49,15 @@ impl Junit {
     /// # Errors
     /// If the bot cannot read the file.
     pub fn read(input: impl Read) -> Result<Self, JunitError> {
-        let mut reader = JunitReader::new(input);
+        Self::of(JunitReader::new(input))
+    }
+
+    /// Reads a file that the bot never sees, and keeps all of its cases.
+    pub(crate) fn tolerant(input: impl Read) -> Result<Self, JunitError> {
+        Self::of(JunitReader::tolerant(input))
+    }
+
+    fn of(mut reader: JunitReader<impl Read>) -> Result<Self, JunitError> {
         let mut junit = Self::default();
         let mut kept = 0;
         while let Some(item) = reader.next_item()? {
@@ -75,8 +83,8 @@ impl Junit {
                     if let Some(suite) = junit.suites.last_mut() {
                         suite.count(&case);
                     }
-                    if case.state.ran() || case.is_conformance() {
-                        kept += case.name.len() + case.message.len();
+                    if reader.is_tolerant || case.state.ran() || case.is_conformance() {
+                        kept += case.name.len() + case.class.len() + case.message.len();
                         too_many_bytes(kept, case.line)?;
                         junit.cases.push(case);
                     }

@@ -63,6 +63,7 @@ fn names_escaped_twice_are_read_as_the_bot_reads_them() {
         let case = Case {
             printed: None,
             name: name.into(),
+            class: String::new(),
             line: 1,
             state: CaseState::Passed,
             time: String::new(),

@@ -32,7 +32,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn read(bytes: &[u8]) -> Result<Vec<Evidence>, InputError> {
-    super::read(bytes, "a.tar").map(|found| found.expect("an archive"))
+    super::read(bytes, "a.tar", super::Reading::AsTheBot).map(|found| found.expect("an archive"))
 }
 
 fn fault(kind: EntryType, path: &str, link: &str) -> EntryFault {
