@@ -285,7 +285,10 @@ impl RunJsonError {
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Json(_) | Self::Format { .. } => "is it from another version of multibeam?",
+            Self::Json(_) => {
+                "the file is damaged; `multibeam results` writes the files of a run again"
+            }
+            Self::Format { .. } => "is it from another version of multibeam?",
             Self::Directory { .. } => "only files in the directory of the run are read",
         }
     }
@@ -299,7 +302,19 @@ impl RunJson {
     /// # Errors
     /// When it is not valid, has another format, or names a directory outside of the run's.
     pub fn read(bytes: &[u8]) -> Result<Self, RunJsonError> {
-        let summary: Self = serde_json::from_slice(bytes)?;
+        #[derive(Deserialize)]
+        struct Head {
+            format: u32,
+        }
+        let summary: Self = serde_json::from_slice(bytes).map_err(|error| {
+            // Another format may have other keys.
+            match serde_json::from_slice(bytes) {
+                Ok(Head { format: found }) if found != RUN_JSON_FORMAT => {
+                    RunJsonError::Format { found }
+                }
+                _ => RunJsonError::Json(error),
+            }
+        })?;
         if summary.format != RUN_JSON_FORMAT {
             return Err(RunJsonError::Format { found: summary.format });
         }
@@ -334,4 +349,18 @@ impl TargetJson {
 pub fn timestamp(time: &GoTime) -> Timestamp {
     let (seconds, nanos) = time.to_unix();
     Timestamp(seconds.saturating_mul(1_000_000_000).saturating_add(i64::from(nanos)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_format_is_blamed_on_another_version() {
+        let hint = |text: &str| RunJson::read(text.as_bytes()).unwrap_err().hint();
+        assert!(hint(r#"{"format":2}"#).contains("another version"));
+        for damaged in ["", "{", r#"{"format":1}"#] {
+            assert!(hint(damaged).contains("damaged"), "{damaged}");
+        }
+    }
 }
