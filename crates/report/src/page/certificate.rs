@@ -1,34 +1,47 @@
 //! Whether the results prove conformance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visible};
 
 use super::Links;
-use super::words::list;
-use crate::input::{Answer, Certificate, Problem, Run};
+use super::words::{count, list};
+use crate::input::{Answer, Certificate, Problem, Run, Target};
+
+const NOT_YET: &str = "Not yet. The run has not ended.";
+const NOT_ENOUGH: &str = "These results are not enough to decide.";
 
 /// So many mistakes of a kind are listed.
 const MOST_FINDINGS: usize = 100;
 
+/// The tag of conformance tests.
+const CONFORMANCE: &str = "[Conformance]";
+
+/// What a target proves.
+struct Proof<'a> {
+    name: &'a str,
+    certificate: &'a Certificate,
+    /// `None` while it has not ended and nothing has failed.
+    answer: Option<Answer>,
+    problems: Vec<&'a Problem>,
+}
+
 pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
-        return html! {
-            p { "No conformance test ran, so there is nothing to certify." }
-            (others(run))
-        };
+        return html! { (unverified(run)) (others(run)) };
     }
     let nothing = nothing();
-    let targets = run.summary.targets.iter().zip(&run.targets);
-    let targets: Vec<(&str, &Certificate)> = targets
-        .map(|(summary, target)| (&*summary.name, target.certificate.as_ref().unwrap_or(&nothing)))
-        .collect();
+    let targets = run.summary.targets.iter().zip(&run.targets).map(|(summary, target)| {
+        let certificate = target.certificate.as_ref().unwrap_or(&nothing);
+        proof(&summary.name, target, certificate, summary.verdict.is_some())
+    });
+    let targets: Vec<Proof<'_>> = targets.collect();
     let (answer, words) = whole(run, &targets);
     let rows = html! {
-        @for (name, certificate) in &targets {
+        @for Proof { name, certificate, answer, .. } in &targets {
             tr {
                 th.short scope="row" { (visible(name)) }
-                td { (self::answer(certificate.answer)) }
+                td { (self::answer(*answer)) }
                 td { (visible(&certificate.release)) }
                 td.number {
                     @match certificate.passed {
@@ -49,12 +62,51 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     html! {
         (verdict(answer, &words))
         (table("What each target proves", &columns, &rows))
-        @for (name, certificate) in &targets {
-            @for (at, problem) in certificate.problems.iter().enumerate() {
+        @for Proof { name, problems, .. } in &targets {
+            @for (at, problem) in problems.iter().enumerate() {
                 (one((targets.len() > 1).then_some(name), problem, at == 0, links))
             }
         }
         (others(run))
+    }
+}
+
+/// The files of a target that has not ended have its waiting specs as skipped. Only its failures are final.
+fn proof<'a>(
+    name: &'a str,
+    target: &Target,
+    certificate: &'a Certificate,
+    has_ended: bool,
+) -> Proof<'a> {
+    let failed: BTreeSet<&String> = target.reported.failures.iter().map(|it| &it.name).collect();
+    let is_final =
+        |problem: &&Problem| has_ended || problem.findings.iter().any(|it| failed.contains(it));
+    let answer = (has_ended || !failed.is_empty()).then_some(certificate.answer);
+    Proof {
+        name,
+        certificate,
+        answer,
+        problems: certificate.problems.iter().filter(is_final).collect(),
+    }
+}
+
+/// The answer if nothing was verified: no conformance test ran, or there is only a JSON report.
+fn unverified(run: &Run) -> Markup {
+    let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
+    let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE));
+    let ran: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
+    let failed = ran.iter().filter(|failed| **failed).count();
+    html! {
+        @if failed > 0 {
+            (verdict(State::Failed, &format!("No. {} failed.", count(failed, "conformance test"))))
+        } @else if run.summary.verdict.is_none() {
+            (verdict(State::Running, NOT_YET))
+        } @else if ran.is_empty() {
+            p { "No conformance test ran, so there is nothing to certify." }
+        } @else {
+            (verdict(State::Missing, NOT_ENOUGH))
+            p { "A certificate needs e2e.log and junit_01.xml." }
+        }
     }
 }
 
@@ -71,12 +123,12 @@ fn nothing() -> Certificate {
 }
 
 /// The answer for the whole run.
-fn whole(run: &Run, targets: &[(&str, &Certificate)]) -> (State, String) {
-    let of = |answer: Answer| -> Vec<String> {
-        let names = targets.iter().filter(|(_, certificate)| certificate.answer == answer);
-        names.map(|(name, _)| (*name).to_owned()).collect()
+fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
+    let of = |answer: Option<Answer>| -> Vec<String> {
+        targets.iter().filter(|it| it.answer == answer).map(|it| it.name.to_owned()).collect()
     };
-    let (yes, unknown, no) = (of(Answer::Yes), of(Answer::Unknown), of(Answer::No));
+    let [yes, unknown, no] = [Answer::Yes, Answer::Unknown, Answer::No].map(|it| of(Some(it)));
+    let open = of(None);
     if yes.len() == targets.len() {
         return match run.summary.not_certifiable.is_empty() || run.commands.is_none() {
             true => (State::Passed, "Yes. All required tests passed.".to_owned()),
@@ -86,14 +138,19 @@ fn whole(run: &Run, targets: &[(&str, &Certificate)]) -> (State, String) {
             ),
         };
     }
-    if yes.is_empty() && no.is_empty() {
-        return (State::Missing, "That cannot be told from these results.".to_owned());
+    if unknown.len() == targets.len() {
+        return (State::Missing, NOT_ENOUGH.to_owned());
     }
-    if yes.is_empty() && unknown.is_empty() {
+    if no.len() == targets.len() {
         return (State::Failed, "No.".to_owned());
     }
+    if no.is_empty() && unknown.is_empty() {
+        return (State::Running, NOT_YET.to_owned());
+    }
     let mut parts = Vec::new();
-    for (word, names) in [("Yes for", yes), ("No for", no), ("Unknown for", unknown)] {
+    for (word, names) in
+        [("Yes for", yes), ("No for", no), ("Unknown for", unknown), ("Not yet for", open)]
+    {
         if !names.is_empty() {
             parts.push(format!("{word} {}", list(&names)));
         }
@@ -101,11 +158,12 @@ fn whole(run: &Run, targets: &[(&str, &Certificate)]) -> (State, String) {
     (State::Failed, parts.join(". ") + ".")
 }
 
-fn answer(answer: Answer) -> Markup {
+fn answer(answer: Option<Answer>) -> Markup {
     match answer {
-        Answer::Yes => badge(State::Passed, "yes"),
-        Answer::Unknown => badge(State::Missing, "unknown"),
-        Answer::No => badge(State::Failed, "no"),
+        Some(Answer::Yes) => badge(State::Passed, "yes"),
+        Some(Answer::Unknown) => badge(State::Missing, "unknown"),
+        Some(Answer::No) => badge(State::Failed, "no"),
+        None => badge(State::Running, "not yet"),
     }
 }
 

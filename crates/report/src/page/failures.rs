@@ -166,6 +166,10 @@ fn first_line(message: &str) -> String {
     let first = lines.next().unwrap_or_default();
     let line = match first {
         "Expected" | "Unexpected error:" => format!("{first} {}", lines.next().unwrap_or_default()),
+        // Ginkgo says the same for every panic. Its value follows.
+        "Test Panicked" => {
+            lines.next().map_or(first.to_owned(), |value| format!("{first}: {value}"))
+        }
         first => first.to_owned(),
     };
     match line.char_indices().nth(160) {

@@ -17,7 +17,9 @@ pub(super) fn section(run: &Run) -> Markup {
 }
 
 fn one(run: &Run, target: &TargetJson) -> Markup {
-    let not_run = target.specs.as_ref().map_or(0, |specs| specs.not_run) as usize;
+    // Until a target ends, its specs only wait.
+    let specs = target.specs.as_ref().filter(|_| target.verdict.is_some());
+    let not_run = specs.map_or(0, |specs| specs.not_run) as usize;
     html! {
         @if not_run > 0 || target.cause.is_some() {
             p {

@@ -276,3 +276,41 @@ fn the_chart_has_the_plan_and_when_things_went_wrong() {
         assert!(text.contains(part), "{part}: {text}");
     }
 }
+
+#[test]
+fn the_heading_of_a_panic_has_its_value() {
+    let text = text(&page(&run(vec![target("t", &["a"], &[], "Test Panicked\nnil map")])));
+    assert!(text.contains("1. Test Panicked: nil map"), "{text}");
+}
+
+#[test]
+fn conformance_tests_count_without_a_junit_file() {
+    let of = |failing, passing| text(&page(&run(vec![target("t", failing, passing, "late")])));
+    assert!(of(&["a [Conformance]"], &[]).contains("No. 1 conformance test failed."));
+    assert!(of(&[], &["a [Conformance]"]).contains("These results are not enough to decide."));
+    assert!(of(&["a"], &[]).contains("No conformance test ran"));
+}
+
+#[test]
+fn specs_that_wait_are_neither_skipped_nor_lost() {
+    let problem = |title: &str, test: &str| Problem {
+        title: title.to_owned(),
+        advice: String::new(),
+        counts: true,
+        findings: vec![test.to_owned()],
+    };
+    let of = |failing: &[&str]| {
+        let mut problems = vec![problem("Tests were skipped", "waits")];
+        problems.extend(failing.iter().map(|test| problem("Tests failed", test)));
+        let certificate = Some(Certificate { answer: Answer::No, problems, ..proven() });
+        let mut run = run(vec![Target { certificate, ..target("t", failing, &["a"], "late") }]);
+        (run.summary.verdict, run.summary.targets[0].verdict) = (None, None);
+        run.summary.targets[0].specs.as_mut().unwrap().not_run = 1;
+        let text = text(&page(&run));
+        assert!(!text.contains("were skipped") && !text.contains("not run"), "{text}");
+        text
+    };
+    assert!(of(&[]).contains("certified? Not yet."));
+    let failed = of(&["b"]);
+    assert!(failed.contains("certified? No.") && failed.contains("Tests failed (1)"), "{failed}");
+}
