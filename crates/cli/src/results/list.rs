@@ -1,10 +1,12 @@
 //! Listing the runs of a results directory or of a coordinator service.
 
 use multibeam_model::outcome::Verdict;
+use multibeam_model::status::RunStatus;
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict as VerdictCode};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::status::status_of;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::uds;
 use serde::{Serialize, Serializer};
@@ -25,6 +27,9 @@ pub(crate) struct Row {
     /// The run that it waits for.
     #[serde(rename = "waitsFor")]
     pub(crate) waits_for: Option<String>,
+    /// Its status, if the list has it at hand.
+    #[serde(skip)]
+    pub(crate) status: Option<RunStatus>,
 }
 
 impl Row {
@@ -74,7 +79,7 @@ fn there(run: RunRow) -> Row {
         let code = VerdictCode::try_from(verdict).ok()?;
         Verdict::try_from(code).ok()
     });
-    Row { run: run.run, name: run.name, state, verdict, waits_for: run.waits_for }
+    Row { run: run.run, name: run.name, state, verdict, waits_for: run.waits_for, status: None }
 }
 
 async fn here(directory: &RunDirectory) -> Row {
@@ -88,6 +93,7 @@ async fn here(directory: &RunDirectory) -> Row {
         run: directory.name(),
         name: summary.as_ref().map_or_else(|| title(directory), |it| it.name.clone()),
         state,
+        status: summary.as_ref().filter(|_| state == "ended").map(status_of),
         verdict: summary.and_then(|summary| summary.verdict),
         waits_for: None,
     }

@@ -67,14 +67,20 @@ pub(super) async fn answer(site: Arc<Site>, headers: &HeaderMap, subject: Subjec
 async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, CliError> {
     match subject {
         Subject::Runs => {
-            let rows = site.source.list().await?;
+            let mut rows = site.source.list().await?;
+            for row in rows.iter_mut().filter(|row| row.is_under_way() && row.waits_for.is_none()) {
+                // The list is there without it, too.
+                let status = timeout(PAUSE, site.source.status(&row.run)).await;
+                row.status = status.ok().and_then(Result::ok).map(|(status, _)| status);
+            }
             let listed = rows.iter().map(|row| Listed {
                 run: &row.run,
                 name: &row.name,
                 activity: row.is_under_way().then_some(row.state),
                 verdict: row.verdict,
+                status: row.status.as_ref(),
             });
-            Ok(runs::document(&Vec::from_iter(listed), &site.addresses))
+            Ok(runs::document(&Vec::from_iter(listed), now(), &site.addresses))
         }
         Subject::Run(id) => {
             let (mut status, is_under_way) = site.source.status(id).await?;

@@ -1,12 +1,16 @@
 //! The list of runs.
 
 use multibeam_model::outcome::Verdict;
-use multibeam_pages::{Column, State, badge, html, table, visible};
+use multibeam_model::status::{RunStatus, TargetStatus};
+use multibeam_model::time::Timestamp;
+use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 
 use super::addresses::Addresses;
 use super::document::Document;
 use super::states;
-use crate::terminal::count;
+use crate::terminal::{between, count, short};
+use crate::view::failures::cut_short;
+use crate::view::narrator::since_resumed;
 
 /// A run in the list.
 #[derive(Clone, Copy, Debug)]
@@ -16,17 +20,21 @@ pub(crate) struct Listed<'a> {
     /// What it does, if it is under way.
     pub(crate) activity: Option<&'a str>,
     pub(crate) verdict: Option<Verdict>,
+    /// Its status, if that is known.
+    pub(crate) status: Option<&'a RunStatus>,
 }
 
 /// The page of these runs, which come oldest first.
-pub(crate) fn document(runs: &[Listed<'_>], addresses: &Addresses) -> Document {
+pub(crate) fn document(runs: &[Listed<'_>], now: Timestamp, addresses: &Addresses) -> Document {
     let (open, earlier): (Vec<&Listed<'_>>, _) =
         runs.iter().rev().partition(|run| run.activity.is_some());
     let list = |runs: &[&Listed<'_>], none: &str, caption: &str| {
+        // A coordinator lists its earlier runs without numbers.
+        let has_numbers = runs.iter().any(|run| run.status.is_some());
         let rows = html! {
             @for run in runs {
                 tr id={ "run-" (run.run) } {
-                    th scope="row" { a href=(addresses.run(run.run)) { (visible(run.run)) } }
+                    th.short scope="row" { a href=(addresses.run(run.run)) { (visible(run.run)) } }
                     td {
                         @match (run.activity, run.verdict) {
                             (Some(activity), _) => (badge(State::Running, activity)),
@@ -34,11 +42,19 @@ pub(crate) fn document(runs: &[Listed<'_>], addresses: &Addresses) -> Document {
                             (None, None) => (badge(State::Missing, "not under way")),
                         }
                     }
+                    @match run.status {
+                        Some(status) => (numbers(status, now)),
+                        None => { @if has_numbers { td {} td {} td {} } },
+                    }
                     td { (visible(run.name)) }
                 }
             }
         };
-        let columns = ["Run", "State", "Name"].map(Column::Text);
+        let mut columns = vec![Column::Text("Run"), Column::Text("State")];
+        if has_numbers {
+            columns.extend(["Failures", "Specs done", "Duration"].map(Column::Number));
+        }
+        columns.push(Column::Text("Name"));
         match runs.len() {
             0 => html! { p.muted { (none) } },
             n => table(&format!("{}, the newest first", count(n, caption)), &columns, &rows),
@@ -53,5 +69,18 @@ pub(crate) fn document(runs: &[Listed<'_>], addresses: &Addresses) -> Document {
             ("earlier", "Earlier", list(&earlier, "There are no earlier runs.", "earlier run")),
         ],
         is_settled: false,
+    }
+}
+
+/// The cells with the failures, the progress, and the duration of a run.
+fn numbers(status: &RunStatus, now: Timestamp) -> Markup {
+    let sum = |of: fn(&TargetStatus) -> u32| status.targets.iter().map(of).sum::<u32>();
+    let failures = status.targets.iter().flat_map(|target| &target.failures);
+    let failures = failures.filter(|failure| !cut_short(status, failure)).count();
+    let end = if status.verdict.is_some() { status.updated } else { now };
+    html! {
+        td.number.failed[failures > 0] { (failures) }
+        td.number { (sum(|it| it.done)) " of " (sum(|it| it.selected)) }
+        td.number { (short(between(status.started, end))) (since_resumed(status)) }
     }
 }

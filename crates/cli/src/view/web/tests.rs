@@ -1,7 +1,7 @@
 use multibeam_model::outcome::SpecState;
 
 use super::log::{MOST_SPECS, Tail, Wanted};
-use super::{Addresses, run};
+use super::{Addresses, run, runs};
 use crate::view::fixture::{at, busy};
 
 #[test]
@@ -57,4 +57,16 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
     assert!(page.contains("spec 5.") && !page.contains("spec 4."));
     assert_eq!(page.matches("card failed").count(), MOST_SPECS);
     assert!(page.len() < MOST_SPECS * 10_000);
+}
+
+#[test]
+fn the_list_of_runs_has_their_failures_progress_and_duration() {
+    let status = busy().status();
+    let activity = Some("running");
+    let listed =
+        runs::Listed { run: "r", name: "n", activity, verdict: None, status: Some(&status) };
+    let parts = runs::document(&[listed], at(240.0), &Addresses::default()).parts();
+    for cell in ["\"number failed\">", ">413 of 1200<", ">4m00s<"] {
+        assert!(parts["open"].contains(cell), "{cell}: {}", parts["open"]);
+    }
 }
