@@ -57,6 +57,17 @@ test('pages in files', async (t) => {
     await sees(page, 'tr.part', 'quirks');
   });
 
+  await t.test('a phone shows the newest results, in the colour of their state', async () => {
+    await page.setViewportSize({ width: 360, height: 900 });
+    await open('grid');
+    const cell = page.locator('tr.test td.failed').first();
+    const { x, width } = await cell.boundingBox();
+    assert.ok(x + width < 360, `the first result ends at ${x + width}`);
+    const colour = (element) => element.evaluate((it) => getComputedStyle(it).color);
+    assert.equal(await colour(cell.locator('a i')), await colour(cell));
+    await page.setViewportSize({ width: 1280, height: 900 });
+  });
+
   for (const [hand, use] of Object.entries(HANDS)) {
     await t.test(`a cell of the grid leads to its failure by ${hand}`, async () => {
       await open('grid');

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::grid::Grid;
 use crate::results::Sign;
-use crate::series::{Row, RunState, Series, State, Status};
+use crate::series::{Row, Series, State, Status};
 
 /// The version of a digest's JSON. It goes up when an older reader would be misled.
 const FORMAT: u32 = 1;
@@ -37,7 +37,7 @@ pub enum Verdict {
     Passed,
     /// At least one has.
     Failed,
-    /// The newest runs do not tell: they are broken or too old, or there are none.
+    /// The newest runs are inconclusive: they are broken, incomplete, or too old, or there are none.
     Unknown,
 }
 
@@ -71,7 +71,7 @@ pub struct TargetNews {
     pub stale: bool,
     /// Its newest run that has ended.
     pub run: Option<String>,
-    /// Why that run does not tell anything, if it does not.
+    /// Why that run is inconclusive, if it is.
     pub unclear: Option<String>,
     /// The newest run in which nothing failed, except for known failures.
     pub last_good: Option<String>,
@@ -88,9 +88,9 @@ pub struct TargetNews {
 pub struct Change {
     /// What it is, such as `suite`.
     pub what: String,
-    /// Its value before; `None` if there was none.
+    /// Its value before; `None` if there was none. Of a list, these are only the items that are gone.
     pub before: Option<String>,
-    /// Its value now.
+    /// Its value now, or the new items.
     pub now: Option<String>,
 }
 
@@ -176,11 +176,9 @@ fn news(series: &Series<'_>) -> TargetNews {
     let mut tests: Vec<TestNews> =
         series.tests.iter().filter_map(|row| test_news(series, row)).collect();
     tests.sort_by(|a, b| (a.kind, &a.test).cmp(&(b.kind, &b.test)));
-    let unclear = match newest.map(|at| &series.runs[at].state) {
-        None => Some("no run has ended".to_owned()),
-        Some(RunState::Broken(reason)) => Some(reason.clone()),
-        Some(_) if series.is_stale => Some("there is no newer run".to_owned()),
-        Some(_) => None,
+    let unclear = match newest.map(|at| series.runs[at].state.reason()) {
+        None => Some("no run has ended"),
+        Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
     };
     let before_failures = || {
         let before = series.tests.iter().filter_map(|row| match row.state {
@@ -195,7 +193,7 @@ fn news(series: &Series<'_>) -> TargetNews {
         status: series.status,
         stale: series.is_stale,
         run: newest.map(run),
-        unclear,
+        unclear: unclear.map(str::to_owned),
         last_good: series.last_good.map(run),
         compared_with: base.map(run),
         changes: newest.zip(base).map_or_else(Vec::new, |(now, old)| changes(series, old, now)),
@@ -209,13 +207,18 @@ fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
     let mut keys: Vec<&String> = old.keys().chain(now.keys()).collect();
     keys.sort_unstable();
     keys.dedup();
-    let changed = keys.into_iter().filter(|key| old.get(*key) != now.get(*key));
-    let change = |key: &String| Change {
-        what: key.clone(),
-        before: old.get(key).cloned(),
-        now: now.get(key).cloned(),
+    let change = |key: &String| {
+        let (before, now) = (only(old.get(key), now.get(key)), only(now.get(key), old.get(key)));
+        (before != now).then(|| Change { what: key.clone(), before, now })
     };
-    changed.map(change).collect()
+    keys.into_iter().filter_map(change).collect()
+}
+
+/// The lines of a value that the other one lacks, if there are any.
+fn only(value: Option<&String>, other: Option<&String>) -> Option<String> {
+    let is_shared = |line: &str| other.is_some_and(|other| other.lines().any(|it| it == line));
+    let own: Vec<&str> = value?.lines().filter(|line| !is_shared(line)).collect();
+    (!own.is_empty()).then(|| own.join(" "))
 }
 
 fn kind(row: &Row<'_>) -> Option<Kind> {
@@ -238,6 +241,7 @@ fn test_news(series: &Series<'_>, row: &Row<'_>) -> Option<TestNews> {
         State::Mended { since } => (Some(since), 0),
         State::New { failures } => {
             let failed = (0..series.runs.len()).filter(|at| row.sign(*at) == Sign::Failed);
+            let failed = failed.filter(|at| series.runs[*at].counts());
             (failed.take(failures).last(), failures)
         }
         _ => (None, row.flakes),

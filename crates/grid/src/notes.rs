@@ -1,9 +1,9 @@
-//! What people know about tests: failures that are known, and tests that have been mended.
+//! What people know about tests: failures that are known, and tests that have been fixed.
 //!
 //! ```text
 //! # kubernetes/kubernetes#1234: waits for a new kernel
 //! known kube-proxy=ipvs [sig-network] Services should serve
-//! mended 2026-12-20 [sig-apps] Job should run
+//! fixed 2026-12-20 [sig-apps] Job should run
 //! ```
 //!
 //! The lines are not YAML, because almost every name of a test would have to be quoted there.
@@ -14,12 +14,15 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use multibeam_model::spec_text::finds;
 
+/// A day in nanoseconds.
+const DAY: i64 = 86_400_000_000_000;
+
 /// Why notes cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotesError {
     /// A line begins with another word.
     #[error(
-        "line {line}: expected `known TEST` or `mended DATE TEST`, got {found:?} (hint: comments begin with #)"
+        "line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?} (hint: comments begin with #)"
     )]
     Word {
         /// The line, from 1.
@@ -35,6 +38,16 @@ pub enum NotesError {
         /// What is in its place.
         found: String,
     },
+    /// A date is after tomorrow. It would hide all failures until then.
+    #[error(
+        "line {line}: expected a date that is not after tomorrow, got {found} (hint: until a test is fixed, note it as `known`)"
+    )]
+    Future {
+        /// The line, from 1.
+        line: usize,
+        /// The date.
+        found: String,
+    },
     /// A line has no name of a test. It would be about all of them.
     #[error("line {line}: expected the name of a test, or a part of it")]
     Test {
@@ -48,7 +61,7 @@ pub enum NotesError {
 pub struct Notes {
     known: Vec<Note>,
     /// With the time since which results count, in nanoseconds since 1970.
-    mended: Vec<(i64, Note)>,
+    fixed: Vec<(i64, Note)>,
 }
 
 /// A note about tests.
@@ -65,14 +78,16 @@ pub struct Note {
 // === impl Notes ===
 
 impl Notes {
-    /// Reads notes, one in each line. The comment right above a note is its reason.
+    /// Reads notes, one in each line. The comment right above a note is its reason. `now` is in nanoseconds
+    /// since 1970.
     ///
     /// # Errors
-    /// When a line is neither a note nor a comment.
-    pub fn read(text: &str) -> Result<Self, NotesError> {
+    /// When a line is neither a note nor a comment, or has a date after tomorrow.
+    pub fn read(text: &str, now: i64) -> Result<Self, NotesError> {
         let mut notes = Self::default();
         let mut reason = String::new();
-        for (line, content) in (1..).zip(text.lines().map(str::trim)) {
+        let text = text.replace("\r\n", "\n");
+        for (line, content) in (1..).zip(text.split(['\n', '\r']).map(str::trim)) {
             if let Some(comment) = content.strip_prefix('#') {
                 let gap = if reason.is_empty() { "" } else { " " };
                 reason = format!("{reason}{gap}{}", comment.trim());
@@ -80,16 +95,20 @@ impl Notes {
             }
             let reason = std::mem::take(&mut reason);
             let (word, rest) = split(content);
-            match word {
+            match word.to_ascii_lowercase().as_str() {
                 "" => {}
                 "known" => notes.known.push(Note::read(rest, reason, line)?),
-                "mended" => {
+                "fixed" | "mended" => {
                     let (date, rest) = split(rest);
                     let since = midnight(date)
                         .ok_or_else(|| NotesError::Date { line, found: date.to_owned() })?;
-                    notes.mended.push((since, Note::read(rest, reason, line)?));
+                    // Where the writer lives, it may be tomorrow already.
+                    if since > now.saturating_add(DAY) {
+                        return Err(NotesError::Future { line, found: date.to_owned() });
+                    }
+                    notes.fixed.push((since, Note::read(rest, reason, line)?));
                 }
-                other => return Err(NotesError::Word { line, found: other.to_owned() }),
+                _ => return Err(NotesError::Word { line, found: word.to_owned() }),
             }
         }
         Ok(notes)
@@ -102,7 +121,7 @@ impl Notes {
 
     /// Since when the results of this test count, in nanoseconds since 1970.
     pub(crate) fn since(&self, test: &str, about: &About<'_>) -> i64 {
-        let about = self.mended.iter().filter(|(_, note)| note.is_about(test, about));
+        let about = self.fixed.iter().filter(|(_, note)| note.is_about(test, about));
         about.map(|(since, _)| *since).max().unwrap_or(i64::MIN)
     }
 }
@@ -166,6 +185,20 @@ fn midnight(date: &str) -> Option<i64> {
 mod tests {
     use super::*;
 
+    /// The beginning of 2026-12-20.
+    const NOW: i64 = 1_797_724_800_000_000_000;
+
+    #[test]
+    fn line_ends_and_capitals_make_no_difference() {
+        let usual = Notes::read("# why\nknown a\nfixed 2026-12-21 b", NOW).unwrap();
+        assert_eq!((usual.known.len(), usual.fixed.len()), (1, 1));
+        for text in
+            ["# why\rKnown a\rFIXED 2026-12-21 b", "# why\r\nknown a\r\nmended 2026-12-21 b"]
+        {
+            assert_eq!(Notes::read(text, NOW).unwrap(), usual, "{text:?}");
+        }
+    }
+
     #[test]
     fn notes_are_about_tests_of_some_targets() {
         let text = "
@@ -176,7 +209,7 @@ mod tests {
             known kube-proxy=ipvs target=b [sig-network] Services should serve
             known --port=0
             mended 2026-12-20 [sig-apps] Job [Slow] should";
-        let notes = Notes::read(text).unwrap();
+        let notes = Notes::read(text, NOW).unwrap();
         let ipvs = BTreeMap::from([("kube-proxy".to_owned(), "ipvs".to_owned())]);
         let of = |target| About { target, labels: &ipvs };
         let test = "[sig-network] Services should serve [Conformance]";
@@ -189,20 +222,21 @@ mod tests {
         let moved = "[sig-apps] Job should run [Conformance] [Slow]";
         assert_eq!(notes.since(moved, &of("a")), 1_797_724_800_000_000_000);
         assert_eq!(notes.since(test, &of("a")), i64::MIN);
-        assert_eq!(Notes::read(""), Ok(Notes::default()));
+        assert_eq!(Notes::read("", NOW), Ok(Notes::default()));
     }
 
     #[test]
     fn mistakes_are_named_with_their_line() {
         for (text, expected) in [
-            ("\nfixed x", "line 2: expected `known TEST` or `mended DATE TEST`, got \"fixed\""),
+            ("\nflaky x", "line 2: expected `known TEST` or `fixed DATE TEST`, got \"flaky\""),
+            ("fixed 2026-12-22 x", "line 1: expected a date that is not after tomorrow"),
             ("known", "line 1: expected the name of a test"),
             ("known cni=cilium", "line 1: expected the name of a test"),
             ("mended yesterday x", "line 1: expected a date such as 2026-12-31, got \"yesterday\""),
             ("mended 2026-02-30 x", "line 1: expected a date"),
             ("mended 2026-02-28", "line 1: expected the name of a test"),
         ] {
-            let error = Notes::read(text).unwrap_err().to_string();
+            let error = Notes::read(text, NOW).unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }
     }

@@ -26,7 +26,8 @@ pub struct Column {
     pub seconds: Option<f64>,
     /// How it ended.
     pub end: End,
-    /// What can differ from run to run and break tests, such as the version of the suite.
+    /// What can differ from run to run and break tests, such as the version of the suite. A list has an item
+    /// in each line.
     pub facts: BTreeMap<String, String>,
     /// The directory of the run's results; empty if they are in a ledger.
     pub place: String,

@@ -1,5 +1,6 @@
 //! All runs of a target side by side: its tests, its runs, and its status.
 
+mod head;
 mod judge;
 
 use std::collections::BTreeMap;
@@ -8,19 +9,12 @@ use multibeam_model::spec_text::finds;
 use serde::Serialize;
 
 use crate::notes::{About, Note, Notes};
-use crate::results::{Cell, Column, End, Filled, Outcome, Results, Sign, Text};
+use crate::results::{Cell, Filled, Outcome, Results, Sign, Text};
 use crate::steady::Rules;
+use head::heads;
+pub use head::{Head, RunState};
 pub use judge::State;
 use judge::{Judge, Judgement};
-
-/// A run is broken if more than half of its tests failed: then its cluster has failed, and not the tests.
-const BROKEN_ONE_IN: usize = 2;
-
-/// After how many nanoseconds a run that has not ended is given up.
-const GIVEN_UP: i64 = 24 * 3_600_000_000_000;
-
-/// With fewer results than this, a run is never broken.
-const BROKEN_FROM: usize = 10;
 
 /// All runs of a target, or of all targets with the same value of a label.
 #[derive(Clone, Debug)]
@@ -47,7 +41,7 @@ pub struct Series<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// Most tests failed in the newest run, or none has a result.
+    /// The newest run is broken, or it is incomplete and no test fails steadily.
     Broken,
     /// There was no run for a long time.
     Stale,
@@ -59,34 +53,6 @@ pub enum Status {
     Passing,
     /// No run has ended.
     Unknown,
-}
-
-/// A run in a series.
-#[derive(Clone, Debug)]
-pub struct Head<'a> {
-    /// What the results say about it. If it has several targets of the series, this is the first one.
-    pub column: &'a Column,
-    /// What became of it.
-    pub state: RunState,
-    /// How many tests passed.
-    pub passed: usize,
-    /// How many tests failed, including suite nodes.
-    pub failed: usize,
-}
-
-/// What became of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RunState {
-    /// It has not ended.
-    Running,
-    /// Nothing failed, except for known failures, and it has as many tests as other runs.
-    Good,
-    /// Tests failed, or passed only after failed attempts.
-    Failed,
-    /// No test failed, but something is missing.
-    Incomplete(String),
-    /// Its failures say nothing about single tests, and do not count for them.
-    Broken(String),
 }
 
 /// A test in a series.
@@ -102,6 +68,10 @@ pub struct Row<'a> {
     pub results: usize,
     /// The note that says that its failures are known.
     pub known: Option<&'a Note>,
+    /// Results from before this time do not count.
+    since: i64,
+    /// Whether it is a suite node, and not a test.
+    is_node: bool,
     texts: &'a Results,
     cells: Vec<Option<&'a Cell>>,
 }
@@ -129,20 +99,15 @@ impl<'a> Series<'a> {
         rows.retain(|row| row.counts());
         for row in rows.iter_mut().filter(|row| row.has_failed()) {
             row.known = common.notes.known(row.name, &about);
+            row.since = common.notes.since(row.name, &about);
         }
-        let most = |at| rows.iter().filter(|row| row.sign(at) >= Sign::Passed).count();
-        let most = (0..runs.len()).map(most).max().unwrap_or_default();
-        let heads =
-            runs.iter().enumerate().filter_map(|(at, run)| head(run, &rows, at, most, common.now));
-        let heads: Vec<Head<'a>> = heads.collect();
+        let heads = heads(runs, &rows, common);
         let recent = recent(&heads, common.rules.recent);
         if let Some(text) = common.text {
             rows.retain(|row| finds(text, row.name));
         }
         for row in &mut rows {
-            let since =
-                if row.has_failed() { common.notes.since(row.name, &about) } else { i64::MIN };
-            let judge = Judge { runs: &heads, recent, since, rules: &common.rules };
+            let judge = Judge { runs: &heads, recent, since: row.since, rules: &common.rules };
             let Judgement { state, flakes, results } = judge.judge(row);
             (row.state, row.flakes, row.results) = (state, flakes, results);
         }
@@ -186,8 +151,12 @@ impl<'a> Series<'a> {
 
     fn status_of(&self, newest: usize) -> Status {
         let counted = (0..self.recent).filter(|at| self.runs[*at].counts());
-        let fails =
-            |at| self.tests.iter().any(|it| it.known.is_none() && it.sign(at) > Sign::Passed);
+        let fails = |at: usize| {
+            let started = self.runs[at].column.started;
+            let mut tests =
+                self.tests.iter().filter(|it| it.known.is_none() && started >= it.since);
+            tests.any(|it| it.sign(at) > Sign::Passed)
+        };
         let passes = |at| self.tests.iter().any(|it| it.sign(at) == Sign::Passed);
         if !self.runs[newest].counts() {
             Status::Broken
@@ -195,6 +164,8 @@ impl<'a> Series<'a> {
             Status::Stale
         } else if self.tests.iter().any(|it| it.known.is_none() && it.state.is_steady()) {
             Status::Failing
+        } else if self.runs[newest].state.reason().is_some() {
+            Status::Broken
         } else if counted.clone().any(fails) {
             Status::Flaky
         } else if counted.clone().any(passes) {
@@ -222,6 +193,7 @@ fn table<'a>(runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Vec<Row<'a>> {
                 rows.push(Row::new(common.results, *name, runs.len()));
                 rows.len() - 1
             });
+            rows[row].is_node &= cell.is_node;
             let place = &mut rows[row].cells[at];
             if place.is_none_or(|known| known.sign() < cell.sign()) {
                 *place = Some(cell);
@@ -231,63 +203,22 @@ fn table<'a>(runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Vec<Row<'a>> {
     rows
 }
 
-/// Counts the results of a run; `most` is the number of results in the largest run.
-fn head<'a>(
-    run: &[&'a Filled],
-    rows: &[Row<'a>],
-    at: usize,
-    most: usize,
-    now: i64,
-) -> Option<Head<'a>> {
-    let column = &run.first()?.column;
-    let count = |sign| rows.iter().filter(|row| row.sign(at) == sign).count();
-    let (passed, retried, failed) =
-        (count(Sign::Passed), count(Sign::Retried), count(Sign::Failed));
-    let known = rows.iter().filter(|row| row.known.is_some() && row.sign(at) > Sign::Passed);
-    let (results, new) = (passed + retried + failed, retried + failed - known.count());
-    let ends = || run.iter().map(|filled| &filled.column.end);
-    let reason = ends().find_map(|end| match end {
-        End::Incomplete(reason) => Some(reason.clone()),
-        _ => None,
-    });
-    let goes_on = ends().any(|end| *end == End::Running);
-    let reason = reason.or_else(|| goes_on.then(|| "it has not ended".to_owned()));
-    let state = if goes_on && now.saturating_sub(column.started) < GIVEN_UP {
-        RunState::Running
-    } else if results == 0 {
-        RunState::Broken(reason.unwrap_or_else(|| "no test has a result".to_owned()))
-    } else if results >= BROKEN_FROM && failed * BROKEN_ONE_IN > results {
-        RunState::Broken(format!("{failed} of {results} tests failed"))
-    } else if new > 0 {
-        RunState::Failed
-    } else if let Some(reason) = reason {
-        RunState::Incomplete(reason)
-    } else if failed == 0 && ends().any(|end| *end == End::Failed) {
-        RunState::Incomplete("it failed outside of its tests".to_owned())
-    } else if results * 2 < most {
-        RunState::Incomplete(format!("it has only {results} of {most} tests"))
-    } else {
-        RunState::Good
-    };
-    Some(Head { column, state, passed: passed + retried, failed })
-}
-
-// === impl Head ===
-
-impl Head<'_> {
-    /// Whether its results count for the tests.
-    #[must_use]
-    pub fn counts(&self) -> bool {
-        !matches!(self.state, RunState::Broken(_))
-    }
-}
-
 // === impl Row ===
 
 impl<'a> Row<'a> {
     fn new(texts: &'a Results, name: Text, runs: usize) -> Self {
         let (name, cells) = (texts.text(name), vec![None; runs]);
-        Self { name, state: State::Untold, flakes: 0, results: 0, known: None, texts, cells }
+        Self {
+            name,
+            state: State::Untold,
+            flakes: 0,
+            results: 0,
+            known: None,
+            since: i64::MIN,
+            is_node: true,
+            texts,
+            cells,
+        }
     }
 
     /// The result in a run.
@@ -335,7 +266,6 @@ impl<'a> Row<'a> {
 
     /// Whether it is a test, or a suite node that has failed.
     fn counts(&self) -> bool {
-        let is_test = self.cells.iter().flatten().any(|cell| !cell.is_node);
-        is_test || self.signs().any(|sign| sign == Sign::Failed)
+        !self.is_node || self.signs().any(|sign| sign == Sign::Failed)
     }
 }

@@ -1,13 +1,14 @@
 //! The rules, each with a small grid.
 
 mod gate;
+mod page;
 
 use std::collections::BTreeMap;
 
 use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
 
-use crate::show::{badge, github, html, json, junit, markdown, words};
+use crate::show::{badge, github, json, junit, markdown, words};
 use crate::{
     Column, Digest, End, Grid, Kind, Notes, Results, Rules, RunState, Series, State, Status,
     Verdict, Wanted,
@@ -59,8 +60,8 @@ fn of(tests: &[(&str, &str)]) -> Results {
 
 /// Calls `check` with the grid and its news, on the day of the last run.
 fn with(results: &Results, wanted: &Wanted, notes: &str, check: impl FnOnce(&Grid<'_>, &Digest)) {
-    let notes = Notes::read(notes).unwrap();
     let now = results.columns().map(|column| column.started).max().unwrap_or_default();
+    let notes = Notes::read(notes, now).unwrap();
     let grid = Grid::new(results, wanted, &notes, Rules::default(), now);
     check(&grid, &Digest::of(&grid));
 }
@@ -374,32 +375,5 @@ fn all_formats_tell_the_news_and_obey_nothing() {
         for text in [markdown, github, junit, badge] {
             assert!(!text.contains('\u{1b}'));
         }
-    });
-}
-
-#[test]
-fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
-    let link = |column: &Column, test: Option<&str>| {
-        Some(format!("{}/index.html?find={}", column.run, test.unwrap_or_default()))
-    };
-    look(&matrix(), |grid, digest| {
-        let page = html::page(grid, digest, &link);
-        for expected in [
-            "1 test has begun to fail steadily.",
-            "1 test fails steadily: mode=ipvs</h3>",
-            "suite: v1.36.0 → v1.36.1",
-            "1 test never failed",
-            "href=\"r4/index.html?find=[sig-net] serves &lt;x&gt;\"",
-        ] {
-            assert!(page.contains(expected), "{expected:?} in\n{page}");
-        }
-        assert!(!page.contains("<x>") && !page.contains('\u{1b}'));
-    });
-    let mut tests = ten("PPPFPP");
-    tests[9].1 = "PFPPPP".to_owned();
-    look(&of(&borrowed(&tests)), |grid, digest| {
-        let page = html::page(grid, digest, &|_, _| None);
-        assert_eq!(page.matches(" data-flakes=").count(), 1, "a broken run does not count");
-        assert!(page.contains("9 tests never failed"));
     });
 }

@@ -10,13 +10,13 @@ use super::location::RunLocation;
 /// `multibeam grid`
 #[derive(Args, Debug)]
 #[command(after_help = "\
-PATH is a directory with the results of many runs: of Multibeam, of Sonobuoy or Hydrophone, or of
-Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
+PATH is a directory with the results of many runs: of Multibeam, Sonobuoy, Hydrophone, or Ginkgo, or
+of Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
 
 Exit status with --gate:
   0  no test has begun to fail steadily
   1  at least one has
-  2  the newest runs do not tell
+  2  the newest runs are inconclusive
 
 Examples:
   multibeam grid                                  # all targets in ./results
@@ -45,7 +45,7 @@ pub struct GridArgs {
     /// After how many failures in a row a test fails steadily.
     #[arg(long, value_name = "NUMBER", default_value = "3", value_parser = at_least_one)]
     pub failures: usize,
-    /// After how many passes in a row it is mended.
+    /// After how many passes in a row it counts as fixed.
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = at_least_one)]
     pub passes: usize,
     /// How many of the newest runs decide the status of a target.
@@ -54,7 +54,7 @@ pub struct GridArgs {
     /// After how many hours without a run a target is stale.
     #[arg(long, value_name = "HOURS", default_value = "192")]
     pub stale_after: u32,
-    /// A file with known failures and mended tests, one in each line.
+    /// A file with known failures and fixed tests, one in each line.
     #[arg(long, value_name = "FILE")]
     pub notes: Option<PathBuf>,
     /// Exit with 1 if tests have begun to fail steadily.

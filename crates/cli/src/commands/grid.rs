@@ -11,6 +11,7 @@ use multibeam_results::layout::PAGE;
 use crate::args::{ColorChoice, GridArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::files::{unwritten, write_file};
+use crate::report::beside;
 use crate::results::past;
 use crate::runtime::block_on;
 use crate::services::connect;
@@ -36,9 +37,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
         stale_hours: args.stale_after,
     };
     let grid = Grid::new(&results, &wanted, &notes, rules, now().0);
-    if grid.series.is_empty() {
-        return Err(past::nothing(&results, &wanted));
-    }
+    past::check(&grid, &results, &wanted)?;
     let digest = Digest::of(&grid);
     if let Some(path) = &args.html {
         let pages = Pages::of(&results, args.location.results(), path);
@@ -101,8 +100,11 @@ impl Pages {
         let mut pages = BTreeMap::new();
         let fetched = fs::canonicalize(fetched).unwrap_or_else(|_| fetched.to_owned());
         for place in results.columns().map(Self::place) {
-            let page = fetched.join(place).join(PAGE);
-            if !pages.contains_key(place) && page.is_file() {
+            let path = fetched.join(place);
+            // `multibeam report` writes the page of another tool's results beside them.
+            if !pages.contains_key(place)
+                && let Some(page) = [beside(&path), path.join(PAGE)].iter().find(|it| it.is_file())
+            {
                 let address = show::html::address(&from.to_string_lossy(), &page.to_string_lossy());
                 pages.insert(place.clone(), address);
             }

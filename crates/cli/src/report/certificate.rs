@@ -24,9 +24,14 @@ pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, CliError>
 }
 
 /// What results prove; `None` if no conformance test ran.
-pub(super) fn proven(evidence: &Evidence) -> Option<Certificate> {
+fn proven(evidence: &Evidence) -> Option<Certificate> {
+    is_about_conformance(evidence).then(|| verified(evidence))
+}
+
+/// What `multibeam verify` says about a place.
+pub(super) fn verified(evidence: &Evidence) -> Certificate {
     let request = Request { today: Some(today()), ..Request::default() };
-    is_about_conformance(evidence).then(|| told(evidence, &verify(evidence, &request)))
+    told(evidence, &verify(evidence, &request))
 }
 
 /// Whether a conformance test ran. A file that cannot be read could have some.

@@ -73,7 +73,7 @@ pub(crate) fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result
 }
 
 /// The file beside other results. Nothing is written into directories of other tools.
-fn beside(path: &Path) -> PathBuf {
+pub(crate) fn beside(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mut name = path.into_os_string();
     name.push(".html");

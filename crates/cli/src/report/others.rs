@@ -1,21 +1,20 @@
 //! What the page of another tool's results shows.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::BufReader;
 use std::path::Path;
 
-use multibeam_conformance::Evidence;
 use multibeam_conformance::log::Component;
+use multibeam_conformance::{Evidence, input};
 use multibeam_images::release_of;
 use multibeam_model::timeline::Timeline;
 use multibeam_report::foreign::{reported, summary};
 use multibeam_report::input::{Run, Target};
 use multibeam_report::junit::add_details;
-use multibeam_report::reading::{Reported, read};
+use multibeam_report::reading::Reported;
 
-use super::certificate::proven;
-use crate::error::{CliError, Exit};
+use super::certificate::verified;
+use crate::error::CliError;
+use crate::results::cases::{Mixed, named};
 use crate::results::foreign;
 use crate::results::outcomes::is_foreign;
 
@@ -30,13 +29,7 @@ pub(super) fn is_other(results: &Path, path: &Path) -> bool {
 /// When there are no results, or they cannot be read.
 pub(super) fn input(path: &Path) -> Result<Run, CliError> {
     let name = path.to_string_lossy().into_owned();
-    if path.extension().is_some_and(|end| end == "json") && path.is_file() {
-        let file = File::open(path)
-            .map_err(|error| CliError::input(format!("cannot read {name}: {error}")))?;
-        let mut one = read(BufReader::new(file))
-            .map_err(|error| CliError::of(Exit::INPUT, &error).within(format!("in {name}")))?;
-        let suite = one.suite.as_ref().map_or("", |suite| suite.suite_description.as_str());
-        one.outcomes.name = if suite.is_empty() { name.clone() } else { suite.to_owned() };
+    if let Some(one) = foreign::report(path)? {
         let all = vec![one];
         let summary = summary(&name, 0, &all);
         let targets = all.into_iter().map(|reported| Target { reported, ..Target::default() });
@@ -48,10 +41,16 @@ pub(super) fn input(path: &Path) -> Result<Run, CliError> {
             commands: None,
         });
     }
-    let (found, evidence) = foreign::with_evidence(path)?;
+    let (found, evidence) = foreign::with_evidence(path, Mixed::Failed)?;
+    // Whether results prove conformance depends on how `multibeam verify` reads them.
+    let proofs = match evidence.iter().any(has_conformance_tests) {
+        true => input::collect(&[path.to_owned()]).unwrap_or_default(),
+        false => Vec::new(),
+    };
     let all: Vec<_> = found.targets.into_iter().map(reported).collect();
     let summary = summary(&name, found.started, &all);
-    let targets = all.into_iter().zip(&evidence).map(|(reported, it)| target(reported, it));
+    let targets =
+        all.into_iter().zip(&evidence).map(|(reported, it)| target(reported, it, &proofs));
     Ok(Run {
         targets: targets.collect(),
         summary,
@@ -61,10 +60,14 @@ pub(super) fn input(path: &Path) -> Result<Run, CliError> {
     })
 }
 
+fn has_conformance_tests(evidence: &Evidence) -> bool {
+    foreign::cases(evidence).iter().any(|case| case.is_conformance() && case.state.ran())
+}
+
 /// A target with what its files say beyond the outcomes.
-fn target(mut reported: Reported, evidence: &Evidence) -> Target {
-    let cases = evidence.read_junit().into_iter().flat_map(|(_, junit)| &junit.cases);
-    let printed = cases.filter_map(|case| Some((foreign::name(case), case.printed.as_ref()?)));
+fn target(mut reported: Reported, evidence: &Evidence, proofs: &[Evidence]) -> Target {
+    let cases = named(&foreign::cases(evidence)).into_iter();
+    let printed = cases.filter_map(|(name, case)| Some((name, case.printed.as_ref()?)));
     let printed: BTreeMap<_, _> = printed.collect();
     for failure in &mut reported.failures {
         if let Some(it) = printed.get(&failure.name) {
@@ -72,9 +75,10 @@ fn target(mut reported: Reported, evidence: &Evidence) -> Target {
         }
     }
     let version = foreign::version(evidence, Component::Suite);
+    let proof = proofs.iter().find(|it| it.place == evidence.place);
     Target {
         reported,
-        certificate: proven(evidence),
+        certificate: proof.filter(|_| has_conformance_tests(evidence)).map(verified),
         version: version.map(str::to_owned),
         tag: version.and_then(release_of),
     }

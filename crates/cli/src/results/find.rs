@@ -17,7 +17,7 @@ fn exists(run: &RunDirectory) -> bool {
 
 /// The summary of a run, if this version can read it.
 pub(super) fn summary(run: &RunDirectory) -> Option<RunJson> {
-    RunJson::read(&std::fs::read(run.summary()).ok()?).ok()
+    super::read::parse(&std::fs::read(run.summary()).ok()?).ok()
 }
 
 /// All runs in a results directory, the oldest first. (Ids begin with the time.)

@@ -1,17 +1,18 @@
-//! Reading results of other tools for a comparison: a Sonobuoy tarball, a directory of Hydrophone's, or any
-//! `e2e.log` and `junit_01.xml`. `multibeam verify` reads them in the same way.
+//! Reading results of other tools: a Sonobuoy tarball, a directory of Hydrophone's, any `e2e.log` and JUnit files,
+//! or Ginkgo's JSON report. Unlike `multibeam verify`, this reads all JUnit files of a directory.
 
+use std::fs::File;
+use std::io::BufReader;
 use std::path::Path;
-use std::time::Duration;
 
-use multibeam_compare::input::{Outcome, Run, Target};
-use multibeam_conformance::junit::{Case, Junit};
+use multibeam_compare::input::{Run, Target};
+use multibeam_conformance::junit::Case;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Minor, input};
-use multibeam_model::SpecState;
-use multibeam_model::spec_text::without_lists;
-use multibeam_report::junit::message;
+use multibeam_report::reading::{Reported, read};
+use multibeam_results::run_json::timestamp;
 
+use super::cases::{Mixed, outcomes};
 use crate::error::{CliError, Exit};
 
 /// The label for the version of the API server, which is read from the log.
@@ -21,28 +22,50 @@ const KUBERNETES: &str = "kubernetes";
 ///
 /// # Errors
 /// When there is no JUnit file, or it cannot be read.
-pub(super) fn run(path: &Path) -> Result<Run, CliError> {
-    Ok(with_evidence(path)?.0)
+pub(super) fn run(path: &Path, mixed: Mixed) -> Result<Run, CliError> {
+    let Some(reported) = report(path)? else { return Ok(with_evidence(path, mixed)?.0) };
+    let started = reported.suite.map(|suite| suite.start_time).filter(|time| !time.is_zero());
+    let started = started.map_or(0, |time| timestamp(&time).0);
+    Ok(Run { id: path.display().to_string(), started, targets: vec![reported.outcomes] })
 }
 
-/// The same, with all that was read for each target.
+/// Reads Ginkgo's JSON report; `None` if the path is not a JSON file.
+///
+/// # Errors
+/// When it cannot be read.
+pub(crate) fn report(path: &Path) -> Result<Option<Reported>, CliError> {
+    if path.extension().is_none_or(|end| end != "json") || !path.is_file() {
+        return Ok(None);
+    }
+    let name = path.to_string_lossy().into_owned();
+    let file = File::open(path)
+        .map_err(|error| CliError::input(format!("cannot read {name}: {error}")))?;
+    let mut one = read(BufReader::new(file))
+        .map_err(|error| CliError::of(Exit::INPUT, &error).within(format!("in {name}")))?;
+    let suite = one.suite.as_ref().map_or("", |suite| suite.suite_description.as_str());
+    one.outcomes.name = if suite.is_empty() { name } else { suite.to_owned() };
+    Ok(Some(one))
+}
+
+/// Reads JUnit files, and gives all that was read for each target.
 ///
 /// # Errors
 /// As [`run`].
-pub(crate) fn with_evidence(path: &Path) -> Result<(Run, Vec<Evidence>), CliError> {
+pub(crate) fn with_evidence(path: &Path, mixed: Mixed) -> Result<(Run, Vec<Evidence>), CliError> {
     let shown = path.display().to_string();
     let shown = shown.trim_end_matches('/').to_owned();
-    let mut found = input::collect(&[path.to_owned()])?;
+    let mut found = input::results(path)?;
     found.retain(|evidence| evidence.junit.is_some());
     let mut run = Run { id: shown.clone(), ..Run::default() };
     for evidence in &found {
-        let Some((name, junit)) = &evidence.junit else { continue };
-        let junit = junit.as_ref().map_err(|error| {
-            CliError::of(Exit::INPUT, error).within(format!("in {}", evidence.path(name)))
-        })?;
-        let begun = junit.suites.iter().filter_map(|suite| suite.header.begun).min();
-        run.started = run.started.max(begun.unwrap_or_default().saturating_mul(1_000_000_000));
-        run.targets.push(target(evidence, junit, &shown));
+        for (name, junit) in evidence.junit.iter().chain(&evidence.more_junit) {
+            let junit = junit.as_ref().map_err(|error| {
+                CliError::of(Exit::INPUT, error).within(format!("in {}", evidence.path(name)))
+            })?;
+            let begun = junit.suites.iter().filter_map(|suite| suite.header.begun).min();
+            run.started = run.started.max(begun.unwrap_or_default().saturating_mul(1_000_000_000));
+        }
+        run.targets.push(target(evidence, &shown, mixed));
     }
     if run.targets.is_empty() {
         let what = format!("expected a JUnit file, such as junit_01.xml, in {shown}");
@@ -51,48 +74,20 @@ pub(crate) fn with_evidence(path: &Path) -> Result<(Run, Vec<Evidence>), CliErro
     Ok((run, found))
 }
 
-fn target(evidence: &Evidence, junit: &Junit, root: &str) -> Target {
+fn target(evidence: &Evidence, root: &str, mixed: Mixed) -> Target {
     let below = evidence.place.strip_prefix(root).map(|rest| rest.trim_start_matches('/'));
     let name = below.filter(|rest| !rest.is_empty()).unwrap_or(&evidence.place).to_owned();
-    let mut target = Target { name, ..Target::default() };
+    let mut target = Target { name, ..outcomes(&cases(evidence), mixed) };
     if let Some(minor) = version(evidence, Component::ApiServer).and_then(Minor::parse) {
         target.labels.insert(KUBERNETES.to_owned(), minor.to_string());
-    }
-    // A JUnit file does not tell skipped specs from unselected ones.
-    for case in junit.cases.iter().filter(|case| case.state.ran()) {
-        add(&mut target, case);
     }
     target
 }
 
-/// Adds a case that ran.
-pub(super) fn add(target: &mut Target, case: &Case) {
-    let name = name(case);
-    let seconds = case.time.trim().parse().ok().filter(|seconds| *seconds > 0.0);
-    if let Some(took) = seconds.and_then(|it| Duration::try_from_secs_f64(it).ok()) {
-        target.took.insert(name.clone(), took);
-    }
-    match case.is_spec() {
-        true => target.add(name, outcome(case)),
-        false => target.add_suite_node(name, outcome(case)),
-    }
-}
-
-/// The name of a case among the outcomes.
-pub(crate) fn name(case: &Case) -> String {
-    without_lists(&case.required_name()).to_owned()
-}
-
-fn outcome(case: &Case) -> Outcome {
-    if case.state.is_failure() {
-        // Kubernetes' suites leave the attribute empty.
-        let message = match &case.printed {
-            Some(printed) if case.message.is_empty() => message(&printed.failure.text),
-            _ => case.message.clone(),
-        };
-        return Outcome::Failed { state: SpecState::Failed, message };
-    }
-    Outcome::Passed
+/// The cases in all JUnit files of a place.
+pub(crate) fn cases(evidence: &Evidence) -> Vec<&Case> {
+    let files = evidence.junit.iter().chain(&evidence.more_junit);
+    files.filter_map(|(_, junit)| junit.as_ref().ok()).flat_map(|junit| &junit.cases).collect()
 }
 
 /// The version of the API server or of the suite, from the log.

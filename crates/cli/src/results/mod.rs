@@ -1,5 +1,6 @@
 //! Results of runs: where they are, what they hold, and what can be made of them.
 
+pub(crate) mod cases;
 pub(crate) mod export;
 pub(crate) mod fetch;
 pub(crate) mod find;

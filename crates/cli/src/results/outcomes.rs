@@ -8,6 +8,7 @@ use multibeam_compare::report;
 use multibeam_results::layout::REPORT;
 use multibeam_results::{RunJson, TargetJson};
 
+use super::cases::Mixed;
 use super::find::runs_in;
 use super::foreign;
 use super::read::{RunResults, is_run};
@@ -19,7 +20,7 @@ use crate::error::{CliError, Exit};
 /// When there are none, or they cannot be read.
 pub(crate) fn outcomes(results: &Path, run: Option<&str>) -> Result<Run, CliError> {
     if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) {
-        return foreign::run(path);
+        return foreign::run(path, Mixed::Failed);
     }
     let found = RunResults::open(results, run)?;
     let summary = &found.summary;
@@ -45,13 +46,16 @@ const MOST_EARLIER: usize = 10;
 const MOST_BYTES: u64 = 512 << 20;
 
 /// The outcomes of the runs before this one that had one of its targets. Those that cannot be read are left out:
-/// they only add to what the run itself says.
+/// they only add to what the run itself says. So are repetitions of failures, which are no runs of their own.
 pub(crate) fn earlier(results: &Path, run: &RunJson) -> Vec<Run> {
     let mut found = Vec::new();
     let mut bytes = 0;
     let before = runs_in(results).into_iter().filter(|other| other.name() < run.run);
     for other in before.collect::<Vec<_>>().into_iter().rev() {
         let Some(other) = RunResults::of(other.path()) else { continue };
+        if other.summary.rerun_of.is_some() {
+            continue;
+        }
         let is_same = |target: &TargetJson| run.targets.iter().any(|own| own.name == target.name);
         let targets = other.summary.targets.iter().filter(|target| is_same(target));
         let sizes = targets.filter_map(|target| Some(other.file(target, REPORT).ok()?.1));

@@ -3,7 +3,9 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+use multibeam_conformance::text::decode;
 use multibeam_results::layout::RUN_JSON;
+use multibeam_results::run_json::RunJsonError;
 use multibeam_results::{RunJson, TargetJson};
 
 use super::find::find;
@@ -46,7 +48,7 @@ impl RunResults {
         };
         let bytes = std::fs::read(&path)
             .map_err(|error| failed(&error, "`multibeam results` writes the files of a run"))?;
-        let summary = RunJson::read(&bytes).map_err(|error| failed(&error, error.hint()))?;
+        let summary = parse(&bytes).map_err(|error| failed(&error, error.hint()))?;
         Ok(Self { directory, summary })
     }
 
@@ -67,6 +69,11 @@ impl RunResults {
         });
         opened.map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))
     }
+}
+
+/// Reads a run.json, also one that an editor or a shell has saved with a byte order mark, or in UTF-16.
+pub(super) fn parse(bytes: &[u8]) -> Result<RunJson, RunJsonError> {
+    RunJson::read(decode(bytes).as_deref().map_or(bytes, str::as_bytes))
 }
 
 /// Whether a directory holds the results of a run.

@@ -40,7 +40,13 @@ pub(crate) fn write(
     let head = format!("{}  status   good runs  last good run", pad("target", names));
     lines.push(Line::of(Role::Dim, &head));
     for (series, news) in grid.series.iter().zip(&digest.targets) {
-        lines.push(target(series, news, names, grid.now));
+        lines.push(target(series, names, grid.now));
+        if let Some(unclear) = &news.unclear {
+            lines.push(Line::of(Role::Warn, &format!("  {unclear}")));
+        }
+        for change in &news.changes {
+            lines.push(Line::of(Role::Dim, &format!("  changed {}", words::change(change))));
+        }
         tests(series, news, columns, &mut lines);
     }
     for cause in &digest.causes {
@@ -62,7 +68,7 @@ pub(crate) fn write(
     Ok(())
 }
 
-fn target(series: &Series<'_>, news: &TargetNews, names: usize, now: i64) -> Line {
+fn target(series: &Series<'_>, names: usize, now: i64) -> Line {
     let role = match series.status {
         Status::Passing => Role::Good,
         Status::Flaky | Status::Stale => Role::Warn,
@@ -80,9 +86,6 @@ fn target(series: &Series<'_>, news: &TargetNews, names: usize, now: i64) -> Lin
             line.push(Role::Dim, &format!(", {} ago", short(ago)));
         }
         None => line.push(Role::Dim, "none"),
-    }
-    if let Some(unclear) = &news.unclear {
-        line.push(Role::Warn, &format!("  {unclear}"));
     }
     line
 }
@@ -126,7 +129,7 @@ fn said(test: &TestNews) -> (Role, String) {
         Kind::Flaky => (Role::Warn, format!("{} of {}", test.failures, test.results)),
         Kind::Old => (Role::Dim, "always".to_owned()),
         Kind::Known => (Role::Dim, "known".to_owned()),
-        Kind::Mended => (Role::Good, "mended".to_owned()),
+        Kind::Mended => (Role::Good, "fixed".to_owned()),
     }
 }
 

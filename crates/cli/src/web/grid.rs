@@ -51,9 +51,7 @@ async fn made(
         tokio::task::block_in_place(|| {
             let notes = past::notes(site.notes.as_deref())?;
             let grid = Grid::new(&results, &wanted, &notes, rules, now().0);
-            if grid.series.is_empty() {
-                return Err(past::nothing(&results, &wanted));
-            }
+            past::check(&grid, &results, &wanted)?;
             Ok(write(&site, &grid, &Digest::of(&grid)))
         })
     })

@@ -1,5 +1,7 @@
 //! `grid`, over results as different tools leave them.
 
+mod imported;
+
 use std::fs;
 use std::path::Path;
 
@@ -126,6 +128,9 @@ fn what_cannot_be_read_is_said() {
     nights(home.path());
     of(&["--target", "x"], "the targets are iptables, ipvs, nftables");
     of(&["--label", "cni=x"], "their labels: kube-proxy=iptables, kube-proxy=ipvs");
+    of(&["--gate", "--spec", "nope"], "expected a part of the name of a test, got \"nope\"");
+    fs::write(home.path().join("notes.txt"), "fixed 2262-01-01 serves\n").unwrap();
+    of(&["--gate", "--notes", "notes.txt"], "not after tomorrow");
     of(&["--failures", "0"], "expected 1 or more");
     fs::write(home.path().join("notes.txt"), "\nserves\n").unwrap();
     of(&["--notes", "notes.txt"], "line 2: expected `known TEST`");
@@ -135,4 +140,52 @@ fn what_cannot_be_read_is_said() {
     let (code, text, errors) = run(home.path(), &["--gate", "--target", "iptables"]);
     assert!(code == 2 && text.contains("its results cannot be read"), "{text}");
     assert!(errors.starts_with("warning: 20260105-000000-aaaa/iptables: "), "{errors}");
+}
+
+/// Changes the run.json of a night.
+fn change(home: &Path, night: u32, change: impl FnOnce(&mut Value)) {
+    let path = home.join(format!("results/2026010{night}-000000-aaaa/run.json"));
+    let mut summary: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    change(&mut summary);
+    fs::write(path, summary.to_string()).unwrap();
+}
+
+#[test]
+fn repetitions_of_failures_are_not_runs() {
+    let home = tempfile::tempdir().unwrap();
+    nights(home.path());
+    for night in [4, 5] {
+        change(home.path(), night, |it| it["rerunOf"] = "20260103-000000-aaaa".into());
+    }
+    let (code, text, _) = run(home.path(), &["--gate"]);
+    assert!(code == 0 && text.contains("  ✗✓✓  new "), "{text}");
+}
+
+#[test]
+fn only_arguments_that_differ_have_changed() {
+    let home = tempfile::tempdir().unwrap();
+    nights(home.path());
+    for (night, nodes) in [(2, "2"), (5, "3")] {
+        let seed = format!("--ginkgo.seed={night}");
+        let arguments = serde_json::json!([seed, "--provider=skeleton", "--nodes", nodes]);
+        change(home.path(), night, |it| it["targets"][1]["suite"]["arguments"] = arguments);
+    }
+    let (_, text, _) = run(home.path(), &[]);
+    assert!(text.contains("\n  changed suite arguments: --nodes 2 → --nodes 3\n"), "{text}");
+}
+
+#[test]
+fn a_summary_may_have_any_encoding_and_a_damaged_one_is_a_broken_run() {
+    let home = tempfile::tempdir().unwrap();
+    nights(home.path());
+    let path = |night| home.path().join(format!("results/2026010{night}-000000-aaaa/run.json"));
+    let marked = |night| format!("\u{feff}{}", fs::read_to_string(path(night)).unwrap());
+    fs::write(path(1), marked(1)).unwrap();
+    fs::write(path(2), Vec::from_iter(marked(2).encode_utf16().flat_map(u16::to_le_bytes)))
+        .unwrap();
+    fs::write(path(5), "").unwrap();
+    let (code, text, errors) = run(home.path(), &["--gate", "--label", "kube-proxy=ipvs"]);
+    assert!(code == 2 && text.contains("ipvs    broken   2 of 5 "), "{text}");
+    assert!(text.contains("inconclusive (ipvs: its results cannot be read)"), "{text}");
+    assert!(errors.starts_with("warning: ") && errors.matches("run.json").count() == 1, "{errors}");
 }

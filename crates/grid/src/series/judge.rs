@@ -94,7 +94,7 @@ impl Judge<'_> {
                 before: outage.first.checked_sub(1).map(|at| runs[at]),
                 is_new: outage.first > 0 || self.runs[runs[0] + 1..].iter().any(Head::counts),
             },
-            _ if last_failures > 0 && flakes == last_failures => {
+            _ if last_failures > 0 && flakes == last_failures && outages.is_empty() => {
                 State::New { failures: last_failures }
             }
             _ if last_failures > 0 || flaky().any(|(at, _)| runs[at] < self.recent) => State::Flaky,

@@ -28,13 +28,13 @@ struct SeriesJson<'a> {
     labels: &'a BTreeMap<String, String>,
     status: Status,
     last_good: Option<&'a str>,
-    runs: Vec<RunJson<'a>>,
+    runs: Vec<ColumnJson<'a>>,
     tests: Vec<TestJson<'a>>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct RunJson<'a> {
+struct ColumnJson<'a> {
     run: &'a str,
     started: i64,
     seconds: Option<f64>,
@@ -91,7 +91,7 @@ fn series<'a>(series: &'a Series<'a>) -> SeriesJson<'a> {
     }
 }
 
-fn run<'a>(head: &'a Head<'a>) -> RunJson<'a> {
+fn run<'a>(head: &'a Head<'a>) -> ColumnJson<'a> {
     let (state, reason) = match &head.state {
         RunState::Running => ("running", None),
         RunState::Good => ("good", None),
@@ -99,7 +99,7 @@ fn run<'a>(head: &'a Head<'a>) -> RunJson<'a> {
         RunState::Incomplete(reason) => ("incomplete", Some(reason.as_str())),
         RunState::Broken(reason) => ("broken", Some(reason.as_str())),
     };
-    RunJson {
+    ColumnJson {
         run: &head.column.run,
         started: head.column.started,
         seconds: head.column.seconds,

@@ -1,5 +1,5 @@
 //! Writes the newest run of each target as JUnit, which GitLab, Jenkins, and others show. Only tests that have
-//! begun to fail steadily fail there. A run that does not tell is an error.
+//! begun to fail steadily fail there. An inconclusive run is an error.
 
 use maud::{Markup, PreEscaped, html};
 

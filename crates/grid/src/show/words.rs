@@ -32,7 +32,7 @@ pub fn verdict(digest: &Digest) -> String {
                 Some(format!("{}: {reason}", target.name))
             });
             let unclear = unclear.unwrap_or_else(|| "there are no results".to_owned());
-            format!("the newest runs do not tell whether tests have begun to fail ({unclear})")
+            format!("the newest runs are inconclusive ({unclear})")
         }
     }
 }
@@ -71,7 +71,7 @@ pub fn heading(kind: Kind) -> &'static str {
         Kind::Flaky => "Flaky",
         Kind::Old => "Failing since the first run",
         Kind::Known => "Known failures",
-        Kind::Mended => "Mended",
+        Kind::Mended => "Fixed",
     }
 }
 

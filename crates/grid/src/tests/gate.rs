@@ -1,8 +1,11 @@
 //! Every output of a gate says the same as its exit status.
 
-use super::{add, look, of};
+use multibeam_compare::input::{Outcome, Target};
+use multibeam_model::SpecState;
+
+use super::{DAY, add, look, of, with};
 use crate::show::{github, junit, words};
-use crate::{Results, Verdict};
+use crate::{Column, End, Kind, Results, Status, Verdict, Wanted};
 
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]
@@ -34,4 +37,71 @@ fn a_broken_run_is_an_error() {
 #[test]
 fn a_steady_failure_counts_if_the_newest_run_left_the_test_out() {
     check(&of(&[("a", "PFFF-"), ("b", "PPPPP")]), Verdict::Failed, 1, 0);
+}
+
+/// Two runs in which three tests pass, and a third one in which only these do.
+fn then(end: End, passed: &[&str], failed_node: Option<&str>) -> Results {
+    let mut results = of(&[("a", "PP"), ("b", "PP"), ("c", "PP")]);
+    let mut target = Target::default();
+    for test in passed {
+        target.add((*test).to_owned(), Outcome::Passed);
+    }
+    if let Some(node) = failed_node {
+        let failed = Outcome::Failed { state: SpecState::Failed, message: String::new() };
+        target.add_suite_node(node.to_owned(), failed);
+    }
+    let column = Column { target: "t".to_owned(), end, started: 3 * DAY, ..Column::default() };
+    results.add(column, &target);
+    results
+}
+
+#[test]
+fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive() {
+    let all = ["a", "b", "c"];
+    for (results, reason) in [
+        (
+            then(End::Failed, &[], Some("[BeforeSuite]")),
+            "[BeforeSuite] failed, and no test has a result",
+        ),
+        (
+            then(End::Failed, &all, Some("[AfterSuite]")),
+            "it failed outside of its tests, in [AfterSuite]",
+        ),
+        (then(End::Failed, &all, None), "it failed outside of its tests"),
+        (then(End::Incomplete("cancelled".to_owned()), &all, None), "cancelled"),
+        (then(End::Passed, &["a"], None), "it has only 1 of 3 tests"),
+        (of(&[("a", "PF"), ("b", "P-"), ("c", "P-")]), "it has only 1 of 3 tests"),
+    ] {
+        check(&results, Verdict::Unknown, 0, 1);
+        look(&results, |grid, digest| {
+            assert_eq!(grid.series[0].status, Status::Broken, "{reason}");
+            assert_eq!(
+                words::verdict(digest),
+                format!("the newest runs are inconclusive (t: {reason})")
+            );
+        });
+    }
+    // Its failures count all the same.
+    let steady = of(&[("a", "PFFF"), ("b", "PPP-"), ("c", "PPP-")]);
+    look(&steady, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+}
+
+#[test]
+fn a_smaller_selection_becomes_the_usual_one() {
+    let dropped = "P-----------";
+    check(&of(&[("a", "PPPPPPPPPPPP"), ("b", dropped), ("c", dropped)]), Verdict::Passed, 0, 0);
+}
+
+#[test]
+fn a_test_that_failed_steadily_before_does_not_fail_for_the_first_time() {
+    look(&of(&[("a", "PFFFPFF")]), |_, digest| {
+        assert_eq!((digest.targets[0].tests[0].kind, digest.causes.len()), (Kind::Flaky, 0));
+    });
+}
+
+#[test]
+fn failures_from_before_a_fix_do_not_make_a_target_flaky() {
+    with(&of(&[("a", "PFFPP")]), &Wanted::default(), "fixed 1970-01-05 a", |grid, digest| {
+        assert_eq!((grid.series[0].status, digest.targets[0].tests.len()), (Status::Passing, 0));
+    });
 }

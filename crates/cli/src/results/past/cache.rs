@@ -9,8 +9,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::files::write_whole;
 
-/// The version of the program. Another one may read files in another way.
-const PROGRAM: &str = env!("MULTIBEAM_VERSION");
+/// The version of the program. Another one may read files in another way. Development builds all have the same
+/// version, so the number at the end goes up whenever the same files give other columns.
+const PROGRAM: &str = concat!(env!("MULTIBEAM_VERSION"), ", reader 2");
 
 /// The file for the results from these directories or addresses.
 pub(super) fn file(cache: &Path, sources: impl IntoIterator<Item = impl AsRef<[u8]>>) -> PathBuf {

@@ -2,12 +2,12 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, Metadata};
-use std::io;
+use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_grid::stored::FileMark;
-use multibeam_results::layout::LOG;
+use multibeam_results::layout::{LOG, REPORT};
 
 use super::super::read::is_run;
 use crate::error::CliError;
@@ -31,7 +31,7 @@ pub(super) enum Kind {
     Run,
     /// Prow, or `multibeam export`: a directory with a started.json or finished.json.
     Build,
-    /// Another tool: an archive, or a directory with a JUnit file.
+    /// Another tool: an archive, a JSON report of Ginkgo, or a directory with a JUnit file.
     Other,
 }
 
@@ -53,7 +53,7 @@ pub(super) fn places(root: &Path) -> Result<Vec<Place>, CliError> {
     }
     if found.is_empty() {
         return Err(CliError::input(format!("no results of runs in {}", root.display())).hint(
-            "results have a run.json, a started.json, or a JUnit file such as junit_01.xml",
+            "results have a run.json, a started.json, a report.json, or a JUnit file such as junit_01.xml",
         ));
     }
     Ok(found)
@@ -69,7 +69,7 @@ fn search(directory: &Path, depth: usize, found: &mut Vec<Place>) -> io::Result<
         let kind = entry.file_type()?;
         if kind.is_dir() && depth < DEPTH {
             search(&path, depth + 1, found)?;
-        } else if kind.is_file() && is_archive(&entry.file_name()) {
+        } else if kind.is_file() && (is_archive(&entry.file_name()) || is_report(&path)) {
             found.push(Place { path, kind: Kind::Other });
         }
     }
@@ -103,6 +103,14 @@ fn entries(directory: &Path) -> io::Result<Vec<DirEntry>> {
 fn is_archive(name: &OsStr) -> bool {
     let name = name.to_string_lossy();
     [".tar.gz", ".tgz", ".tar"].iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether it is a JSON report of Ginkgo. Other tools use the same name.
+fn is_report(path: &Path) -> bool {
+    let mut head = Vec::new();
+    path.ends_with(REPORT)
+        && fs::File::open(path).and_then(|file| file.take(256).read_to_end(&mut head)).is_ok()
+        && String::from_utf8_lossy(&head).contains("\"Suite")
 }
 
 /// Whether it is a JUnit file by the rule of Prow and TestGrid.

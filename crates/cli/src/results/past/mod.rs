@@ -1,6 +1,7 @@
 //! Reading the results of many runs, of any tool, for their history.
 
 mod cache;
+mod damaged;
 mod find;
 mod read;
 mod served;
@@ -12,16 +13,16 @@ use std::path::{Path, PathBuf};
 use multibeam_grid::stored::Stored;
 use multibeam_grid::{Import, Results};
 pub(crate) use served::read_served;
-pub(crate) use shown::{link, notes, nothing};
+pub(crate) use shown::{check, link, notes};
 
 use crate::error::CliError;
-use crate::terminal::now;
+use crate::terminal::{now, warn};
 
 /// Reads everything in these directories. Results that were read before come from the cache directory, unless
 /// their files have changed.
 ///
 /// # Errors
-/// When a path has no results, or they cannot be read.
+/// When a path has no results, or the only ones cannot be read. Among others, they are a broken run.
 pub(crate) fn read(paths: &[PathBuf], cache: &Path) -> Result<Results, CliError> {
     read_at(paths, cache, now().0)
 }
@@ -43,12 +44,25 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
         let path = place.path.to_string_lossy();
         let from = new.results.len();
         // Without the marks of all files, nobody could tell whether they have changed.
-        let marks = find::marks(&place.path).ok();
+        let mut marks = find::marks(&place.path).ok();
         match marks.as_ref().and_then(|marks| old.find(&path, marks)) {
             Some(columns) => import.copy(columns, &mut new.results),
             None => {
-                is_same = false;
-                for (column, outcomes) in read::read(place)? {
+                let columns = match read::read(place) {
+                    Ok(columns) => columns,
+                    Err(error) if places.len() == 1 => return Err(error),
+                    Err(error) => {
+                        let error = error.to_string().replacen("error: ", "", 1);
+                        warn(error.replace(":\n", ": ").trim_end());
+                        damaged::columns(place)
+                    }
+                };
+                // What is damaged is read again, so that the warning comes each time.
+                if columns.iter().any(|(column, _)| damaged::is_damaged(column)) {
+                    marks = None;
+                }
+                is_same &= marks.is_none();
+                for (column, outcomes) in columns {
                     new.results.add(column, &outcomes);
                 }
             }

@@ -7,15 +7,18 @@ use std::path::Path;
 
 use multibeam_compare::input::{Run, Target};
 use multibeam_compare::report;
-use multibeam_conformance::junit::{Item, JunitError, JunitReader};
+use multibeam_conformance::junit::{Case, Item, JunitError, JunitReader};
+use multibeam_conformance::text::lossy;
 use multibeam_grid::{Column, End};
 use multibeam_model::outcome::Verdict;
 use multibeam_results::build::Build;
 use multibeam_results::layout::{JUNIT, REPORT};
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
 
+use super::super::cases::{self, Mixed};
 use super::super::foreign;
 use super::super::read::RunResults;
+use super::damaged;
 use super::find::{Kind, Place, files, is_junit};
 use crate::error::{CliError, with_causes};
 use crate::terminal::warn;
@@ -44,11 +47,15 @@ fn run(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
 }
 
 /// The columns of a run of Multibeam. `read` has the outcomes of each target, or why they cannot be read.
+/// A run that repeats failures has none: it has only some of the tests, and would count their failures twice.
 pub(super) fn columns(
     summary: &RunJson,
     read: Vec<Result<Target, String>>,
     place: &str,
 ) -> Vec<(Column, Target)> {
+    if summary.rerun_of.is_some() {
+        return Vec::new();
+    }
     let mut ends = Vec::new();
     let mut outcomes = Vec::new();
     for (target, read) in summary.targets.iter().zip(read) {
@@ -56,7 +63,7 @@ pub(super) fn columns(
             Ok(read) => (end(summary, target), read),
             Err(error) => {
                 warn(format_args!("{}/{}: {error}", summary.run, target.name));
-                (End::Incomplete("its results cannot be read".to_owned()), Target::default())
+                (damaged::end(), Target::default())
             }
         };
         ends.push(end);
@@ -90,9 +97,9 @@ fn read_target(directory: &Path) -> Result<Target, String> {
         Ok(file) => report::read(file).map_err(|error| with_causes(&error)),
         Err(error) if is_missing(&error) => match open(JUNIT) {
             Ok(file) => {
-                let mut target = Target::default();
-                junit(file, &mut target).map_err(|error| with_causes(&error))?;
-                Ok(target)
+                let mut found = Vec::new();
+                junit(file, &mut found).map_err(|error| with_causes(&error))?;
+                Ok(cases::outcomes(&Vec::from_iter(&found), Mixed::Failed))
             }
             Err(error) if is_missing(&error) => Ok(Target::default()),
             Err(error) => Err(error.to_string()),
@@ -124,24 +131,34 @@ fn facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, String> {
     if let Some(suite) = &target.suite {
         add("suite", suite.version.clone().unwrap_or_default());
         add("suite binary", suite.digest.get(..DIGEST).unwrap_or(&suite.digest).to_owned());
-        add("suite arguments", suite.arguments.join(" "));
+        add("suite arguments", arguments(&suite.arguments));
     }
     facts
+}
+
+/// Each flag with its value in a line, except for the seed, which is another one in every run.
+fn arguments(all: &[String]) -> String {
+    let flags = all.chunk_by(|_, next| !next.starts_with('-')).map(|flag| flag.join(" "));
+    let is_seed = |flag: &str| flag.trim_start_matches('-').starts_with("ginkgo.seed");
+    Vec::from_iter(flags.filter(|flag| !is_seed(flag))).join("\n")
 }
 
 fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
     let failed = |error: &dyn std::fmt::Display| {
         CliError::input(format!("cannot read the build in {}: {error}", path.display()))
     };
-    let small = |name: &str| match fs::read(path.join(name)) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(failed(&error)),
-    };
-    let (started, finished) = (small("started.json")?, small("finished.json")?);
+    let mut is_sound = true;
+    let [started, finished] = ["started.json", "finished.json"].map(|name| {
+        let file = path.join(name);
+        object(&file).unwrap_or_else(|error| {
+            warn(format_args!("{}: {error}", file.display()));
+            is_sound = false;
+            None
+        })
+    });
     let build = Build::read(started.as_deref(), finished.as_deref()).map_err(|it| failed(&it))?;
-    let mut target = Target::default();
     let mut end = match (&build.verdict, build.passed) {
+        _ if !is_sound => damaged::end(),
         _ if build.ended.is_none() => End::Running,
         (Some(verdict), _) if verdict.starts_with("incomplete") => End::Incomplete(verdict.clone()),
         (_, Some(true)) => End::Passed,
@@ -149,13 +166,19 @@ fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
         (_, None) => End::Untold,
     };
     let files = files(path).map_err(|error| failed(&error))?;
-    for file in files.iter().filter(|file| file.file_name().is_some_and(is_junit)) {
+    let mut found = Vec::new();
+    // Nobody knows whether a build with a damaged summary has all of its results.
+    for file in files.iter().filter(|file| is_sound && file.file_name().is_some_and(is_junit)) {
         let read = File::open(file).map_err(JunitError::Read);
-        if let Err(error) = read.and_then(|it| junit(BufReader::new(it), &mut target)) {
+        if let Err(error) = read.and_then(|it| junit(BufReader::new(it), &mut found)) {
             warn(format_args!("{}: {}", file.display(), with_causes(&error)));
-            end = End::Incomplete("a JUnit file cannot be read".to_owned());
+            end = damaged::end();
         }
     }
+    // Multibeam writes one case for each spec. Two with the same name are two specs.
+    let mixed = if build.run.is_some() { Mixed::Failed } else { Mixed::Flaked };
+    let target = cases::outcomes(&Vec::from_iter(&found), mixed);
+    let started = build.started.or(build.ended).map(|seconds| seconds.saturating_mul(SECOND));
     let (run, name) = names(path);
     let seconds = build.started.zip(build.ended).map(|(from, to)| (to - from) as f64);
     let suite = build.version.map(|version| ("suite".to_owned(), version));
@@ -163,7 +186,7 @@ fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
         run: build.run.unwrap_or(run),
         target: build.target.unwrap_or(name),
         labels: build.labels,
-        started: build.started.or(build.ended).unwrap_or_default().saturating_mul(SECOND),
+        started: started.unwrap_or_else(|| changed(path)),
         seconds,
         end,
         facts: suite.into_iter().collect(),
@@ -172,20 +195,30 @@ fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
     Ok(vec![(column, target)])
 }
 
-fn junit(file: impl io::Read, target: &mut Target) -> Result<(), JunitError> {
+/// A file with a JSON object, in UTF-8; `None` if there is no such file.
+fn object(file: &Path) -> io::Result<Option<Vec<u8>>> {
+    let bytes = match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        read => read?,
+    };
+    let text = lossy(&bytes).into_owned();
+    serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(&text)?;
+    Ok(Some(text.into_bytes()))
+}
+
+/// Adds the cases of a file, as far as it can be read.
+fn junit(file: impl io::Read, cases: &mut Vec<Case>) -> Result<(), JunitError> {
     let mut reader = JunitReader::tolerant(file);
     while let Some(item) = reader.next_item()? {
-        match item {
-            // A JUnit file does not tell skipped specs from unselected ones.
-            Item::Case(case) if case.state.ran() => foreign::add(target, &case),
-            _ => {}
+        if let Item::Case(case) = item {
+            cases.push(case);
         }
     }
     Ok(())
 }
 
 fn other(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
-    let found = foreign::run(path)?;
+    let found = foreign::run(path, Mixed::Flaked)?;
     let (run, name) = names(path);
     let is_alone = found.targets.len() == 1;
     let started = match found.started {
@@ -207,7 +240,7 @@ fn other(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
 }
 
 /// The time of a file whose content has none.
-fn changed(path: &Path) -> i64 {
+pub(super) fn changed(path: &Path) -> i64 {
     let changed = fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
     let since = changed.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
     since.and_then(|since| i64::try_from(since.as_nanos()).ok()).unwrap_or_default()
@@ -215,10 +248,12 @@ fn changed(path: &Path) -> i64 {
 
 /// The names of a run and its target, from the last two parts of its path. As with Prow, the last one is the
 /// run, unless only the other one begins with a digit, as numbers and dates do.
-fn names(path: &Path) -> (String, String) {
+pub(super) fn names(path: &Path) -> (String, String) {
+    // This name is the same in every run.
+    let path = path.parent().filter(|_| path.ends_with(REPORT)).unwrap_or(path);
     let name = |path: Option<&Path>| {
         let name = path.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
-        let endings = [".tar.gz", ".tgz", ".tar", ".xml"];
+        let endings = [".tar.gz", ".tgz", ".tar", ".xml", ".json"];
         let bare = endings.iter().find_map(|ending| name.strip_suffix(ending));
         bare.unwrap_or(&name).to_owned()
     };
@@ -238,6 +273,7 @@ mod tests {
             ("/nightly/2026-12-01/cilium", "2026-12-01", "cilium"),
             ("/nightly/cilium/2026-12-01", "2026-12-01", "cilium"),
             ("/results/202612010200_sonobuoy_ab.tar.gz", "202612010200_sonobuoy_ab", "results"),
+            ("/nightly/cilium/7/report.json", "7", "cilium"),
             ("/a/b", "b", "a"),
             ("/", "", ""),
         ] {

@@ -66,6 +66,9 @@ async fn key(served: &Served, row: &RunRow) -> Result<Option<String>, FetchError
 
 async fn run(served: &Served, run: &str) -> Result<Vec<(Column, Target)>, FetchError> {
     let summary = fetch::summary(&served.results, run).await?;
+    if summary.rerun_of.is_some() {
+        return Ok(Vec::new());
+    }
     let mut read = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
         // The results of a target that goes on do not count, and would be fetched again for each grid.

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use multibeam_grid::show::html::encoded;
-use multibeam_grid::{Notes, Results, Wanted};
+use multibeam_grid::{Grid, Notes, Results, Wanted};
 
 use crate::error::{CliError, Exit};
 use crate::files::read_text;
+use crate::terminal::now;
 
 /// Reads notes about known failures, if there is a file.
 ///
@@ -14,14 +15,29 @@ use crate::files::read_text;
 /// When it cannot be read, or has a mistake.
 pub(crate) fn notes(path: Option<&Path>) -> Result<Notes, CliError> {
     let Some(path) = path else { return Ok(Notes::default()) };
-    Notes::read(&read_text(path)?)
+    Notes::read(&read_text(path)?, now().0)
         .map_err(|error| CliError::of(Exit::INPUT, &error).within(format!("in {}", path.display())))
 }
 
+/// Makes sure that a grid has what is wanted. A gate that looks at nothing would always pass.
+///
+/// # Errors
+/// When it has no target, or no test with the wanted text.
+pub(crate) fn check(grid: &Grid<'_>, results: &Results, wanted: &Wanted) -> Result<(), CliError> {
+    match &wanted.text {
+        _ if grid.series.is_empty() => Err(nothing(results, wanted)),
+        Some(text) if grid.series.iter().all(|series| series.tests.is_empty()) => {
+            let what = format!("expected a part of the name of a test, got {text:?}");
+            Err(CliError::input(what).hint("`multibeam grid --json` lists all tests"))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The error when no target is wanted.
-pub(crate) fn nothing(results: &Results, wanted: &Wanted) -> CliError {
+fn nothing(results: &Results, wanted: &Wanted) -> CliError {
     if results.is_empty() {
-        return CliError::input("there is no run yet");
+        return CliError::input("there is no run yet").hint("runs of --rerun-failed do not count");
     }
     let list = |mut names: Vec<String>| {
         names.sort_unstable();

@@ -59,7 +59,7 @@ pub fn page(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> String {
         .style(STYLE)
         .script(SCRIPT)
         .introduction(introduction)
-        .section("news", "What is new", news(&digest.causes))
+        .section("news", "What is new", news(grid, &digest.causes, link))
         .section("targets", "Targets", targets(grid, digest, link))
         .section("tests", "Tests", rows::tests(grid, digest, link))
         .section("legend", "How to read this", legend(grid))
@@ -72,7 +72,7 @@ fn sentence(text: &str) -> String {
     first.chain(letters).chain(['.']).collect()
 }
 
-fn news(causes: &[Cause]) -> Markup {
+fn news(grid: &Grid<'_>, causes: &[Cause], link: Link<'_>) -> Markup {
     html! {
         @for (cause, number) in causes.iter().zip(1..) {
             @let how = if cause.steady { "steadily" } else { "for the first time" };
@@ -85,11 +85,32 @@ fn news(causes: &[Cause]) -> Markup {
             @let look = if cause.steady { Look::Failed } else { Look::Flaky };
             (card(&format!("cause-{number}"), look, &heading, &html! {
                 @if let Some(support) = &cause.support { p { (visible(&sentence(support))) } }
-                ul { @for test in &cause.tests { li { (visible(test)) } } }
+                ul {
+                    @for test in &cause.tests {
+                        li { a href=[failure(grid, cause, test, link)] { (visible(test)) } }
+                    }
+                }
                 @if !cause.message.is_empty() { (code("Message of one of the failures", &cause.message)) }
             }))
         }
     }
+}
+
+/// The address of the newest failure of a test: on the page of its run, or else in its row.
+fn failure(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
+    let mut failing =
+        grid.series.iter().enumerate().filter(|(_, it)| cause.targets.contains(&it.name));
+    failing.find_map(|(at, series)| {
+        let (run, row) = (series.newest()?, place(series, test)?);
+        let address =
+            || link(series.runs[run].column, Some(test)).unwrap_or(format!("#test-{at}-{row}"));
+        (series.tests[row].sign(run) == Sign::Failed).then(address)
+    })
+}
+
+/// The place of a test among those of a series.
+fn place(series: &Series<'_>, test: &str) -> Option<usize> {
+    series.tests.binary_search_by(|row| row.name.cmp(test)).ok()
 }
 
 fn targets(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> Markup {
@@ -149,7 +170,10 @@ fn durations(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
     let Some(newest) = known().last() else { return html! {} };
     let least = known().fold(f64::INFINITY, f64::min);
     let most = known().fold(0.0, f64::max);
-    let text = |seconds: f64| short(Duration::try_from_secs_f64(seconds).unwrap_or_default());
+    let text = |seconds: f64| match seconds {
+        ..0.9995 => format!("{:.0}ms", (seconds * 1e3).max(1.0)),
+        _ => short(Duration::try_from_secs_f64(seconds.max(1.0)).unwrap_or_default()),
+    };
     let label = format!("{} to {}, the newest on the right", text(least), text(most));
     html! {
         (sparkline(&label, &values)) " " (text(newest))
@@ -174,11 +198,12 @@ fn legend(grid: &Grid<'_>) -> Markup {
             "The newest run is on the left. A test fails steadily after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
             (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a steady "
-            "failure do not count for that."
+            "failure do not count for that. In older runs, a line continues the sign before it."
         }
         p {
             "A run is broken if more than half of its tests failed, or none has a result. Its results do not "
-            "count for the tests. A run is good if nothing failed in it, except for known failures."
+            "count for the tests. A run is incomplete if tests are missing, or it failed outside of them. A run "
+            "is good if it is complete and nothing failed in it, except for known failures."
         }
     }
 }

@@ -3,6 +3,9 @@
 use super::*;
 use crate::digest::{Kind, TestNews};
 
+/// In so many of the newest runs, each result has a cell of its own.
+const SINGLE: usize = 30;
+
 /// The tests of all targets that did not always pass, and the durations of the others.
 pub(super) fn tests(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> Markup {
     html! {
@@ -49,7 +52,7 @@ fn one_target(at: usize, series: &Series<'_>, news: &[TestNews], link: Link<'_>)
             td {}
             @for run in runs { (whole_run(run, link)) }
         }
-        @for row in &shown { (test(series, row, kind(row), runs, link)) }
+        @for row in &shown { (test(at, series, row, kind(row), runs, link)) }
     };
     let labels: Vec<String> =
         series.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -87,7 +90,7 @@ fn seconds(series: &Series<'_>, row: &Row<'_>) -> impl Iterator<Item = Option<f6
 }
 
 fn newest_seconds(series: &Series<'_>, row: &Row<'_>) -> String {
-    format!("{:.1}", seconds(series, row).flatten().next().unwrap_or_default())
+    format!("{:.3}", seconds(series, row).flatten().next().unwrap_or_default())
 }
 
 fn whole_run(run: &Head<'_>, link: Link<'_>) -> Markup {
@@ -102,6 +105,7 @@ fn whole_run(run: &Head<'_>, link: Link<'_>) -> Markup {
 }
 
 fn test(
+    target: usize,
     series: &Series<'_>,
     row: &Row<'_>,
     news: Option<&TestNews>,
@@ -126,7 +130,8 @@ fn test(
         None => Look::Missing,
     };
     html! {
-        tr.test data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
+        tr.test id={ "test-" (target) "-" (place(series, row.name).unwrap_or_default()) }
+            data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
             data-flakes=(format!("{share:.1}")) data-seconds=(newest_seconds(series, row))
         {
             th scope="row" data-find { (visible(row.name)) }
@@ -137,7 +142,8 @@ fn test(
     }
 }
 
-/// The results of a test. Equal ones side by side are one wide cell, unless they have a link.
+/// The results of a test. In older runs, equal ones side by side are one wide cell, unless they have a link: that
+/// keeps the page of a long history small.
 fn results(row: &Row<'_>, runs: &[Head<'_>], link: Link<'_>) -> Markup {
     let look = |sign| match sign {
         Sign::Nothing => Look::Missing,
@@ -149,7 +155,9 @@ fn results(row: &Row<'_>, runs: &[Head<'_>], link: Link<'_>) -> Markup {
     };
     let signs: Vec<Sign> = row.signs().take(runs.len()).collect();
     let mut at = 0;
-    let parts = signs.chunk_by(|a, b| a == b && *a != Sign::Failed).map(|part| {
+    let (newest, older) = signs.split_at(signs.len().min(SINGLE));
+    let older = older.chunk_by(|a, b| a == b && *a != Sign::Failed);
+    let parts = newest.chunks(1).chain(older).map(|part| {
         let from = at;
         at += part.len();
         (from, part)

@@ -1,0 +1,58 @@
+//! The web page.
+
+use std::time::Duration;
+
+use multibeam_compare::input::{Outcome, Target};
+
+use super::{borrowed, look, matrix, of, ten};
+use crate::show::html;
+use crate::{Column, Results};
+
+#[test]
+fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
+    let link = |column: &Column, test: Option<&str>| {
+        Some(format!("{}/index.html?find={}", column.run, test.unwrap_or_default()))
+    };
+    look(&matrix(), |grid, digest| {
+        let page = html::page(grid, digest, &link);
+        for expected in [
+            "1 test has begun to fail steadily.",
+            "1 test fails steadily: mode=ipvs</h3>",
+            "suite: v1.36.0 → v1.36.1",
+            "1 test never failed",
+            "href=\"r4/index.html?find=[sig-net] serves &lt;x&gt;\"",
+        ] {
+            assert!(page.contains(expected), "{expected:?} in\n{page}");
+        }
+        assert!(!page.contains("<x>") && !page.contains('\u{1b}'));
+    });
+    let mut tests = ten("PPPFPP");
+    tests[9].1 = "PFPPPP".to_owned();
+    look(&of(&borrowed(&tests)), |grid, digest| {
+        let page = html::page(grid, digest, &|_, _| None);
+        assert_eq!(page.matches(" data-flakes=").count(), 1, "a broken run does not count");
+        assert!(page.contains("9 tests never failed"));
+    });
+}
+
+#[test]
+fn new_failures_are_links_and_each_new_result_has_its_sign() {
+    look(&of(&[("a", "PPPPPP"), ("b", "PPPPPF")]), |grid, digest| {
+        let page = html::page(grid, digest, &|_, _| None);
+        assert!(page.contains("<li><a href=\"#test-0-1\">b</a>"), "{page}");
+        assert!(page.contains("id=\"test-0-1\"") && !page.contains("colspan=\""), "{page}");
+        let page = html::page(grid, digest, &|column, _| Some(column.run.clone()));
+        assert!(page.contains("<li><a href=\"r6\">b</a>"), "{page}");
+    });
+}
+
+#[test]
+fn short_tests_have_milliseconds() {
+    let (mut results, mut target) = (Results::default(), Target::default());
+    target.add("a".to_owned(), Outcome::Passed);
+    target.took.insert("a".to_owned(), Duration::from_millis(340));
+    results.add(Column::default(), &target);
+    look(&results, |grid, digest| {
+        assert!(html::page(grid, digest, &|_, _| None).contains(" 340ms<"));
+    });
+}
