@@ -101,7 +101,7 @@ fn failures_are_rerun_on_the_same_system() {
 
     let _ = system.run(&["run", "--plain", "--rerun-failed", &run]).expect(1);
     let both = grid(&[]);
-    assert_eq!(both["runs"][1], before["runs"][0]);
+    assert_eq!(both, before, "a repetition of failures does not count");
     assert_eq!(
         both["tests"],
         grid(&["fetched", "results"])["tests"],
