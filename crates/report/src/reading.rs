@@ -30,6 +30,8 @@ pub struct Reported {
     pub failures: Vec<Failure>,
     /// The settings of the suite; absent without a JSON report.
     pub suite: Option<SuiteHeader>,
+    /// Those of the suites after the first one.
+    pub more_suites: Vec<SuiteHeader>,
 }
 
 /// A spec or suite node that ran.
@@ -107,7 +109,9 @@ pub fn read(report: impl Read) -> Result<Reported, ReportError> {
     }
     let mut reported = reading.reported;
     conclude(&mut reported.outcomes);
-    reported.suite = suites.into_iter().next();
+    let mut suites = suites.into_iter();
+    reported.suite = suites.next();
+    reported.more_suites = suites.collect();
     Ok(reported)
 }
 

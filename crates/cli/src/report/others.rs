@@ -14,7 +14,7 @@ use multibeam_report::reading::Reported;
 
 use super::certificate::verified;
 use crate::error::CliError;
-use crate::results::cases::{Mixed, named};
+use crate::results::cases;
 use crate::results::foreign;
 use crate::results::outcomes::is_foreign;
 
@@ -41,7 +41,7 @@ pub(super) fn input(path: &Path) -> Result<Run, CliError> {
             commands: None,
         });
     }
-    let (found, evidence) = foreign::with_evidence(path, Mixed::Failed)?;
+    let (found, evidence) = foreign::with_evidence(path)?;
     // Whether results prove conformance depends on how `multibeam verify` reads them.
     let proofs = match evidence.iter().any(has_conformance_tests) {
         true => input::collect(&[path.to_owned()]).unwrap_or_default(),
@@ -66,8 +66,8 @@ fn has_conformance_tests(evidence: &Evidence) -> bool {
 
 /// A target with what its files say beyond the outcomes.
 fn target(mut reported: Reported, evidence: &Evidence, proofs: &[Evidence]) -> Target {
-    let cases = named(&foreign::cases(evidence)).into_iter();
-    let printed = cases.filter_map(|(name, case)| Some((name, case.printed.as_ref()?)));
+    let cases = foreign::cases(evidence).into_iter().filter(|case| case.state.ran());
+    let printed = cases.filter_map(|case| case.printed.as_ref().map(|it| (cases::name(case), it)));
     let printed: BTreeMap<_, _> = printed.collect();
     for failure in &mut reported.failures {
         if let Some(it) = printed.get(&failure.name) {

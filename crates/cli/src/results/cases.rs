@@ -1,10 +1,10 @@
 //! The cases in the JUnit files of one target, as outcomes of tests.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_compare::input::{Outcome, Target};
-use multibeam_conformance::junit::Case;
+use multibeam_conformance::junit::{Case, JunitError};
 use multibeam_model::SpecState;
 use multibeam_model::spec_text::without_lists;
 use multibeam_report::junit::message;
@@ -12,56 +12,76 @@ use multibeam_report::junit::message;
 /// The classes of the steps of kubetest and kubetest2, such as `Up`. Like suite nodes, they are not tests.
 const STEPS: [&str; 2] = ["e2e.go", "kubetest2"];
 
-/// What it means if a test has both failed and passed.
+/// The step that runs the tests. It fails whenever one of them does.
+const TEST_STEP: &str = "Test";
+
+/// What it means if a test has failed, and passes later in the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mixed {
     /// The failure counts.
     Failed,
-    /// It needed several attempts, as TestGrid says.
+    /// It needed several attempts.
     Flaked,
 }
 
-/// The cases that ran, each with the name of its test. A name that several classes have gets its class before it.
-pub(crate) fn named<'a>(cases: &[&'a Case]) -> Vec<(String, &'a Case)> {
-    let name = |case: &Case| without_lists(&case.required_name()).to_owned();
-    let mut classes: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for case in cases {
-        classes.entry(name(case)).or_default().insert(&case.class);
+/// The name of the test of a case. It depends on no other case, so that it is the same in every run.
+pub(crate) fn name(case: &Case) -> String {
+    let name = without_lists(&case.required_name()).to_owned();
+    // The class of a spec is the description of its suite, which JSON reports do not put into names either.
+    // Ginkgo 1 writes no `[It]`.
+    let is_ginkgo = ["[It] ", "[sig-"].iter().any(|start| case.name.starts_with(start))
+        || case.class.to_ascii_lowercase().ends_with(" suite");
+    if is_ginkgo || !is_test(case) || case.class.is_empty() {
+        return name;
     }
-    // A JUnit file does not tell skipped specs from unselected ones.
-    let named = cases.iter().copied().filter(|case| case.state.ran()).map(|case| {
-        let name = name(case);
-        let is_shared = classes[&name].len() > 1 && case.is_spec() && !case.class.is_empty();
-        (if is_shared { format!("{}.{name}", case.class) } else { name }, case)
-    });
-    named.collect()
+    format!("{}.{name}", case.class)
 }
 
-/// The outcomes of these cases, in a target without a name.
-pub(crate) fn outcomes(cases: &[&Case], mixed: Mixed) -> Target {
+fn is_step(case: &Case) -> bool {
+    STEPS.contains(&case.class.as_str())
+}
+
+fn is_test(case: &Case) -> bool {
+    case.is_spec() && !is_step(case)
+}
+
+/// The outcomes of the cases of these files, in a target without a name.
+pub(crate) fn outcomes(files: &[&[Case]], mixed: Mixed) -> Target {
     let mut target = Target::default();
-    let mut passed = BTreeSet::new();
-    for (name, case) in named(cases) {
-        let seconds = case.time.trim().parse().ok().filter(|seconds| *seconds > 0.0);
-        if let Some(took) = seconds.and_then(|it| Duration::try_from_secs_f64(it).ok()) {
-            target.took.insert(name.clone(), took);
+    let has_failed = files.iter().copied().flatten().any(|it| is_test(it) && it.state.is_failure());
+    let is_echo = |case: &Case| has_failed && is_step(case) && case.name == TEST_STEP;
+    for file in files {
+        // Another file or class may be another machine or suite, so a pass there is not a further attempt.
+        let mut tests: BTreeMap<(String, &str), Outcome> = BTreeMap::new();
+        // A JUnit file does not tell skipped specs from unselected ones.
+        for case in file.iter().filter(|case| case.state.ran() && !is_echo(case)) {
+            let name = name(case);
+            let seconds = case.time.trim().parse().ok().filter(|seconds| *seconds > 0.0);
+            if let Some(took) = seconds.and_then(|it| Duration::try_from_secs_f64(it).ok()) {
+                target.took.insert(name.clone(), took);
+            }
+            if !is_test(case) {
+                // It runs in each process, so a pass is not a further attempt either.
+                target.add_suite_node(name, outcome(case));
+                continue;
+            }
+            let so_far = tests.entry((name, case.class.as_str())).or_insert(Outcome::Passed);
+            *so_far = match (so_far.failed(), outcome(case)) {
+                (Some(true), Outcome::Passed) if mixed == Mixed::Flaked => Outcome::Flaked,
+                (_, next) => so_far.clone().and(next),
+            };
         }
-        if !case.is_spec() || STEPS.contains(&case.class.as_str()) {
-            // It runs in each process, so a pass is not a further attempt.
-            target.add_suite_node(name, outcome(case));
-            continue;
-        }
-        if mixed == Mixed::Flaked && !case.state.is_failure() {
-            passed.insert(name.clone());
-        }
-        target.add(name, outcome(case));
-    }
-    for (name, outcome) in &mut target.specs {
-        if outcome.failed() == Some(true) && passed.contains(name) {
-            *outcome = Outcome::Flaked;
+        for ((name, _), outcome) in tests {
+            target.add(name, outcome);
         }
     }
     target
+}
+
+/// Whether a file only happens to have a name that JUnit files may have, such as `test.xml`. With the names
+/// that suites use, it is a damaged result.
+pub(crate) fn is_unrelated(file: &str, error: &JunitError) -> bool {
+    matches!(error, JunitError::Root { .. }) && !file.starts_with("junit_") && file != "junit.xml"
 }
 
 fn outcome(case: &Case) -> Outcome {

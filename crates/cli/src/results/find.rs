@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
+use multibeam_conformance::text::decode;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::run_json::RunJsonError;
 use multibeam_rt::uds;
 
 use crate::args::RunLocation;
@@ -17,7 +19,12 @@ fn exists(run: &RunDirectory) -> bool {
 
 /// The summary of a run, if this version can read it.
 pub(super) fn summary(run: &RunDirectory) -> Option<RunJson> {
-    super::read::parse(&std::fs::read(run.summary()).ok()?).ok()
+    parse(&std::fs::read(run.summary()).ok()?).ok()
+}
+
+/// Reads a run.json, also one that an editor or a shell has saved with a byte order mark, or in UTF-16.
+pub(super) fn parse(bytes: &[u8]) -> Result<RunJson, RunJsonError> {
+    RunJson::read(decode(bytes).as_deref().map_or(bytes, str::as_bytes))
 }
 
 /// All runs in a results directory, the oldest first. (Ids begin with the time.)

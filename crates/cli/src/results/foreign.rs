@@ -3,16 +3,18 @@
 
 use std::fs::File;
 use std::io::BufReader;
+use std::mem::take;
 use std::path::Path;
 
 use multibeam_compare::input::{Run, Target};
-use multibeam_conformance::junit::Case;
+use multibeam_conformance::input::InputError;
+use multibeam_conformance::junit::{Case, Junit};
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Minor, input};
 use multibeam_report::reading::{Reported, read};
 use multibeam_results::run_json::timestamp;
 
-use super::cases::{Mixed, outcomes};
+use super::cases::{Mixed, is_unrelated, outcomes};
 use crate::error::{CliError, Exit};
 
 /// The label for the version of the API server, which is read from the log.
@@ -22,11 +24,18 @@ const KUBERNETES: &str = "kubernetes";
 ///
 /// # Errors
 /// When there is no JUnit file, or it cannot be read.
-pub(super) fn run(path: &Path, mixed: Mixed) -> Result<Run, CliError> {
-    let Some(reported) = report(path)? else { return Ok(with_evidence(path, mixed)?.0) };
+pub(super) fn run(path: &Path) -> Result<Run, CliError> {
+    match report(path)? {
+        Some(reported) => Ok(of_report(path, reported)),
+        None => Ok(with_evidence(path)?.0),
+    }
+}
+
+/// The run in Ginkgo's JSON report.
+pub(super) fn of_report(path: &Path, reported: Reported) -> Run {
     let started = reported.suite.map(|suite| suite.start_time).filter(|time| !time.is_zero());
     let started = started.map_or(0, |time| timestamp(&time).0);
-    Ok(Run { id: path.display().to_string(), started, targets: vec![reported.outcomes] })
+    Run { id: path.display().to_string(), started, targets: vec![reported.outcomes] }
 }
 
 /// Reads Ginkgo's JSON report; `None` if the path is not a JSON file.
@@ -51,10 +60,38 @@ pub(crate) fn report(path: &Path) -> Result<Option<Reported>, CliError> {
 ///
 /// # Errors
 /// As [`run`].
-pub(crate) fn with_evidence(path: &Path, mixed: Mixed) -> Result<(Run, Vec<Evidence>), CliError> {
+pub(crate) fn with_evidence(path: &Path) -> Result<(Run, Vec<Evidence>), CliError> {
+    of_evidence(path, evidence(path)?, Mixed::Failed)
+}
+
+/// The directories in a path that have a JUnit file or a log.
+///
+/// # Errors
+/// When it cannot be read, or has no file with such a name.
+pub(super) fn evidence(path: &Path) -> Result<Vec<Evidence>, InputError> {
+    let mut found = input::results(path)?;
+    for evidence in &mut found {
+        let files = evidence.junit.take().into_iter().chain(take(&mut evidence.more_junit));
+        let mut files =
+            files.filter(|(name, read)| !read.as_ref().is_err_and(|it| is_unrelated(name, it)));
+        evidence.junit = files.next();
+        evidence.more_junit = files.collect();
+    }
+    found.retain(|evidence| evidence.junit.is_some() || evidence.log.is_some());
+    Ok(found)
+}
+
+/// The run in what was found in a path, and what was found for each of its targets.
+///
+/// # Errors
+/// As [`run`].
+pub(super) fn of_evidence(
+    path: &Path,
+    mut found: Vec<Evidence>,
+    mixed: Mixed,
+) -> Result<(Run, Vec<Evidence>), CliError> {
     let shown = path.display().to_string();
     let shown = shown.trim_end_matches('/').to_owned();
-    let mut found = input::results(path)?;
     found.retain(|evidence| evidence.junit.is_some());
     let mut run = Run { id: shown.clone(), ..Run::default() };
     for evidence in &found {
@@ -77,17 +114,23 @@ pub(crate) fn with_evidence(path: &Path, mixed: Mixed) -> Result<(Run, Vec<Evide
 fn target(evidence: &Evidence, root: &str, mixed: Mixed) -> Target {
     let below = evidence.place.strip_prefix(root).map(|rest| rest.trim_start_matches('/'));
     let name = below.filter(|rest| !rest.is_empty()).unwrap_or(&evidence.place).to_owned();
-    let mut target = Target { name, ..outcomes(&cases(evidence), mixed) };
+    let files = Vec::from_iter(junits(evidence).map(|junit| junit.cases.as_slice()));
+    let mut target = Target { name, ..outcomes(&files, mixed) };
     if let Some(minor) = version(evidence, Component::ApiServer).and_then(Minor::parse) {
         target.labels.insert(KUBERNETES.to_owned(), minor.to_string());
     }
     target
 }
 
+/// The JUnit files of a place that can be read.
+pub(super) fn junits(evidence: &Evidence) -> impl Iterator<Item = &Junit> {
+    let files = evidence.junit.iter().chain(&evidence.more_junit);
+    files.filter_map(|(_, junit)| junit.as_ref().ok())
+}
+
 /// The cases in all JUnit files of a place.
 pub(crate) fn cases(evidence: &Evidence) -> Vec<&Case> {
-    let files = evidence.junit.iter().chain(&evidence.more_junit);
-    files.filter_map(|(_, junit)| junit.as_ref().ok()).flat_map(|junit| &junit.cases).collect()
+    junits(evidence).flat_map(|junit| &junit.cases).collect()
 }
 
 /// The version of the API server or of the suite, from the log.

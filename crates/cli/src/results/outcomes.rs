@@ -8,7 +8,6 @@ use multibeam_compare::report;
 use multibeam_results::layout::REPORT;
 use multibeam_results::{RunJson, TargetJson};
 
-use super::cases::Mixed;
 use super::find::runs_in;
 use super::foreign;
 use super::read::{RunResults, is_run};
@@ -20,7 +19,7 @@ use crate::error::{CliError, Exit};
 /// When there are none, or they cannot be read.
 pub(crate) fn outcomes(results: &Path, run: Option<&str>) -> Result<Run, CliError> {
     if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) {
-        return foreign::run(path, Mixed::Failed);
+        return foreign::run(path);
     }
     let found = RunResults::open(results, run)?;
     let summary = &found.summary;

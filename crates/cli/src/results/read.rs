@@ -3,12 +3,10 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::text::decode;
 use multibeam_results::layout::RUN_JSON;
-use multibeam_results::run_json::RunJsonError;
 use multibeam_results::{RunJson, TargetJson};
 
-use super::find::find;
+use super::find::{find, parse};
 use crate::error::CliError;
 
 /// A run's results.
@@ -69,11 +67,6 @@ impl RunResults {
         });
         opened.map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))
     }
-}
-
-/// Reads a run.json, also one that an editor or a shell has saved with a byte order mark, or in UTF-16.
-pub(super) fn parse(bytes: &[u8]) -> Result<RunJson, RunJsonError> {
-    RunJson::read(decode(bytes).as_deref().map_or(bytes, str::as_bytes))
 }
 
 /// Whether a directory holds the results of a run.

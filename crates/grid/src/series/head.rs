@@ -30,7 +30,7 @@ pub struct Head<'a> {
 pub enum RunState {
     /// It has not ended.
     Running,
-    /// Nothing failed, except for known failures, and it has as many tests as other runs.
+    /// Nothing failed, except for known failures, and nothing is missing.
     Good,
     /// Tests failed, or passed only after failed attempts.
     Failed,
@@ -73,18 +73,28 @@ pub(super) fn heads<'a>(
     let sizes: Vec<usize> = (0..runs.len()).map(size).collect();
     let heads = runs.iter().enumerate().filter_map(|(at, run)| {
         // Only the runs right before it are the measure: a selection may become smaller for good.
-        let most = sizes[at + 1..].iter().take(common.rules.recent).copied().max();
-        head(run, rows, at, (sizes[at], most.unwrap_or_default()), common.now)
+        let before = sizes[at + 1..].iter().take(common.rules.recent);
+        let usual = median(before.copied().filter(|size| *size > 0).collect());
+        head(run, rows, at, (sizes[at], usual), common.now)
     });
     heads.collect()
 }
 
-/// Counts the results of a run. `tests` of its tests have one, and `most` in the largest run before it.
+/// The median; 0 of nothing.
+fn median(mut sizes: Vec<usize>) -> usize {
+    sizes.sort_unstable();
+    match sizes.len() {
+        0 => 0,
+        count => usize::midpoint(sizes[(count - 1) / 2], sizes[count / 2]),
+    }
+}
+
+/// Counts the results of a run. `tests` of its tests have one, and `usual` in the runs before it.
 fn head<'a>(
     run: &[&'a Filled],
     rows: &[Row<'a>],
     at: usize,
-    (tests, most): (usize, usize),
+    (tests, usual): (usize, usize),
     now: i64,
 ) -> Option<Head<'a>> {
     let column = &run.first()?.column;
@@ -113,8 +123,8 @@ fn head<'a>(
         RunState::Incomplete(format!("it failed outside of its tests, in {}", node.name))
     } else if failed + retried == 0 && ends().any(|end| *end == End::Failed) {
         RunState::Incomplete("it failed outside of its tests".to_owned())
-    } else if tests * 2 < most {
-        RunState::Incomplete(format!("it has only {tests} of {most} tests"))
+    } else if tests * 2 < usual && !ends().all(|end| *end == End::Passed) {
+        RunState::Incomplete(format!("it has only {tests} of {usual} tests"))
     } else if rows.iter().any(|row| row.known.is_none() && row.sign(at) > Sign::Passed) {
         RunState::Failed
     } else {

@@ -69,7 +69,7 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
         ),
         (then(End::Failed, &all, None), "it failed outside of its tests"),
         (then(End::Incomplete("cancelled".to_owned()), &all, None), "cancelled"),
-        (then(End::Passed, &["a"], None), "it has only 1 of 3 tests"),
+        (then(End::Untold, &["a"], None), "it has only 1 of 3 tests"),
         (of(&[("a", "PF"), ("b", "P-"), ("c", "P-")]), "it has only 1 of 3 tests"),
     ] {
         check(&results, Verdict::Unknown, 0, 1);
@@ -84,6 +84,14 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
     // Its failures count all the same.
     let steady = of(&[("a", "PFFF"), ("b", "PPP-"), ("c", "PPP-")]);
     look(&steady, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+}
+
+#[test]
+fn a_run_is_not_too_small_if_it_says_that_it_passed_or_only_one_was_larger() {
+    check(&then(End::Passed, &["a"], None), Verdict::Passed, 0, 0);
+    check(&of(&[("a", "PPPP"), ("b", "-P--"), ("c", "-P--")]), Verdict::Passed, 0, 0);
+    // Runs without any result are no measure.
+    check(&of(&[("a", "P--P"), ("b", "P---"), ("c", "P---")]), Verdict::Unknown, 0, 1);
 }
 
 #[test]

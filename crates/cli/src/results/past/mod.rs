@@ -3,6 +3,8 @@
 mod cache;
 mod damaged;
 mod find;
+mod other;
+mod paths;
 mod read;
 mod served;
 mod shown;
@@ -10,6 +12,7 @@ mod shown;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use damaged::UNDATED;
 use multibeam_grid::stored::Stored;
 use multibeam_grid::{Import, Results};
 pub(crate) use served::read_served;
@@ -40,6 +43,7 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
     let mut import = Import::new(&old.results);
     let mut new = Stored::default();
     let mut is_same = true;
+    let mut undated = Vec::new();
     for place in &places {
         let path = place.path.to_string_lossy();
         let from = new.results.len();
@@ -48,22 +52,27 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
         match marks.as_ref().and_then(|marks| old.find(&path, marks)) {
             Some(columns) => import.copy(columns, &mut new.results),
             None => {
-                let columns = match read::read(place) {
-                    Ok(columns) => columns,
-                    Err(error) if places.len() == 1 => return Err(error),
-                    Err(error) => {
-                        let error = error.to_string().replacen("error: ", "", 1);
+                let (columns, may_be_unrelated) = match read::read(place) {
+                    Ok(columns) => (columns, false),
+                    Err(unread) if places.len() == 1 => return Err(unread.error),
+                    Err(unread) => {
+                        let error = unread.error.to_string().replacen("error: ", "", 1);
                         warn(error.replace(":\n", ": ").trim_end());
-                        damaged::columns(place)
+                        (damaged::columns(place), unread.may_be_unrelated)
                     }
                 };
-                // What is damaged is read again, so that the warning comes each time.
-                if columns.iter().any(|(column, _)| damaged::is_damaged(column)) {
+                // What is damaged is read again, so that the warning comes each time. What has no date depends
+                // on the other runs.
+                if columns.iter().any(|(it, _)| damaged::is_damaged(it) || it.started == UNDATED) {
                     marks = None;
                 }
                 is_same &= marks.is_none();
                 for (column, outcomes) in columns {
-                    new.results.add(column, &outcomes);
+                    if column.started == UNDATED {
+                        undated.push((column, outcomes, may_be_unrelated));
+                    } else {
+                        new.results.add(column, &outcomes);
+                    }
                 }
             }
         }
@@ -73,6 +82,15 @@ fn read_at(paths: &[PathBuf], cache: &Path, time: i64) -> Result<Results, CliErr
     }
     if !is_same {
         cache::keep(&stored, &new);
+    }
+    undated.retain(|(column, _, may_be_unrelated)| {
+        !may_be_unrelated || damaged::is_named_like_a_run(column, &new.results)
+    });
+    for (column, ..) in &mut undated {
+        column.started = damaged::date(column, &new.results);
+    }
+    for (column, outcomes, _) in undated {
+        new.results.add(column, &outcomes);
     }
     Ok(new.results)
 }

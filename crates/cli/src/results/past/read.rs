@@ -16,10 +16,11 @@ use multibeam_results::layout::{JUNIT, REPORT};
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
 
 use super::super::cases::{self, Mixed};
-use super::super::foreign;
 use super::super::read::RunResults;
-use super::damaged;
+use super::damaged::{self, UNDATED, Unread};
 use super::find::{Kind, Place, files, is_junit};
+use super::other::other;
+use super::paths::{changed, names};
 use crate::error::{CliError, with_causes};
 use crate::terminal::warn;
 
@@ -32,10 +33,10 @@ const DIGEST: usize = 12;
 ///
 /// # Errors
 /// When it cannot be read at all. A target that cannot be read gets a column that says so.
-pub(super) fn read(place: &Place) -> Result<Vec<(Column, Target)>, CliError> {
+pub(super) fn read(place: &Place) -> Result<Vec<(Column, Target)>, Unread> {
     match place.kind {
-        Kind::Run => run(&place.path),
-        Kind::Build => build(&place.path),
+        Kind::Run => Ok(run(&place.path)?),
+        Kind::Build => Ok(build(&place.path)?),
         Kind::Other => other(&place.path),
     }
 }
@@ -99,7 +100,7 @@ fn read_target(directory: &Path) -> Result<Target, String> {
             Ok(file) => {
                 let mut found = Vec::new();
                 junit(file, &mut found).map_err(|error| with_causes(&error))?;
-                Ok(cases::outcomes(&Vec::from_iter(&found), Mixed::Failed))
+                Ok(cases::outcomes(&[found.as_slice()], Mixed::Failed))
             }
             Err(error) if is_missing(&error) => Ok(Target::default()),
             Err(error) => Err(error.to_string()),
@@ -169,15 +170,20 @@ fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
     let mut found = Vec::new();
     // Nobody knows whether a build with a damaged summary has all of its results.
     for file in files.iter().filter(|file| is_sound && file.file_name().is_some_and(is_junit)) {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let mut of_file = Vec::new();
         let read = File::open(file).map_err(JunitError::Read);
-        if let Err(error) = read.and_then(|it| junit(BufReader::new(it), &mut found)) {
+        if let Err(error) = read.and_then(|it| junit(BufReader::new(it), &mut of_file))
+            && !cases::is_unrelated(&name, &error)
+        {
             warn(format_args!("{}: {}", file.display(), with_causes(&error)));
             end = damaged::end();
         }
+        found.push(of_file);
     }
     // Multibeam writes one case for each spec. Two with the same name are two specs.
     let mixed = if build.run.is_some() { Mixed::Failed } else { Mixed::Flaked };
-    let target = cases::outcomes(&Vec::from_iter(&found), mixed);
+    let target = cases::outcomes(&Vec::from_iter(found.iter().map(Vec::as_slice)), mixed);
     let started = build.started.or(build.ended).map(|seconds| seconds.saturating_mul(SECOND));
     let (run, name) = names(path);
     let seconds = build.started.zip(build.ended).map(|(from, to)| (to - from) as f64);
@@ -186,7 +192,7 @@ fn build(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
         run: build.run.unwrap_or(run),
         target: build.target.unwrap_or(name),
         labels: build.labels,
-        started: started.unwrap_or_else(|| changed(path)),
+        started: started.unwrap_or_else(|| if is_sound { changed(path) } else { UNDATED }),
         seconds,
         end,
         facts: suite.into_iter().collect(),
@@ -215,69 +221,4 @@ fn junit(file: impl io::Read, cases: &mut Vec<Case>) -> Result<(), JunitError> {
         }
     }
     Ok(())
-}
-
-fn other(path: &Path) -> Result<Vec<(Column, Target)>, CliError> {
-    let found = foreign::run(path, Mixed::Flaked)?;
-    let (run, name) = names(path);
-    let is_alone = found.targets.len() == 1;
-    let started = match found.started {
-        0 => changed(path),
-        begun => begun,
-    };
-    let columns = found.targets.into_iter().map(|target| {
-        let column = Column {
-            run: run.clone(),
-            target: if is_alone { name.clone() } else { target.name.clone() },
-            labels: target.labels.clone(),
-            started,
-            place: path.to_string_lossy().into_owned(),
-            ..Column::default()
-        };
-        (column, target)
-    });
-    Ok(columns.collect())
-}
-
-/// The time of a file whose content has none.
-pub(super) fn changed(path: &Path) -> i64 {
-    let changed = fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
-    let since = changed.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
-    since.and_then(|since| i64::try_from(since.as_nanos()).ok()).unwrap_or_default()
-}
-
-/// The names of a run and its target, from the last two parts of its path. As with Prow, the last one is the
-/// run, unless only the other one begins with a digit, as numbers and dates do.
-pub(super) fn names(path: &Path) -> (String, String) {
-    // This name is the same in every run.
-    let path = path.parent().filter(|_| path.ends_with(REPORT)).unwrap_or(path);
-    let name = |path: Option<&Path>| {
-        let name = path.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
-        let endings = [".tar.gz", ".tgz", ".tar", ".xml", ".json"];
-        let bare = endings.iter().find_map(|ending| name.strip_suffix(ending));
-        bare.unwrap_or(&name).to_owned()
-    };
-    let (last, above) = (name(Some(path)), name(path.parent()));
-    let is_run = |name: &str| name.starts_with(|c: char| c.is_ascii_digit());
-    if is_run(&above) && !is_run(&last) { (above, last) } else { (last, above) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn paths_name_runs_and_targets() {
-        for (path, run, target) in [
-            ("/logs/ci-conformance/1234", "1234", "ci-conformance"),
-            ("/nightly/2026-12-01/cilium", "2026-12-01", "cilium"),
-            ("/nightly/cilium/2026-12-01", "2026-12-01", "cilium"),
-            ("/results/202612010200_sonobuoy_ab.tar.gz", "202612010200_sonobuoy_ab", "results"),
-            ("/nightly/cilium/7/report.json", "7", "cilium"),
-            ("/a/b", "b", "a"),
-            ("/", "", ""),
-        ] {
-            assert_eq!(names(Path::new(path)), (run.to_owned(), target.to_owned()), "{path}");
-        }
-    }
 }

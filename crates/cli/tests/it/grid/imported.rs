@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 
 use serde_json::Value;
 
@@ -77,7 +78,7 @@ fn a_second_attempt_is_a_flake_and_another_package_has_another_test() {
         ("suite", "[BeforeSuite]", true),
     ];
     build(home.path(), 1, false, &cases);
-    let expected = ["TestOld R", "[BeforeSuite] F", "pkg/a.TestNew F", "pkg/b.TestNew P"];
+    let expected = ["[BeforeSuite] F", "pkg/a.TestNew F", "pkg/a.TestOld R", "pkg/b.TestNew P"];
     assert_eq!(rows(home.path(), "logs"), expected);
 }
 
@@ -85,8 +86,8 @@ fn a_second_attempt_is_a_flake_and_another_package_has_another_test() {
 fn all_junit_files_of_a_directory_count_and_failures_link_to_its_page() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
-    write(home, "job/1/junit_01.xml", &junit(&[("suite", "first", true)]));
-    write(home, "job/1/junit_02.xml", &junit(&[("suite", "second", false)]));
+    write(home, "job/1/junit_01.xml", &junit(&[("e2e suite", "first", true)]));
+    write(home, "job/1/junit_02.xml", &junit(&[("e2e suite", "second", false)]));
     let packed = Command::new("tar").args(["-cf", "1.tar", "job/1"]).current_dir(home).status();
     assert!(packed.unwrap().success());
     let of = |args: &[&str]| crate::common::run(multibeam(home).args(args));
@@ -115,4 +116,148 @@ fn json_reports_of_ginkgo_are_runs() {
     write(home.path(), "job/report.json", "{}");
     assert_eq!(rows(home.path(), "job"), ["a FP"]);
     assert_eq!(rows(home.path(), "job/2/report.json"), ["a F"]);
+}
+
+#[test]
+fn only_a_later_pass_in_the_same_file_and_suite_is_a_second_attempt() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    let (fails, passes) = (("s", "[It] a", false), ("s", "[It] a", true));
+    for (first, second, expected) in [
+        (&[fails, passes][..], &[passes][..], "a R"),
+        (&[fails], &[passes], "a F"),
+        (&[passes], &[fails], "a F"),
+        (&[passes, fails], &[], "a F"),
+        (&[fails, passes, fails], &[], "a F"),
+        (&[fails, passes], &[fails], "a F"),
+        (&[fails, ("other", "[It] a", true)], &[], "a F"),
+    ] {
+        build(home, 1, false, first);
+        write(home, "logs/job/1/artifacts/junit_02.xml", &junit(second));
+        for path in ["logs", "logs/job/1/artifacts"] {
+            assert_eq!(rows(home, path), [expected], "{first:?} {second:?} {path}");
+        }
+    }
+}
+
+#[test]
+fn a_suite_that_fails_outside_of_its_specs_is_inconclusive() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    let gate = |path, code, reason: &str| {
+        let found = run(home, &[path, "--gate"]);
+        assert!(found.0 == code && found.1.contains(reason), "{found:?}");
+    };
+    let first = r#"{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"It","LeafNodeText":"a","State":"passed"}]}"#;
+    for (succeeded, reasons, code, reason) in [
+        (false, r#"["Failed to compile b"]"#, 2, "outside of its tests: Failed to compile b)"),
+        (false, "null", 2, "outside of its tests)"),
+        (true, r#"["Suite skipped in BeforeSuite"]"#, 0, "passing"),
+    ] {
+        let second =
+            format!(r#"{{"SuiteSucceeded":{succeeded},"SpecialSuiteFailureReasons":{reasons}}}"#);
+        write(home, "job/1/report.json", &format!("[{first},{second}]"));
+        gate("job", code, reason);
+    }
+    let file = r#"<testsuite><properties><property name="SuiteSucceeded" value="false"/>
+        <property name="SpecialSuiteFailureReason" value="Suite Timeout Elapsed"/></properties>
+        <testcase name="[It] a"/></testsuite>"#;
+    write(home, "xml/1/junit_01.xml", file);
+    gate("xml", 2, "outside of its tests: Suite Timeout Elapsed)");
+}
+
+#[test]
+fn the_step_that_runs_the_tests_counts_only_if_none_of_them_failed() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    let night = |number, passed: [bool; 3], step| {
+        let tests = ["[It] a", "[It] b", "[It] c"].into_iter().zip(passed);
+        build(home, number, step, &Vec::from_iter(tests.map(|(name, it)| ("s", name, it))));
+        let runner = junit(&[("e2e.go", "Test", step)]);
+        write(home, &format!("logs/job/{number}/artifacts/junit_runner.xml"), &runner);
+    };
+    night(1, [true; 3], true);
+    night(2, [false, true, true], false);
+    night(3, [true, false, true], false);
+    night(4, [true, true, false], false);
+    assert_eq!(rows(home, "logs"), ["a PPFP", "b PFPP", "c FPPP"]);
+    assert_eq!(run(home, &["logs", "--gate"]).0, 0);
+    night(5, [true; 3], false);
+    let (code, text, _) = run(home, &["logs", "--gate"]);
+    assert!(code == 2 && text.contains("outside of its tests, in Test"), "{text}");
+}
+
+#[test]
+fn a_test_keeps_its_row_whatever_else_ran() {
+    let home = tempfile::tempdir().unwrap();
+    let cases = [("pkg/a", "TestNew", false), ("pkg/b", "TestNew", true)];
+    build(home.path(), 1, false, &cases[..1]);
+    build(home.path(), 2, false, &cases);
+    let rows = rows(home.path(), "logs");
+    assert_eq!((rows.len(), rows[0].as_str()), (2, "pkg/a.TestNew FF"), "{rows:?}");
+}
+
+#[test]
+fn a_damaged_run_is_placed_by_its_name() {
+    for [old, middle, new] in [["9", "10", "11"], ["2026-11-30", "2026-12-01", "2026-12-02"]] {
+        let home = tempfile::tempdir().unwrap();
+        let home = home.path();
+        let file = |run: &str| format!("all/{run}/cilium/junit_01.xml");
+        let sound =
+            r#"<testsuite timestamp="2026-01-01T00:00:00"><testcase name="a"/></testsuite>"#;
+        write(home, &file(middle), sound);
+        for (damaged, code) in [(old, 0), (new, 2)] {
+            write(home, &file(damaged), "<testsuites><testsu");
+            let found = run(home, &["all", "--gate"]);
+            assert!(found.0 == code && found.2.contains(&file(damaged)), "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn an_archive_without_results_is_a_broken_run_only_if_it_is_named_like_one() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    write(home, "job/1/junit_01.xml", &junit(&[("s", "a", true)]));
+    write(home, "nodes.txt", "");
+    for (archive, code) in [("job/must-gather.tar", 0), ("job/2.tar", 2)] {
+        let tar =
+            Command::new("tar").args(["-cf", archive, "nodes.txt"]).current_dir(home).status();
+        assert!(tar.unwrap().success());
+        let found = run(home, &["job", "--gate"]);
+        assert!(found.0 == code && found.2.contains(archive), "{found:?}");
+    }
+}
+
+#[test]
+fn a_log_alone_is_a_run_in_progress_until_it_ends_or_is_old() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    build(home, 1, true, &[("s", "a", true)]);
+    write(home, "logs/job/2/e2e.log", "Running Suite\n");
+    let (code, text, errors) = run(home, &["logs", "--gate"]);
+    assert_eq!((code, errors.as_str()), (0, ""), "{text}");
+    let log = fs::File::options().write(true).open(home.join("logs/job/2/e2e.log")).unwrap();
+    log.set_modified(SystemTime::now() - Duration::from_secs(25 * 3600)).unwrap();
+    assert_eq!(run(home, &["logs", "--gate"]).0, 2);
+    let ended =
+        "Ran 1 of 1 Specs in 1.000 seconds\nFAIL! -- 0 Passed | 1 Failed | 0 Pending | 0 Skipped\n";
+    write(home, "logs/job/2/e2e.log", ended);
+    assert_eq!(run(home, &["logs", "--gate"]).0, 2);
+}
+
+#[test]
+fn other_xml_files_are_skipped() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    let artifacts = "logs/job/1/artifacts";
+    build(home, 1, true, &[("s", "[It] a", true)]);
+    for file in ["data/test.xml", "junit-config.xml"] {
+        write(home, &format!("{artifacts}/{file}"), "<config/>");
+    }
+    let compare = || crate::common::run(multibeam(home).args(["compare", artifacts])).0;
+    assert_eq!((compare(), run(home, &["logs", "--gate"]).0), (0, 0));
+    assert_eq!(rows(home, artifacts), ["a P"]);
+    write(home, &format!("{artifacts}/junit_02.xml"), "<html/>");
+    assert_eq!((compare(), run(home, &["logs", "--gate"]).0), (3, 2));
 }
