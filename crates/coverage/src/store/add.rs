@@ -149,7 +149,12 @@ impl Store {
         self.scope(None, Some(run))?;
         let change = self.change()?;
         let named = "runs where instr(name || '/', ?1 || '/') = 1";
-        for table in ["hits", "owners", "seen"] {
+        // Runs that were converted from format 1 share rows. Those are forgotten for all of them, or else the log could
+        // not be added again.
+        let own =
+            format!("select minute, requests from seen where run in (select id from {named})");
+        change.execute(&format!("delete from seen where (minute, requests) in ({own})"), [run])?;
+        for table in ["hits", "owners"] {
             let delete = format!("delete from {table} where run in (select id from {named})");
             change.execute(&delete, [run])?;
         }

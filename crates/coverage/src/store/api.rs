@@ -45,8 +45,7 @@ pub(super) fn add_tests(database: &Connection) -> rusqlite::Result<()> {
     Ok(())
 }
 
-/// Adds a release with its operations. They replace those that the store had for it, except for custom resources:
-/// each cluster has others.
+/// Adds a release with its operations. Those that the store has for it stay.
 fn add<'a>(
     database: &Connection,
     release: Minor,
@@ -55,10 +54,6 @@ fn add<'a>(
     let id = number(release);
     database
         .execute("insert or replace into releases values (?, ?)", params![id, name(release)])?;
-    database.execute(
-        "delete from served where release = ? and operation in (select id from operations where not custom)",
-        [id],
-    )?;
     database.execute("delete from exclusions where release = ?", [id])?;
     let levels = Levels::of(operations.clone().map(|operation| operation.path.as_str()));
     let mut write = database.prepare(
@@ -136,7 +131,7 @@ fn match_again(database: &Connection) -> rusqlite::Result<()> {
 }
 
 impl Store {
-    /// Adds the operations of a release from an OpenAPI description. Those that are built in stay, because a cluster
+    /// Adds the operations of a release from an OpenAPI description. Those that the store has stay, because a cluster
     /// describes only what it serves. Requests that were added before count for the new operations too.
     ///
     /// # Errors

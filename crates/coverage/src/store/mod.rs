@@ -192,6 +192,10 @@ impl Store {
         database.busy_timeout(PATIENCE)?;
         let mut store = Self::of(database, directory);
         store.unused = store.prepare(path)?.map(|version| (path.to_owned(), version));
+        // An earlier writer may not have been able to end it.
+        let mode: String =
+            store.database.pragma_query_value(None, "journal_mode", |row| row.get(0))?;
+        store.is_shared = mode == "wal";
         Ok(store)
     }
 
@@ -265,6 +269,7 @@ impl Drop for Store {
             // It is one file again, unless others have it open.
             let is_unused = self.is_unused();
             let _ = self.database.busy_timeout(Duration::ZERO);
+            let _ = self.database.query_row("pragma wal_checkpoint(passive)", [], |_| Ok(()));
             let ended =
                 self.database.pragma_update_and_check(None, "journal_mode", "delete", |_| Ok(()));
             self.note_version(is_unused && ended.is_ok());

@@ -4,7 +4,7 @@ use std::fs;
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::{Answer, Used};
-use multibeam_coverage::operations::Description;
+use multibeam_coverage::operations::{Description, built_in};
 use multibeam_coverage::{Log, Store, StoreError};
 
 use crate::store::{event, events, log, store, suite};
@@ -58,6 +58,12 @@ fn a_description_adds_to_a_release_and_to_its_earlier_logs() {
     assert_eq!(store.coverage(&scope).unwrap().len(), before + 2, "nothing is dropped");
     assert_eq!(store.touches(&scope, Used::Operation("listThing")).unwrap()[0].requests, 1);
     assert_eq!(store.unmatched(&scope).unwrap().len(), 1);
+
+    let next = Minor::new(1, 99);
+    for operations in built_in(scope.release).chunks(600) {
+        store.describe(next, operations).unwrap();
+    }
+    assert_eq!(store.coverage(&store.scope(Some(next), None).unwrap()).unwrap().len(), before);
 }
 
 #[test]
@@ -87,10 +93,11 @@ fn a_reader_does_not_hold_up_a_shared_store() {
     reader.execute_batch("begin; select count(*) from runs").unwrap();
     store.add(&log(&file, "night")).unwrap();
     assert_eq!(Store::open(&path).unwrap().runs().unwrap(), ["night"]);
-    drop(reader);
     drop(store);
+    drop(reader);
+    drop(Store::create(&path).unwrap());
     assert_eq!(Store::open(&path).unwrap().runs().unwrap(), ["night"]);
-    assert!(!directory.path().join("shared.db-wal").exists());
+    assert!(!directory.path().join("shared.db-wal").exists(), "the next writer has ended it");
 }
 
 #[test]
@@ -99,6 +106,9 @@ fn format_1_is_read_and_converted() {
     let path = directory.path().join("old.db");
     fs::write(&path, zstd::decode_all(FORMAT_1).unwrap()).unwrap();
     assert_eq!(requests(&Store::open(&path).unwrap()), requests(&new));
+    // Another cluster was tested at the same time.
+    let other = "insert into runs select 2, 'west', release, 0, begins, ends from runs";
+    rusqlite::Connection::open(&path).unwrap().execute(other, []).unwrap();
     let mut old = Store::create(&path).unwrap();
     assert_eq!(old.add(&log(&file, "again")).unwrap().requests, 0);
     assert_eq!(requests(&old), requests(&new));

@@ -65,8 +65,8 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
             if args.json { json(&runs)? } else { view::runs(&runs, style) }
         }
         CoverageCommand::Remove(args) => {
-            // Without a store, this says so.
-            drop(store()?);
+            // A mistake changes nothing, not even the format of the store.
+            store()?.scope(None, Some(&args.run))?;
             let names = Store::create(&path)?.remove(&args.run)?;
             format!("removed {}\n", names.join(", "))
         }
