@@ -194,11 +194,16 @@ fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, CliError> {
 
 /// `v1.36.2: certified conformance suite on east and west`.
 fn understood(described: &Described, target: &str, clusters: &[&Known]) -> String {
-    let what = match (&described.suite, described.mode) {
-        (_, Some(Mode::CertifiedConformance)) => "all conformance tests, certified".to_owned(),
-        (_, Some(mode)) => format!("mode {mode}"),
-        (_, None) if described.focus.is_empty() => "all specs".to_owned(),
-        (_, None) => "the specs that --focus and --skip select".to_owned(),
+    let suite = match &described.suite {
+        Some(Suite::Binary(path)) => format!(" of {path}"),
+        Some(Suite::Release(release)) if release != target => format!(" of {release}"),
+        _ => String::new(),
+    };
+    let what = match described.mode {
+        Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
+        Some(mode) => format!("mode {mode}{suite}"),
+        None if described.focus.is_empty() => format!("all specs{suite}"),
+        None => format!("the specs{suite} that --focus and --skip select"),
     };
     let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();
     let places = match names.split_last() {
@@ -207,12 +212,7 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
         None => String::new(),
     };
-    let suite = match &described.suite {
-        Some(Suite::Binary(path)) => format!(" of {path}"),
-        Some(Suite::Release(release)) if release != target => format!(" of {release}"),
-        _ => String::new(),
-    };
-    format!("{target}: {what}{suite}, on {places}")
+    format!("{target}: {what}, on {places}")
 }
 
 /// Writes the run file. One with other content is not replaced.
@@ -271,6 +271,9 @@ mod tests {
             Described { mode: Some(Mode::CertifiedConformance), ..Described::default() };
         let text = understood(&described, "v1.36.2", &[&a, &b, &c]);
         assert_eq!(text, "v1.36.2: all conformance tests, certified, on a, b and c");
+        described.suite = Some(Suite::Release("v1.36.1".to_owned()));
+        let text = understood(&described, "v1.36.2", &[&a]);
+        assert_eq!(text, "v1.36.2: all conformance tests of v1.36.1, certified, on a");
         (described.mode, described.suite) = (None, Some(Suite::Binary("/my.test".to_owned())));
         let text = understood(&described, "my", &[&Known::without_kubeconfig("local")]);
         assert_eq!(text, "my: all specs of /my.test, on no cluster");

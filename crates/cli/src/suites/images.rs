@@ -1,10 +1,11 @@
 //! The suite of a release, and the images that a suite uses.
 
+use std::io;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use multibeam_images::{Progress, SuiteFiles, SuiteSource, release_of, stays, suite};
+use multibeam_images::{ImageError, Progress, SuiteFiles, SuiteSource, release_of, stays, suite};
 use tokio::process::Command;
 
 use super::cache;
@@ -39,11 +40,25 @@ pub(crate) async fn download(source: &SuiteSource, release: &str) -> Result<Suit
     };
     let found = suite(source, release, &cache::directory(), shown).await;
     meter.clear();
-    let found = found?;
+    let found = found.map_err(with_hint)?;
     if !found.cached {
         say(format_args!("got the suite of {release} from {}", clean(&found.image)));
     }
     Ok(found)
+}
+
+/// Says what else a user can do if a suite cannot be downloaded.
+fn with_hint(error: ImageError) -> CliError {
+    let hint = match &error {
+        ImageError::Unreachable { .. } => {
+            "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
+        }
+        ImageError::Disk { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+            "make room, or set XDG_CACHE_HOME to a directory on another disk"
+        }
+        _ => return error.into(),
+    };
+    CliError::from(error).hint(hint)
 }
 
 /// Asks a suite which images it uses.

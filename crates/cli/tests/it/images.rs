@@ -200,3 +200,13 @@ targets: [{name: a, clusters: [{name: x, processes: 1}]}]
         logins.canonicalize().unwrap()
     );
 }
+
+#[test]
+fn a_registry_that_cannot_be_reached_gets_a_hint() {
+    let home = tempfile::tempdir().unwrap();
+    // The port is free again when the listener is dropped.
+    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let args = ["list", "--release", "v1.36.2", "--registry", &address.to_string()];
+    let (status, _, stderr) = run(&mut images(home.path(), &args));
+    assert!(status == 4 && stderr.contains("an image archive with --registry"), "{stderr}");
+}
