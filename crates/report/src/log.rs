@@ -26,6 +26,8 @@ pub struct Step {
     pub text: String,
     /// When it began, in nanoseconds since 1970.
     pub at: i64,
+    /// When the node that it belongs to ended, such as a BeforeEach. A later failure has nothing to do with it.
+    pub until: Option<i64>,
 }
 
 /// An event of a Kubernetes object. Suites of Kubernetes print those of a spec's namespace when it fails.
@@ -66,15 +68,19 @@ static EVENT: LazyLock<Regex> = LazyLock::new(|| {
 pub(crate) fn steps(report: &SpecReport) -> (Vec<Step>, usize) {
     let begun =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
-    let all: Vec<Step> = begun
-        .map(|event| Step {
-            text: line(&without_colours(&event.message)),
-            at: nanos(&event.timeline_location.time),
-        })
-        .collect();
     // The last ones are closest to the failure.
-    let more = all.len().saturating_sub(MOST_STEPS);
-    (all.into_iter().skip(more).collect(), more)
+    let more = begun.clone().count().saturating_sub(MOST_STEPS);
+    let ends = report.spec_events.iter().filter(|it| it.spec_event_type == SpecEventType::NodeEnd);
+    let steps = begun.skip(more).map(|event| {
+        let begin = &event.timeline_location;
+        let end = ends.clone().find(|end| end.timeline_location.order > begin.order);
+        Step {
+            text: line(&without_colours(&event.message)),
+            at: nanos(&begin.time),
+            until: end.map(|end| nanos(&end.timeline_location.time)),
+        }
+    });
+    (steps.collect(), more)
 }
 
 /// The events that the spec has printed, and how many more there are.
@@ -207,6 +213,7 @@ mod tests {
             "SpecEvents":[
               {"SpecEventType":"By","Message":"create","TimelineLocation":{"Order":1,"Offset":0,"Time":"2026-01-01T00:00:01Z"}},
               {"SpecEventType":"By (End)","Message":"create","TimelineLocation":{"Order":2,"Offset":4}},
+              {"SpecEventType":"Node (End)","TimelineLocation":{"Order":2,"Time":"2026-01-01T00:00:02Z"}},
               {"SpecEventType":"By","Message":"wait","TimelineLocation":{"Order":3,"Offset":4,"Time":"2026-01-01T00:00:02Z"}},
               {"SpecEventType":"By","Message":"collect","TimelineLocation":{"Order":5,"Offset":8,"Time":"2026-01-01T00:00:03Z"}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":4,"Offset":8}}}"#,
@@ -219,6 +226,7 @@ mod tests {
         let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
         assert_eq!((texts, more), (vec!["create", "wait", "collect"], 0));
         assert_eq!(steps[0].at, 1_767_225_601_000_000_000);
+        assert_eq!((steps[0].until, steps[1].until), (Some(1_767_225_602_000_000_000), None));
     }
 
     #[test]

@@ -170,6 +170,10 @@ fn first_line(message: &str) -> String {
         "Test Panicked" => {
             lines.next().map_or(first.to_owned(), |value| format!("{first}: {value}"))
         }
+        // Eventually and Consistently say what they were waiting for in the next lines.
+        first if ["Timed out after ", "Failed after "].iter().any(|it| first.starts_with(it)) => {
+            [first].into_iter().chain(lines.take(4)).collect::<Vec<_>>().join(" ")
+        }
         first => first.to_owned(),
     };
     match line.char_indices().nth(160) {

@@ -72,8 +72,8 @@ fn failures_with_one_message_have_one_cause_and_others_their_own() {
     failure.place = "k8s.io/kubernetes/test/e2e/a.go:7".to_owned();
     failure.at = 5 * SECOND;
     failure.steps = vec![
-        Step { text: "create it".to_owned(), at: 4 * SECOND },
-        Step { text: "clean up".to_owned(), at: 6 * SECOND },
+        Step { text: "create it".to_owned(), at: 4 * SECOND, until: None },
+        Step { text: "clean up".to_owned(), at: 6 * SECOND, until: None },
     ];
     let page = page(&run(vec![old, new]));
     let text = text(&page);
@@ -99,7 +99,7 @@ fn whatever_a_suite_prints_stays_text() {
     failure.place = format!("{HOSTILE}:7");
     failure.source.clone_from(&failure.place);
     failure.log = Log { before: HOSTILE.repeat(20_000), ..Log::default() };
-    failure.steps = vec![Step { text: HOSTILE.to_owned(), at: 0 }];
+    failure.steps = vec![Step { text: HOSTILE.to_owned(), at: 0, until: None }];
     let event = HOSTILE.to_owned();
     failure.events = vec![Event { message: event.clone(), object: event, ..Event::default() }];
     target.version = Some(HOSTILE.to_owned());
@@ -281,6 +281,18 @@ fn the_chart_has_the_plan_and_when_things_went_wrong() {
 fn the_heading_of_a_panic_has_its_value() {
     let text = text(&page(&run(vec![target("t", &["a"], &[], "Test Panicked\nnil map")])));
     assert!(text.contains("1. Test Panicked: nil map"), "{text}");
+}
+
+#[test]
+fn a_timeout_says_what_it_waited_for_and_blames_no_step_of_another_node() {
+    let mut run =
+        run(vec![target("t", &["a"], &[], "Timed out after 60s.\nExpected\n  1\nto equal\n  2")]);
+    let failure = &mut run.targets[0].reported.failures[0];
+    failure.at = SECOND;
+    failure.steps = vec![Step { text: "set up".to_owned(), at: 0, until: Some(1) }];
+    let text = text(&page(&run));
+    assert!(text.contains("1. Timed out after 60s. Expected 1 to equal 2"), "{text}");
+    assert!(text.contains("set up") && !text.contains("← failed here"), "{text}");
 }
 
 #[test]

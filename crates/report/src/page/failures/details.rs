@@ -128,6 +128,7 @@ fn steps(failure: &Failure, share: usize) -> Markup {
     let steps = &failure.steps[from..];
     let Some(first) = failure.steps.first() else { return html! {} };
     let failed = failure.steps.iter().rposition(|step| step.at <= failure.at);
+    let failed = failed.filter(|at| failure.steps[*at].until.is_none_or(|end| end >= failure.at));
     html! {
         figure.block {
             figcaption { "Steps" }
