@@ -1,7 +1,7 @@
 //! An audit log, the requests in it, and the description of an API.
 #![no_main]
 
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 
 use libfuzzer_sys::fuzz_target;
 use multibeam_coverage::events::reduce;
@@ -14,8 +14,11 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
     Router::new(&known().into_iter().map(|known| known.operation).collect::<Vec<_>>())
 });
 
+/// It takes longer to make one than to read an input.
+static LIVE: LazyLock<Mutex<Live>> = LazyLock::new(|| Live::new(Vec::new(), "e2e.test").into());
+
 fuzz_target!(|data: &[u8]| {
-    let _ = Live::new(Vec::new(), "").read(data);
+    let _ = LIVE.lock().expect("a panic ends the fuzzer").read(data);
     let _ = reduce(data);
     let _ = Description::parse(data);
     let text = String::from_utf8_lossy(data);
