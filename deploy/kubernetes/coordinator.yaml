@@ -123,7 +123,13 @@ spec:
             - name: tls
               mountPath: /tls
               readOnly: true
+            # For the files that workers send to the results.
+            - name: tmp
+              mountPath: /tmp
       volumes:
+        - name: tmp
+          emptyDir:
+            sizeLimit: 5Gi
         - name: tls
           secret:
             secretName: coordinator-tls

@@ -32,6 +32,9 @@ pub mod aggregator {
 /// because the default of the gRPC library (4 MiB) is too small for a spec that prints a lot.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 
+/// The largest file that a worker sends to the results, in bytes.
+pub const MAX_FILE_BYTES: usize = 32 << 20;
+
 /// In the metadata of an `UNAVAILABLE` status: this coordinator works, but another one is active.
 pub const STANDBY: &str = "multibeam-standby";
 

@@ -14,6 +14,7 @@ mod election;
 mod expected;
 #[cfg(test)]
 mod fake;
+pub mod files;
 mod hub;
 mod ledger;
 mod messages;

@@ -135,12 +135,13 @@ impl CoordinatorService {
         self.hub.ask(|reply| ToHub::Begin(Box::new(begin), reply)).await?
     }
 
-    /// Checks whether a worker may send the catalog of a target: its own cluster must serve that target.
-    pub(crate) async fn may_send_catalog(
+    /// Checks whether a worker may send the catalog or files of a target: its own cluster must serve that target.
+    pub(crate) async fn may_send(
         &self,
         peer: Option<Peer>,
         run: &RunId,
         target: TargetId,
+        what: &str,
     ) -> Result<(), Status> {
         let ask = |reply| ToHub::ServedBy { run: run.clone(), target, reply };
         let clusters = self.hub.ask(ask).await?.ok_or_else(|| {
@@ -149,7 +150,7 @@ impl CoordinatorService {
         match peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve(name))) {
             true => Ok(()),
             false => Err(Status::permission_denied(format!(
-                "this certificate may not send the catalog of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
+                "this certificate may not send the {what} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
                 clusters.join(", ")
             ))),
         }
@@ -215,7 +216,7 @@ impl Coordinator for CoordinatorService {
         let first = chunks.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a catalog"))?;
         let (run, target, digest) = (RunId(first.run), TargetId(first.target), first.digest);
-        self.may_send_catalog(peer, &run, target).await?;
+        self.may_send(peer, &run, target, "catalog").await?;
         let mut bytes = first.data.to_vec();
         while let Some(chunk) = chunks.message().await? {
             if bytes.len() + chunk.data.len() > PACKED_CATALOG_BYTES {

@@ -4,6 +4,7 @@
 //! a flag. So our own flags come first, and users cannot set them again.
 
 mod flake;
+pub mod given;
 mod patterns;
 mod profiles;
 
@@ -313,7 +314,10 @@ impl SuiteOptions {
         }
         let filters = process.filters;
         repeat(&mut args, "focus", &filters.focus);
-        repeat(&mut args, "skip", &filters.skip);
+        // Ginkgo joins patterns with `|`. An empty one skips nothing alone, but everything beside others.
+        if filters.skip != [""] || process.not_here.is_empty() {
+            repeat(&mut args, "skip", &filters.skip);
+        }
         repeat(&mut args, "skip", process.not_here);
         repeat(&mut args, "focus-file", &filters.focus_files);
         repeat(&mut args, "skip-file", &filters.skip_files);

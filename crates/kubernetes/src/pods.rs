@@ -18,6 +18,7 @@ pub mod state;
 
 pub use abandoned::OwnPod;
 pub use account::{AccountError, write_kubeconfig};
+pub use install::INPUTS;
 pub use objects::{Site, WorkerPod};
 pub use place::{PodError, RunPods};
 pub use program::{Program, ProgramError};

@@ -23,5 +23,6 @@ pub mod telemetry;
 pub mod tls;
 pub mod trace;
 pub mod uds;
+pub mod walk;
 
 mod transport;

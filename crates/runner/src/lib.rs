@@ -53,6 +53,7 @@ pub mod history;
 pub mod location;
 pub mod notice;
 pub mod page;
+mod report_dir;
 mod run;
 pub mod run_file;
 pub mod runs;
@@ -65,6 +66,7 @@ pub use location::{Location, Tls};
 pub use multibeam_model as model;
 pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
+pub use report_dir::ReportDir;
 pub use run::{
     Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, run_as_guard, watch,
 };

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 4] = [
+const PROTOS: [&str; 5] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
     "multibeam/coordinator/v1/coordinator.proto",
+    "multibeam/coordinator/v1/files.proto",
     "multibeam/coordinator/v1/link.proto",
 ];
 

@@ -59,7 +59,7 @@ pub use pods::PodArgs;
 pub use report::ReportArgs;
 pub use run::{ListArgs, PlanArgs, RunArgs};
 pub use runs::{AttachArgs, CancelArgs, LogsArgs, ResultsArgs, RunsArgs, StatusArgs, StopArgs};
-pub use selection::{SelectionArgs, without_empty_filters};
+pub use selection::{ReportDirArgs, SelectionArgs, without_empty_filters};
 pub use shell::{CompletionsArgs, ManArgs};
 pub use web::WebArgs;
 pub use worker::WorkerArgs;

@@ -7,7 +7,7 @@ use clap::Args;
 use super::location::RunLocation;
 use super::mode::ModeArg;
 use super::pods::PodArgs;
-use super::selection::{INSTEAD_OF_A_FILE, SelectionArgs};
+use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
 use super::web::ANY_PORT;
 
 /// `multibeam plan`
@@ -66,7 +66,7 @@ pub struct ListArgs {
 /// `multibeam run`
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "multibeam run --kubeconfig <FILE>... [OPTIONS]
+    override_usage = "multibeam run --kubeconfig <FILE>... [OPTIONS] [-- <ARGS>...]
        multibeam run --file <FILE> [OPTIONS]
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
@@ -125,6 +125,10 @@ pub struct RunArgs {
     /// What to run without a run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
+
+    /// Where else its reports go.
+    #[command(flatten)]
+    pub reports: ReportDirArgs,
 
     /// Where its workers run.
     #[command(flatten)]

@@ -2,15 +2,33 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
-use multibeam_runner::Selection;
+use multibeam_ginkgo::argv::given::{duration, value_of};
+use multibeam_runner::{ReportDir, Selection};
 
 use super::clusters::ClusterArgs;
 
 /// The flags that replace a run file.
-pub(super) const INSTEAD_OF_A_FILE: [&str; 8] =
-    ["kubeconfig", "context", "suite", "registry", "focus", "skip", "processes", "save"];
+pub(super) const INSTEAD_OF_A_FILE: [&str; 16] = [
+    "kubeconfig",
+    "context",
+    "suite",
+    "registry",
+    "focus",
+    "skip",
+    "processes",
+    "save",
+    "label_filter",
+    "label",
+    "name",
+    "flake_attempts",
+    "timeout",
+    "fail_fast",
+    "env",
+    "args",
+];
 
 /// What to run, and where, without a run file.
 #[derive(Args, Clone, Debug, Default)]
@@ -39,6 +57,38 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "REGEX")]
     pub skip: Vec<String>,
 
+    /// Run the specs whose labels match this Ginkgo label filter, such as 'Conformance && !Slow'.
+    #[arg(long, value_name = "FILTER")]
+    pub label_filter: Option<String>,
+
+    /// A label for the results, such as cni=cilium. Can be repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    pub label: Vec<(String, String)>,
+
+    /// The name of the run and, if it has one target, of that.
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
+
+    /// Run a failing spec up to N times. Default: 1.
+    #[arg(long, value_name = "N")]
+    pub flake_attempts: Option<u32>,
+
+    /// Time limit for the suite, such as 90m. Default: 24h.
+    #[arg(long, value_name = "TIME", value_parser = time_limit)]
+    pub timeout: Option<Duration>,
+
+    /// Stop a target at its first failed spec.
+    #[arg(long)]
+    pub fail_fast: bool,
+
+    /// An environment variable for the suite. Can be repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    pub env: Vec<(String, String)>,
+
+    /// Arguments for the suite, such as --provider=local.
+    #[arg(last = true, value_name = "ARGS")]
+    pub args: Vec<String>,
+
     /// Suite processes per cluster. Default: 4.
     #[arg(long, value_name = "N",
           value_parser = clap::value_parser!(u32).range(1..=256))]
@@ -49,11 +99,57 @@ pub struct SelectionArgs {
     pub save: Option<PathBuf>,
 }
 
+/// A fixed place for reports.
+#[derive(Args, Clone, Debug, Default)]
+pub struct ReportDirArgs {
+    /// Also put junit_01.xml here, and all that the suite writes to its own --report-dir, such as the logs of a
+    /// failed spec's pods.
+    #[arg(long, value_name = "DIR")]
+    pub report_dir: Option<PathBuf>,
+
+    /// Call that file junit_<PREFIX>01.xml.
+    #[arg(long, value_name = "PREFIX", requires = "report_dir")]
+    pub report_prefix: Option<String>,
+}
+
+impl ReportDirArgs {
+    /// The place, if one is wanted.
+    #[must_use]
+    pub fn wanted(&self) -> Option<ReportDir> {
+        let prefix = self.report_prefix.clone().unwrap_or_default();
+        Some(ReportDir { path: self.report_dir.clone()?, prefix })
+    }
+}
+
+fn pair(text: &str) -> Result<(String, String), &'static str> {
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    duration(text).ok_or("expected a duration such as 90m or 1h30m")
+}
+
 impl From<&SelectionArgs> for Selection {
     fn from(args: &SelectionArgs) -> Self {
-        let SelectionArgs { clusters, suite, registry, focus, skip, processes, save } =
-            args.clone();
-        Self { clusters: (&clusters).into(), suite, registry, focus, skip, processes, save }
+        let args = args.clone();
+        Self {
+            clusters: (&args.clusters).into(),
+            suite: args.suite,
+            registry: args.registry,
+            focus: args.focus,
+            skip: args.skip,
+            label_filter: args.label_filter,
+            labels: args.label,
+            name: args.name,
+            flake_attempts: args.flake_attempts,
+            timeout: args.timeout,
+            fail_fast: args.fail_fast,
+            env: args.env,
+            args: args.args,
+            processes: args.processes,
+            save: args.save,
+        }
     }
 }
 
@@ -66,11 +162,13 @@ impl SelectionArgs {
             && self.suite.is_none()
             && self.focus.is_empty()
             && self.skip.is_empty()
+            && self.label_filter.is_none()
+            && value_of(&self.args, "kubeconfig").is_none_or(|path| path.is_empty())
             && self.processes.is_none()
     }
 }
 
-/// Leaves out each `--focus` and `--skip` with an empty value. Scripts pass `--skip="$SKIP"`, and as for Ginkgo
+/// Leaves out each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and as for Ginkgo
 /// that is no filter. It is done before parsing, so that such a flag does not conflict with others either.
 #[must_use]
 pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
@@ -78,8 +176,14 @@ pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
     let mut args = args.into_iter().peekable();
     while let Some(arg) = args.next() {
         let is_empty = match arg.to_str() {
-            Some("--focus=" | "--skip=") => true,
-            Some("--focus" | "--skip") => args.next_if(|value| value.is_empty()).is_some(),
+            Some("--") => {
+                kept.extend(std::iter::once(arg).chain(args));
+                break;
+            }
+            Some("--focus=" | "--skip=" | "--label-filter=") => true,
+            Some("--focus" | "--skip" | "--label-filter") => {
+                args.next_if(|value| value.is_empty()).is_some()
+            }
             _ => false,
         };
         kept.extend((!is_empty).then_some(arg));

@@ -8,7 +8,7 @@ use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::stored::{Stored, is_writable};
-use multibeam_runner::runs::timeline;
+use multibeam_runner::runs::{files, timeline};
 
 use crate::args::{ColorChoice, ResultsArgs};
 use crate::error::{CliError, Exit, OrFail as _};
@@ -25,7 +25,11 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
             Found::Served(served) => {
                 let directory = directory_of(&served.run);
                 timeline::fetch(&served, &directory).await;
-                (fetch_all(&served.results, &served.run, &directory).await, directory, true)
+                let written = fetch_all(&served.results, &served.run, &directory).await;
+                if let Ok(summary) = &written {
+                    files::fetch(&served, summary, &directory, &notices()).await;
+                }
+                (written, directory, true)
             }
             // The run was done by services, which have its ledger. Only the files that were written are here.
             Found::Left(left) if !left.ledger().is_dir() && args.to.is_none() => {

@@ -48,6 +48,7 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
         .mode(args.mode.map(Into::into))
         .seed(args.seed)
         .in_cluster(pods.in_cluster.then_some(in_cluster))
+        .report_dir(args.reports.wanted())
         .detached(args.detach)
         .notices(notices()))
 }

@@ -1,5 +1,6 @@
 //! The coordinator as a service.
 
+use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
@@ -64,7 +65,9 @@ pub(crate) async fn serve(
             }
         }
     });
-    let service = CoordinatorServer::new(CoordinatorService::new(hub, host))
+    let service = CoordinatorService::new(hub, host);
+    let files = FilesService::temporary(service.clone());
+    let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let results = ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
@@ -87,6 +90,7 @@ pub(crate) async fn serve(
         .layer(roles::deadlines())
         .layer(roles::coordinator().accept_plaintext(plaintext))
         .add_service(service)
+        .add_service(files)
         .add_service(results);
     let cutter = incoming.cutter();
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());

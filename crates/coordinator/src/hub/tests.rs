@@ -356,7 +356,7 @@ async fn a_worker_sends_catalogs_of_what_its_own_cluster_serves() {
     let worker = |name: &str| Peer::Certified(Identity { role: Role::Worker, name: name.into() });
     let code = async |peer: Peer, run: &str, target| {
         let run = RunId(run.into());
-        let sent = service.may_send_catalog(Some(peer), &run, TargetId(target));
+        let sent = service.may_send(Some(peer), &run, TargetId(target), "catalog");
         sent.await.map_err(|status| status.code())
     };
     assert_eq!(code(worker("b"), "r", 0).await, Ok(()));

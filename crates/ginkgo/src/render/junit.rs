@@ -1,6 +1,6 @@
 //! Writes `junit_01.xml` like Kubernetes' test framework. This is Ginkgo's JUnit report without timelines
 //! of passed and skipped specs, without failure messages in attributes, and without labels in names. The
-//! cases are sorted by full text and start time.
+//! cases are sorted by full text and start time. It can also write the complete report.
 
 use std::io::{BufWriter, Write};
 
@@ -21,12 +21,42 @@ pub fn write<S: ReportSource + ?Sized>(
     dialect: Dialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
+    write_as(Extent::Short, source, dialect, out)
+}
+
+/// Writes the file of Ginkgo's `--junit-report`, which leaves nothing out and keeps the order of the report.
+///
+/// # Errors
+/// As [`write`].
+pub fn write_complete<S: ReportSource + ?Sized>(
+    source: &S,
+    dialect: Dialect,
+    out: &mut impl Write,
+) -> Result<(), RenderError> {
+    write_as(Extent::Complete, source, dialect, out)
+}
+
+/// How much a file has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// As much as that of Kubernetes.
+    Short,
+    /// As much as Ginkgo's own.
+    Complete,
+}
+
+fn write_as<S: ReportSource + ?Sized>(
+    extent: Extent,
+    source: &S,
+    dialect: Dialect,
+    out: &mut impl Write,
+) -> Result<(), RenderError> {
     let mut out = BufWriter::new(out);
     out.write_all(HEADER.as_bytes())?;
     let mut xml = XmlWriter::new(&mut out);
     let counts = Counts::of(source);
     open_root(&mut xml, &counts, duration::seconds(source.suite().run_time))?;
-    write_suite(&mut xml, source, dialect, "")?;
+    write_suite(&mut xml, source, dialect, "", extent)?;
     xml.close("testsuites")?;
     out.flush()?;
     Ok(())
@@ -64,6 +94,7 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
     source: &S,
     dialect: Dialect,
     prefix: &str,
+    extent: Extent,
 ) -> Result<(), RenderError> {
     let suite = source.suite();
     let counts = Counts::of(source);
@@ -80,9 +111,13 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
     ];
     xml.open("testsuite", &borrowed(&attributes))?;
     write_properties(xml, &suite_properties(suite, dialect))?;
-    for index in order::junit_order(source, dialect) {
+    let order = match extent {
+        Extent::Short => order::junit_order(source, dialect),
+        Extent::Complete => (0..source.len()).collect(),
+    };
+    for index in order {
         let spec = source::load(source, index)?;
-        write_case(xml, &suite.suite_description, &spec, dialect)?;
+        write_case(xml, &suite.suite_description, &spec, dialect, extent)?;
     }
     Ok(xml.close("testsuite")?)
 }
@@ -145,8 +180,9 @@ fn write_case<W: Write>(
     classname: &str,
     spec: &SpecReport,
     dialect: Dialect,
+    extent: Extent,
 ) -> Result<(), RenderError> {
-    let name = case_name(spec, dialect);
+    let name = case_name(spec, dialect, extent);
     let time = go_text::shortest(duration::seconds(spec.run_time));
     let state = spec.state.as_str();
     let mut attributes =
@@ -156,11 +192,11 @@ fn write_case<W: Write>(
         attributes.push(("owner", owner));
     }
     xml.open("testcase", &attributes)?;
-    write_outcome(xml, spec)?;
+    write_outcome(xml, spec, extent)?;
     if !spec.captured_std_out_err.is_empty() {
         xml.leaf("system-out", &[], spec.captured_std_out_err.as_bytes())?;
     }
-    if !matches!(spec.state, SpecState::Passed | SpecState::Skipped) {
+    if extent == Extent::Complete || !matches!(spec.state, SpecState::Passed | SpecState::Skipped) {
         let mut printer = Printer::new(Vec::new());
         let moments = timeline::moments(spec, Detail::VeryVerbose);
         timeline::print(&mut printer, 0, spec, &moments, Detail::VeryVerbose, dialect)?;
@@ -181,12 +217,16 @@ fn write_case<W: Write>(
 }
 
 /// `[It] full text`, with constraints if the version has them.
-fn case_name(spec: &SpecReport, dialect: Dialect) -> String {
+fn case_name(spec: &SpecReport, dialect: Dialect, extent: Extent) -> String {
     let mut name = format!("[{}]", spec.leaf_node_type);
     let text = full_text(&spec.container_hierarchy_texts, &spec.leaf_node_text, dialect.version());
     if !text.is_empty() {
         name.push(' ');
         name.push_str(&text);
+    }
+    let labels = spec.labels();
+    if extent == Extent::Complete && !labels.is_empty() {
+        name.push_str(&format!(" [{}]", labels.join(", ")));
     }
     let constraints = spec.sem_ver_constraints();
     if dialect.constraints() && !constraints.is_empty() {
@@ -213,12 +253,21 @@ fn owner(spec: &SpecReport) -> &str {
     owner
 }
 
-fn write_outcome<W: Write>(xml: &mut XmlWriter<W>, spec: &SpecReport) -> Result<(), RenderError> {
+fn write_outcome<W: Write>(
+    xml: &mut XmlWriter<W>,
+    spec: &SpecReport,
+    extent: Extent,
+) -> Result<(), RenderError> {
+    let message = match (extent, spec.state) {
+        (Extent::Short, _) => "",
+        (Extent::Complete, SpecState::Panicked) => &spec.failure.forwarded_panic,
+        (Extent::Complete, _) => &spec.failure.message,
+    };
     match outcome(spec)? {
         Outcome::Passed => Ok(()),
         Outcome::Skipped(message) => Ok(xml.leaf("skipped", &[("message", &message)], b"")?),
         Outcome::Failed { element, kind, text } => {
-            Ok(xml.leaf(element, &[("message", ""), ("type", kind)], &text)?)
+            Ok(xml.leaf(element, &[("message", message), ("type", kind)], &text)?)
         }
     }
 }
@@ -246,7 +295,7 @@ pub enum Outcome {
 /// # Errors
 /// If the failure cannot be printed.
 pub fn case(spec: &SpecReport, dialect: Dialect) -> Result<(String, Outcome), RenderError> {
-    Ok((case_name(spec, dialect), outcome(spec)?))
+    Ok((case_name(spec, dialect, Extent::Short), outcome(spec)?))
 }
 
 fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {

@@ -2,7 +2,7 @@
 
 use std::io::{BufWriter, Write};
 
-use super::junit::{Counts, open_root, write_suite};
+use super::junit::{Counts, Extent, open_root, write_suite};
 use super::xml::{HEADER, XmlWriter};
 use super::{Dialect, RenderError, ReportSource};
 use crate::report::duration;
@@ -38,7 +38,13 @@ pub fn matrix_junit<S: ReportSource + ?Sized>(
     let mut xml = XmlWriter::new(&mut out);
     open_root(&mut xml, &counts, seconds)?;
     for target in targets {
-        write_suite(&mut xml, target.source, target.dialect, &format!("[{}] ", target.name))?;
+        write_suite(
+            &mut xml,
+            target.source,
+            target.dialect,
+            &format!("[{}] ", target.name),
+            Extent::Short,
+        )?;
     }
     xml.close("testsuites")?;
     out.flush()?;

@@ -1,5 +1,6 @@
 //! Copies the program into a pod. If it does not start with the libraries of the image, it gets those of this host.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,8 +8,11 @@ use tokio::time::timeout;
 
 use super::exec::{self, Ended};
 use super::place::{PodError, RunPods};
-use super::program::{Packed, Program};
+use super::program::{Packed, Program, ProgramError, pack};
 use crate::error::ClusterError;
+
+/// A file that the suite needs has its absolute path on the user's host below this directory of a pod.
+pub const INPUTS: &str = "/run/multibeam/inputs";
 
 /// How long it may take to copy a file into a pod.
 const COPY: Duration = Duration::from_secs(10 * 60);
@@ -18,7 +22,8 @@ const IS_THERE: &str = "test -x multibeam";
 
 /// Unpacks a file from standard input and checks that it is complete. The arguments are its packed size, its
 /// SHA-256, and its name.
-const UNPACK: &str = r#"head -c "$1" | gzip -dc > "$3"
+const UNPACK: &str = r#"mkdir -p "./${3%"${3##*/}"}"
+head -c "$1" | gzip -dc > "$3"
 echo "$2  $3" | sha256sum -c - > /dev/null
 chmod 755 "$3""#;
 
@@ -37,10 +42,31 @@ impl RunPods {
     /// # Errors
     /// If it does not run there, or the connection breaks.
     pub async fn install(&self, pod: &str, image: &str, program: &Program) -> Result<(), PodError> {
+        self.install_with(pod, image, program, &BTreeMap::new()).await
+    }
+
+    /// The same with files for [`INPUTS`], by their absolute paths.
+    ///
+    /// # Errors
+    /// As [`Self::install`].
+    pub async fn install_with(
+        &self,
+        pod: &str,
+        image: &str,
+        program: &Program,
+        inputs: &BTreeMap<String, Vec<u8>>,
+    ) -> Result<(), PodError> {
         if self.run(pod, &[(IS_THERE, None)]).await? == Ended::Well {
             return Ok(());
         }
-        let mut ended = self.run(pod, &[(UNPACK, Some(program.packed().await?))]).await?;
+        let inputs = inputs.iter().map(|(path, content)| {
+            pack(format!("inputs{path}"), content)
+                .map_err(|source| ProgramError::Unreadable { path: path.into(), source })
+        });
+        let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
+        let files = inputs.iter().chain([program.packed().await?]);
+        let steps: Vec<Step<'_>> = files.map(|file| (UNPACK, Some(file))).collect();
+        let mut ended = self.run(pod, &steps).await?;
         if ended == Ended::Well {
             ended = self.activate(pod, program).await?;
         }

@@ -123,7 +123,7 @@ impl Program {
     }
 }
 
-fn pack(name: String, content: &[u8]) -> io::Result<Packed> {
+pub(super) fn pack(name: String, content: &[u8]) -> io::Result<Packed> {
     let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
     packer.write_all(content)?;
     let sha256 = hex::encode(Sha256::digest(content));

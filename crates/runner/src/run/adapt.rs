@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use multibeam_ginkgo::argv::given::take;
 use multibeam_kubernetes::pods::objects::docker_config;
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::describe::InCluster;
 use crate::error::Error;
+use crate::services::inputs;
 
 /// Lets the workers run as pods, if that is wanted.
 pub(super) fn place_workers(spec: &mut RunSpec, wanted: Option<&InCluster>) {
@@ -36,8 +38,9 @@ pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
             // A run that repeats the failures of another has both paths already.
             pods.docker_config.get_or_insert(std::mem::replace(path, docker_config()));
         }
+        take(&mut suite.args, &["kubectl-path"]);
+        inputs::redirect(suite);
         suite.working_dir = None;
-        suite.args.retain(|arg| !arg.trim_start_matches('-').starts_with("kubectl-path"));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use multibeam_runfile::Mode;
 
 use crate::location::Location;
 use crate::notice::Notices;
+use crate::report_dir::ReportDir;
 use crate::suites::selection::Selection;
 
 /// A run that has not started. Nothing is read before [`Run::start`] or [`Run::resolve`].
@@ -18,6 +19,7 @@ pub struct Run {
     pub(super) mode: Option<Mode>,
     pub(super) seed: Option<i64>,
     pub(super) in_cluster: Option<InCluster>,
+    pub(super) report_dir: Option<ReportDir>,
     pub(super) is_detached: bool,
     pub(super) notices: Notices,
 }
@@ -34,7 +36,7 @@ pub struct InCluster {
 #[derive(Debug)]
 pub(super) enum Source {
     /// A run file, or without one the selection.
-    Described(Option<PathBuf>, Selection),
+    Described(Option<PathBuf>, Box<Selection>),
     Spec(Box<RunSpec>),
     FailuresOf {
         run: String,
@@ -49,12 +51,12 @@ pub(super) enum Source {
 impl Run {
     /// The run that a run file describes. `-` is standard input.
     pub fn from_file(path: impl Into<PathBuf>) -> Self {
-        Self::of(Source::Described(Some(path.into()), Selection::default()))
+        Self::of(Source::Described(Some(path.into()), Box::default()))
     }
 
     /// A run of a suite on some clusters, with defaults for everything else.
     pub fn from_selection(selection: Selection) -> Self {
-        Self::of(Source::Described(None, selection))
+        Self::of(Source::Described(None, Box::new(selection)))
     }
 
     /// A run with every setting spelled out. Its paths have to be absolute.
@@ -74,7 +76,7 @@ impl Run {
 
     fn of(source: Source) -> Self {
         let (location, mode, seed, in_cluster, is_detached, notices) = Default::default();
-        Self { source, location, mode, seed, in_cluster, is_detached, notices }
+        Self { source, location, mode, seed, in_cluster, report_dir: None, is_detached, notices }
     }
 
     /// Where it runs and where its results go.
@@ -95,6 +97,11 @@ impl Run {
     /// Runs the workers as pods of the clusters.
     pub fn in_cluster(self, in_cluster: Option<InCluster>) -> Self {
         Self { in_cluster, ..self }
+    }
+
+    /// Also copies the JUnit file, and all that the suite writes into its report directory, to this place.
+    pub fn report_dir(self, report_dir: Option<ReportDir>) -> Self {
+        Self { report_dir, ..self }
     }
 
     /// Says whether it will be left to another program with [`Resolved::detach`](super::Resolved::detach). What

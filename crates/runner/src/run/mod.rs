@@ -8,6 +8,7 @@ mod describe;
 mod follow;
 mod guard;
 mod handle;
+mod outcome;
 mod steps;
 mod submit;
 
@@ -16,4 +17,5 @@ pub use describe::{InCluster, Run};
 pub use follow::watch;
 pub use guard::run_as_guard;
 pub use handle::{Event, Handle};
-pub use steps::{Detached, Outcome, Resolved};
+pub use outcome::{Detached, Outcome};
+pub use steps::Resolved;

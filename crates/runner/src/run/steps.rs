@@ -21,6 +21,7 @@ use multibeam_results::layout::RunDirectory;
 
 use super::describe::{Run, Source};
 use super::handle::{Event, FrontEnd, Handle};
+use super::outcome::{Detached, Outcome};
 use super::submit::submit;
 use super::{adapt, checks, follow};
 use crate::coverage::sources::Sources;
@@ -29,13 +30,14 @@ use crate::error::{Error, ErrorKind, OrFail as _, both};
 use crate::history::LocalHistory;
 use crate::location::Location;
 use crate::notice::Notices;
-use crate::page::{self, Written};
+use crate::page;
+use crate::report_dir::ReportDir;
 use crate::run_file::disk::Extent;
 use crate::run_file::load::Loaded;
 use crate::run_file::origin::Origin;
 use crate::runs::fetch::{fetch_all, mark_stopped, unmark_stopped};
 use crate::runs::paste::{RunAt, command};
-use crate::runs::{find, rerun, scrub, timeline};
+use crate::runs::{files, find, rerun, scrub, timeline};
 use crate::services::directory::{self, Claim};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
@@ -56,31 +58,10 @@ pub struct Resolved {
     /// The run to resume; `None` for the newest.
     resumes: Option<String>,
     audit: Option<Sources>,
+    report_dir: Option<ReportDir>,
     location: Location,
     is_detached: bool,
     notices: Notices,
-}
-
-/// A run that is left to another program.
-#[derive(Debug)]
-pub enum Detached {
-    /// A coordinator service runs it under this id.
-    Submitted(String),
-    /// It is checked and saved in this directory. [`Run::resume`] begins or continues it.
-    Saved(RunDirectory),
-}
-
-/// A run that has ended or was stopped.
-#[derive(Debug)]
-pub struct Outcome {
-    /// Its last status. It has no verdict if the run was stopped.
-    pub status: RunStatus,
-    /// Its summary, as in `run.json`.
-    pub summary: RunJson,
-    /// Where its files are.
-    pub directory: RunDirectory,
-    /// Its page, and why specs failed.
-    pub page: Written,
 }
 
 /// Where a run is about to start.
@@ -152,13 +133,16 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     let followed = follow(&run, &started, &front).await;
     let collected = collect(&run, &mut started, followed, &front).await;
     let directory = started.directory.clone();
+    let reports = run.report_dir.clone().or_else(|| ReportDir::of(&directory));
+    let copied = reports.zip(collected.as_ref().ok()).map(|(to, (_, it))| to.fill(&directory, it));
     let (status, summary) = both(collected, clean_up(started).await)?;
     let page = page::add(directory.path(), directory.results(), place(&run), &run.notices);
-    Ok(Outcome { status, summary, directory, page })
+    copied.transpose().map(|_| Outcome { status, summary, directory, page })
 }
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
-    let Run { source, mut location, mode, seed, in_cluster, is_detached, notices } = run;
+    let Run { source, mut location, mode, seed, in_cluster, mut report_dir, is_detached, notices } =
+        run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let new = |mut spec: RunSpec| {
         spec.seed = seed.or(spec.seed);
@@ -167,6 +151,7 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
     };
     let start = match source {
         Source::Described(path, wanted) => {
+            report_dir = report_dir.or_else(|| ReportDir::in_arguments(&wanted.args));
             let is_here = location.endpoint.is_none();
             // Services have their own kubeconfigs and suites, and pods have the suite in their image.
             let suites = is_here && in_cluster.is_none();
@@ -196,11 +181,27 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
         }
     };
     scrub::scrub(location.results(), &notices);
-    Ok(Resolved { start, file, failures_of, resumes, audit: None, location, is_detached, notices })
+    Ok(Resolved {
+        start,
+        file,
+        failures_of,
+        resumes,
+        audit: None,
+        report_dir,
+        location,
+        is_detached,
+        notices,
+    })
 }
 
 async fn check(run: &mut Resolved) -> Result<(), Error> {
+    if let Some(reports) = &mut run.report_dir {
+        reports.create(run.is_detached && run.location.endpoint.is_some())?;
+    }
     let Start::New(spec) = &mut run.start else { return Ok(()) };
+    if run.report_dir.is_some() {
+        ReportDir::tell_suites(spec).await;
+    }
     let (is_here, notices) = (run.location.endpoint.is_none(), &run.notices);
     if let Some(warning) = spec.mode.as_ref().and_then(|mode| mode.warning()) {
         notices.note(warning);
@@ -223,11 +224,13 @@ async fn prepare(run: &Resolved) -> Result<Prepared, Error> {
     Ok(match (&run.start, &location.endpoint) {
         (Start::New(spec), None) => {
             let (directory, claim) = directory::create(location.results(), &spec.name)?;
-            save_audit(run, directory.path()).inspect_err(|_| directory::remove(&directory))?;
+            let saved = save_audit(run, directory.path()).and(save_report_dir(run, &directory));
+            saved.inspect_err(|_| directory::remove(&directory))?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }
         (Start::Resume { .. }, None) => {
             let (directory, claim) = find::claim_open(location.results(), resumes).await?;
+            save_report_dir(run, &directory)?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }
         (Start::New(spec), Some(urls)) => {
@@ -310,7 +313,7 @@ async fn collect(
 ) -> Result<(RunStatus, RunJson), Error> {
     let (served, notices) = (started.served.clone(), &run.notices);
     let (id, path) = (&served.run, started.directory.path().to_owned());
-    let files = fetch_all(&served.results, id, &path);
+    let reports = fetch_all(&served.results, id, &path);
     let status = match followed {
         Ok(status) => status,
         Err(error) if started.embedded.is_none() => return Err(error),
@@ -318,12 +321,12 @@ async fn collect(
             let is_left = error.kind() == ErrorKind::Interrupted;
             let error = if is_left { error } else { notices.announce(error) };
             // Write what there is. If the ledger is what failed, this does not work.
-            let _ = tokio::time::timeout(SALVAGE_TIMEOUT, files).await;
+            let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
             return Err(error);
         }
     };
     timeline::fetch(&served, &path).await;
-    let written = started.unless_a_part_fails(files).await.map_err(|error| {
+    let written = started.unless_a_part_fails(reports).await.map_err(|error| {
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
@@ -339,6 +342,9 @@ async fn collect(
             "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
         ))
     })?;
+    if started.embedded.is_none() {
+        files::fetch(&served, &summary, &path, notices).await;
+    }
     // Before the clean-up, because `attach` takes that as the sign that all is written.
     let spool = std::mem::take(&mut started.spool);
     spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
@@ -364,6 +370,10 @@ impl Started {
 
 fn save_audit(run: &Resolved, directory: &Path) -> Result<(), Error> {
     run.audit.as_ref().map_or(Ok(()), |audit| audit.save(directory))
+}
+
+fn save_report_dir(run: &Resolved, directory: &RunDirectory) -> Result<(), Error> {
+    run.report_dir.as_ref().map_or(Ok(()), |reports| reports.save(directory))
 }
 
 fn place(run: &Resolved) -> RunAt<'_> {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use multibeam_runfile::{MAX_PLAIN_NAME, Mode, is_target_name};
 
@@ -21,10 +22,25 @@ pub(crate) struct Described {
     pub(crate) focus: Vec<String>,
     /// Go regular expressions.
     pub(crate) skip: Vec<String>,
+    pub(crate) settings: Settings,
     /// Suite processes per worker.
     pub(crate) processes: Option<u32>,
     /// At least one.
     pub(crate) clusters: Vec<Known>,
+}
+
+/// Keys of a run file that are written as the user gives them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Settings {
+    /// Of the run, and of its target if there is only one.
+    pub(crate) name: Option<String>,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) label_filter: Option<String>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) seed: Option<i64>,
+    pub(crate) fail_fast: bool,
+    pub(crate) env: BTreeMap<String, String>,
+    pub(crate) args: Vec<String>,
 }
 
 /// A suite that the user names.
@@ -62,7 +78,12 @@ impl Described {
             };
             targets.entry(name).or_default().push(cluster);
         }
-        targets
+        match &self.settings.name {
+            Some(name) if targets.len() == 1 => {
+                targets.into_values().map(|clusters| (name.clone(), clusters)).collect()
+            }
+            _ => targets,
+        }
     }
 
     /// The text of the run file.
@@ -72,6 +93,11 @@ impl Described {
         if certified {
             out += "certified: true\n";
         }
+        let Settings { name, labels, label_filter, timeout, seed, fail_fast, env, args } =
+            &self.settings;
+        out.extend(name.iter().map(|name| format!("name: {}\n", scalar(name))));
+        out.extend(seed.map(|seed| format!("seed: {seed}\n")));
+        out.extend(fail_fast.then_some("failFast: true\n"));
         if let Some(processes) = self.processes {
             let _ = writeln!(out, "defaults: {{processes: {processes}}}");
         }
@@ -92,12 +118,15 @@ impl Described {
             Some(mirror) => _ = writeln!(out, "images: {{mirror: {}}}", scalar(mirror)),
             None => {}
         }
-        for (key, patterns) in [("focus", focus), ("skip", skip)] {
+        for (key, patterns) in [("focus", &focus), ("skip", &skip), ("args", args)] {
             if !patterns.is_empty() {
                 let _ = writeln!(suite, "  {key}:");
                 patterns.iter().for_each(|it| _ = writeln!(suite, "    - {}", scalar(it)));
             }
         }
+        suite.extend(label_filter.iter().map(|it| format!("  labelFilter: {}\n", scalar(it))));
+        suite.extend(timeout.map(|it| format!("  timeout: {}s\n", it.as_secs().max(1))));
+        suite += &map("  ", "env", env);
         if !suite.is_empty() {
             let _ = write!(out, "suite:\n{suite}");
         }
@@ -107,6 +136,7 @@ impl Described {
             if let (None, Some(release)) = (&self.suite, &clusters[0].release) {
                 let _ = writeln!(out, "    suite: {{release: {}}}", scalar(release));
             }
+            out += &map("    ", "labels", labels);
             out += "    clusters:\n";
             for cluster in clusters {
                 let _ = writeln!(out, "      - name: {}", scalar(&cluster.name));
@@ -120,6 +150,15 @@ impl Described {
         }
         out
     }
+}
+
+/// A key with a map as its value; nothing for an empty one.
+fn map(indent: &str, key: &str, entries: &BTreeMap<String, String>) -> String {
+    let head = (!entries.is_empty()).then(|| format!("{indent}{key}:\n"));
+    let line = |(name, value): (&String, &String)| {
+        format!("{indent}  {}: {}\n", scalar(name), scalar(value))
+    };
+    head.into_iter().chain(entries.iter().map(line)).collect()
 }
 
 /// The name of a target that runs a binary: `./e2e/my.test` is `my`.

@@ -2,12 +2,14 @@
 
 pub mod export;
 pub mod fetch;
+pub mod files;
 pub mod find;
 pub mod list;
 pub mod log;
 pub mod past;
 pub mod paste;
 pub mod read;
+pub mod report_file;
 pub mod rerun;
 pub mod scrub;
 pub mod status;

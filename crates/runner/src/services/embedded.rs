@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use multibeam_aggregator::services::{ledger_server, results_server};
 use multibeam_aggregator::{Aggregator, Handle, Store};
+use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
 use multibeam_model::RunId;
@@ -195,12 +196,15 @@ async fn begin(
         None => service.alone(),
         Some(_) => service,
     };
+    let targets = spec.targets.iter().map(|target| directory.path().join(&target.dir_name));
+    let files = FilesService::into_results(service.clone(), targets.collect());
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let router = memory::server()
         .layer(roles::coordinator())
         .add_service(service.clone())
+        .add_service(files.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(spawner, "coordinator", (), served);
@@ -209,6 +213,7 @@ async fn begin(
     let (connections, socket) = listener.into_incoming();
     let router = uds::server()
         .layer(roles::coordinator())
+        .add_service(files.clone())
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(connections, spawner.drain().requested());
@@ -236,6 +241,7 @@ async fn begin(
         .layer(roles::pods())
         .layer(ExtractLayer)
         .add_service(service)
+        .add_service(files)
         .add_service(ledger_server(ledger.clone(), None));
     let answers = router.serve_with_incoming_shutdown(opened, spawner.drain().requested());
     spawn_server(spawner, "worker pods", (), answers);

@@ -23,6 +23,7 @@ use multibeam_text::count;
 use tokio::io::DuplexStream;
 use tokio::task::JoinSet;
 
+use super::inputs::{self, Inputs};
 use super::served::Served;
 use crate::error::{Error, ErrorKind, OrFail as _, both};
 use crate::notice::Notices;
@@ -48,6 +49,7 @@ struct Common {
     run: String,
     settings: PodSpec,
     program: Program,
+    inputs: Inputs,
     secret: Option<PullSecret>,
     grace: Duration,
     /// Where something may have been created.
@@ -104,6 +106,7 @@ impl Pods {
             run: served.run.clone(),
             settings: settings.clone(),
             program,
+            inputs: inputs::read_all(spec)?,
             secret: settings.docker_config.as_deref().map(pulls::secret).transpose()?,
             grace,
             places: Mutex::default(),
@@ -291,7 +294,8 @@ impl Member {
     /// Waits until the pod runs, and starts the program in it. Returns the name of its node.
     async fn prepare(&self, tell: impl FnMut(&str)) -> Result<String, PodError> {
         let node = self.place.started(&self.pod, tell).await?;
-        self.place.install(&self.pod, &self.worker.image, &self.common.program).await?;
+        let Common { program, inputs, .. } = &*self.common;
+        self.place.install_with(&self.pod, &self.worker.image, program, inputs).await?;
         Ok(node)
     }
 

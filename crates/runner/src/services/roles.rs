@@ -6,6 +6,8 @@ use multibeam_rt::identity::Role;
 use multibeam_rt::limits;
 
 const COORDINATOR: &str = "/multibeam.coordinator.v1.Coordinator";
+const PUT_FILE: &str = "/multibeam.coordinator.v1.Files/Put";
+const GET_FILES: &str = "/multibeam.coordinator.v1.Files/Get";
 const LEDGER: &str = "/multibeam.aggregator.v1.Ledger";
 const RESULTS: &str = "/multibeam.aggregator.v1.Results";
 const GROUP: &str = "/multibeam.aggregator.v1.Group";
@@ -14,6 +16,7 @@ const RAFT: &str = "/multibeam.aggregator.v1.Raft";
 /// The rules of the coordinator's server.
 pub fn coordinator() -> RequireRole {
     let mut rules = RequireRole::new().allow(RESULTS, &[Role::User]);
+    rules = rules.allow(PUT_FILE, &[Role::Worker]).allow(GET_FILES, &[Role::User]);
     for call in ["Work", "UploadCatalog"] {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::Worker]);
     }
@@ -31,6 +34,7 @@ pub fn pods() -> RequireRole {
         format!("{COORDINATOR}/Work"),
         format!("{COORDINATOR}/UploadCatalog"),
         format!("{LEDGER}/Report"),
+        PUT_FILE.to_owned(),
     ];
     calls.into_iter().fold(RequireRole::new(), |rules, call| rules.allow(call, &[Role::Worker]))
 }
@@ -41,6 +45,7 @@ pub fn deadlines() -> Deadlines {
         .without("/multibeam.coordinator.v1.Coordinator/Work")
         .without("/multibeam.aggregator.v1.Raft/Deliver")
         .without("/multibeam.aggregator.v1.Raft/Install")
+        .set(PUT_FILE, limits::UPLOAD_DEADLINE)
         .set("/multibeam.coordinator.v1.Coordinator/UploadCatalog", limits::UPLOAD_DEADLINE)
 }
 

@@ -1,11 +1,12 @@
 //! Suites: which one the user wants, where it comes from, and which specs and images it has.
 
+pub mod arguments;
 pub mod cache;
 pub mod conformance;
 pub mod discovery;
 pub mod images;
 pub mod pulls;
-mod questions;
+pub(crate) mod questions;
 pub mod releases;
 pub mod required;
 pub mod selection;

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_ginkgo::argv::given::take;
 use multibeam_images::{SuiteSource, release_of};
 use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
 use multibeam_runfile::Mode;
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
+use super::arguments::{Arguments, replace_paths};
 use super::images::release;
 use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::files::{read, write_new};
@@ -18,7 +20,7 @@ use crate::notice::Notices;
 use crate::run_file::clusters::{Chosen, Clusters, choose};
 use crate::run_file::disk::Extent;
 use crate::run_file::load::{Loaded, Source, load_source};
-use crate::run_file::written::{Described, Known, Suite};
+use crate::run_file::written::{Described, Known, Settings, Suite};
 
 /// The name of the text in messages about it, if it is not saved.
 const NAME: &str = "flags";
@@ -39,6 +41,23 @@ pub struct Selection {
     pub focus: Vec<String>,
     /// Go regular expressions for the specs to leave out.
     pub skip: Vec<String>,
+    /// Ginkgo's label filter.
+    pub label_filter: Option<String>,
+    /// Labels for every target.
+    pub labels: Vec<(String, String)>,
+    /// The name of the run and, if it has only one target, of that.
+    pub name: Option<String>,
+    /// How often Ginkgo runs a failing spec.
+    pub flake_attempts: Option<u32>,
+    /// The time limit of the suite.
+    pub timeout: Option<Duration>,
+    /// Whether a target stops at its first failed spec.
+    pub fail_fast: bool,
+    /// Environment variables of the suite.
+    pub env: Vec<(String, String)>,
+    /// Arguments of the suite, as people give them to `e2e.test`. Those that stand for a setting above, for a cluster,
+    /// or for the report directory are understood. Relative paths of files begin at the working directory.
+    pub args: Vec<String>,
     /// Suite processes per cluster.
     pub processes: Option<u32>,
     /// Where to save these settings as a run file.
@@ -97,6 +116,7 @@ async fn describe(
     mode: Option<Mode>,
     notices: &Notices,
 ) -> Result<(String, Option<Mode>), Error> {
+    let (args, settings) = &settled(args)?;
     let suite = args.suite.as_deref().map(suite).transpose()?;
     // Other suites than Kubernetes' need no cluster, unless the user names one.
     let foreign = match &suite {
@@ -109,9 +129,13 @@ async fn describe(
         true => vec![Known::without_kubeconfig("local")],
         false => known(args, choose(&args.clusters)?, notices).await?,
     };
-    let selects = !args.focus.is_empty() || !args.skip.is_empty();
+    let names_specs = !args.focus.is_empty() || settings.label_filter.is_some();
+    let selects = names_specs || !args.skip.is_empty();
+    if let Some(mode) = mode.filter(|_| selects) {
+        return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
+    }
     let mode = mode.or_else(|| (!foreign && !selects).then_some(Mode::CertifiedConformance));
-    let focus = match args.focus.is_empty() && !foreign && mode.is_none() {
+    let focus = match !names_specs && !foreign && mode.is_none() {
         // Leaving some specs out of the conformance suite does not add the others.
         true => Mode::CertifiedConformance.focus(),
         false => args.focus.clone(),
@@ -133,6 +157,7 @@ async fn describe(
         mode,
         focus,
         skip: args.skip.clone(),
+        settings: settings.clone(),
         processes: args.processes,
         clusters,
     };
@@ -140,6 +165,36 @@ async fn describe(
         notices.info(understood(&described, &target, &clusters));
     }
     Ok((described.text(), mode))
+}
+
+/// Moves arguments of the suite to the settings that they stand for. As for Ginkgo, they come after the flags.
+fn settled(given: &Selection) -> Result<(Selection, Settings), Error> {
+    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
+        Arguments::of(&given.args)?;
+    let mut selection = given.clone();
+    let filled = |values: Vec<String>| values.into_iter().filter(|value| !value.is_empty());
+    selection.focus.extend(filled(focus));
+    selection.skip.extend(filled(skip));
+    let Clusters { kubeconfig, context } = &mut selection.clusters;
+    kubeconfig.extend(filled(take(&mut rest, &["kubeconfig"])).next_back().map(PathBuf::from));
+    context.extend(filled(take(&mut rest, &["context", "kube-context"])).next_back());
+    take(&mut rest, &["report-dir"]);
+    // The suite has another working directory.
+    replace_paths(&mut rest, Path::new("."), |given, path| given.is_relative().then_some(path));
+    let attempts = given.flake_attempts.filter(|attempts| *attempts > 1);
+    let attempts = attempts.map(|attempts| format!("--ginkgo.flake-attempts={attempts}"));
+    let settings = Settings {
+        name: given.name.clone(),
+        labels: given.labels.iter().cloned().collect(),
+        label_filter: filled(given.label_filter.iter().cloned().chain(label_filter).collect())
+            .next_back(),
+        timeout: timeout.or(given.timeout).filter(|timeout| !timeout.is_zero()),
+        seed,
+        fail_fast: fail_fast.unwrap_or(given.fail_fast),
+        env: given.env.iter().cloned().collect(),
+        args: attempts.into_iter().chain(rest).collect(),
+    };
+    Ok((selection, settings))
 }
 
 /// `./my.test` or `v1.36.2`.
@@ -225,6 +280,9 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
     let what = match described.mode {
         Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
         Some(mode) => format!("mode {mode}{suite}"),
+        None if described.settings.label_filter.is_some() => {
+            format!("the specs{suite} that the filters select")
+        }
         None if described.focus.is_empty() => format!("all specs{suite}"),
         None => format!("the specs{suite} that --focus and --skip select"),
     };

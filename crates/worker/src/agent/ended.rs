@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use multibeam_ginkgo::argv::given;
 use multibeam_model::Timestamp;
-use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_rt::clock::wall_ns;
 
-use super::process::{Shell, ToProcess};
+use super::cover;
+use super::process::{Context, Shell, ToProcess, tell};
+use super::start::REPORTS;
 use super::starts::Inbox;
 use crate::driver::{Driver, Ended, Input, Output};
 use crate::guard::wire::Exit;
@@ -67,6 +70,23 @@ impl Shell {
                 driver.handle(input, out);
                 self.perform(out).await;
             }
+        }
+    }
+
+    /// Collects what the process has written: its coverage profile, and the files in its report directory.
+    pub(super) async fn collect_files(&self) {
+        let Context { target, run, process, directory, files, start, .. } = &self.context;
+        cover::collect(target, run, *process).await;
+        let (reports, args) = (directory.join(REPORTS), &target.suite.args);
+        // These have only the specs that this process has heard of. The whole ones are made from the ledger.
+        let junit = given::junit_name(&given::value_of(args, "report-prefix").unwrap_or_default());
+        let complete = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
+        for name in complete.filter(|_| given::wants_complete_reports(args)).chain([&*junit]) {
+            let _ = std::fs::remove_file(reports.join(name));
+        }
+        let sent = files.send_folder(run, start.target, &reports, "files", &target.redactor).await;
+        if let Err(left_out) = sent {
+            tell(&self.context, ProcessNews::OutputCut(left_out)).await;
         }
     }
 

@@ -12,6 +12,7 @@ mod credentials;
 mod end_reports;
 mod ended;
 mod executions;
+mod files;
 mod holds;
 pub mod host;
 mod lease;
@@ -150,7 +151,8 @@ impl Agent {
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
         let (news_tx, news) = mpsc::channel(NEWS_QUEUE);
-        let runs = Runs::new(config.clone(), coordinator, ledger, news_tx);
+        let files = files::Uploader::new(coordinators.clone());
+        let runs = Runs::new(config.clone(), coordinator, ledger, files, news_tx);
         Self { config, runs, coordinators, news }
     }
 

@@ -20,9 +20,9 @@ use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument as _;
 
 use super::cluster::ClusterLink;
-use super::cover;
 use super::end_reports::EndReports;
 use super::executions::Executions;
+use super::files::Uploader;
 use super::ship::Shipper;
 use super::start::{Started, start};
 use super::starts::{self, Inbox, TurnRequest};
@@ -63,6 +63,7 @@ pub(super) struct Context {
     pub(super) directory: PathBuf,
     pub(super) lease: watch::Receiver<BootMillis>,
     pub(super) shipper: Shipper,
+    pub(super) files: Uploader,
     pub(super) reports: Arc<EndReports>,
     /// The cluster's name in run files.
     pub(super) cluster_name: String,
@@ -147,7 +148,7 @@ pub(super) async fn run(
     shell.live(driver, started, &mut inbox).await;
 }
 
-async fn tell(context: &Context, news: ProcessNews) {
+pub(super) async fn tell(context: &Context, news: ProcessNews) {
     let (run, process) = (context.run.clone(), context.process);
     // If nobody listens, the worker is ending.
     let _ = context.news.send(WorkerMessage::Process { run, process, news }).await;
@@ -251,8 +252,7 @@ impl Shell {
                 exit = started.handle.wait() => {
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
-                    let Context { target, run, process, .. } = &self.context;
-                    cover::collect(target, run, *process).await;
+                    self.collect_files().await;
                     let ended = self.ended(exit, &started.handle);
                     return self.end(driver, ended, inbox).await;
                 }

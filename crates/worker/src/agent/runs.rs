@@ -26,6 +26,7 @@ use tracing::{Instrument as _, debug_span};
 
 use self::pace::Pace;
 use super::ahead::Ahead;
+use super::files::Uploader;
 use super::holds::{Holds, directories_of_processes};
 use super::prepare::Workshop;
 use super::process::ToProcess;
@@ -65,6 +66,7 @@ impl Runs {
         config: AgentConfig,
         coordinator: CoordinatorClient<Endpoints>,
         ledger: LedgerClient<Inject<Endpoints>>,
+        files: Uploader,
         news: mpsc::Sender<WorkerMessage>,
     ) -> Self {
         let heard = lease::now();
@@ -79,6 +81,7 @@ impl Runs {
             workshop,
             coordinator,
             ledger,
+            files,
             news,
             targets: Mutex::default(),
             cluster: tokio::sync::OnceCell::new(),

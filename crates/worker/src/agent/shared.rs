@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::AgentConfig;
 use super::cluster::{CLEAN_UP_AGAIN, Cleaned, ClusterLink};
 use super::end_reports::EndReports;
+use super::files::Uploader;
 use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
 use super::prepare::{Workshop, prepare};
 use super::target::Target;
@@ -34,6 +35,7 @@ pub(super) struct Shared {
     pub(super) workshop: Workshop,
     pub(super) coordinator: CoordinatorClient<Endpoints>,
     pub(super) ledger: LedgerClient<Inject<Endpoints>>,
+    pub(super) files: Uploader,
     pub(super) news: mpsc::Sender<WorkerMessage>,
     pub(super) targets: Mutex<BTreeMap<(RunId, TargetId), Arc<Target>>>,
     pub(super) cluster: tokio::sync::OnceCell<Option<Arc<ClusterLink>>>,

@@ -25,6 +25,9 @@ const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
 /// Names the file that tells Kubernetes' suite where its images are.
 const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
 
+/// The report directory of a process, in its own directory.
+pub(super) const REPORTS: &str = "reports";
+
 /// A process that was started.
 pub(super) struct Started {
     pub(super) handle: Handle,
@@ -38,7 +41,7 @@ pub(super) struct Started {
 /// Binds the process's server and starts the process. The error is a message for users.
 pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let directory = &context.directory;
-    let reports = directory.join("reports");
+    let reports = directory.join(REPORTS);
     std::fs::create_dir_all(&reports)
         .map_err(|error| format!("cannot create {}: {error}", reports.display()))?;
     let mut server = Server::bind()

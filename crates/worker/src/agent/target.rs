@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use multibeam_ginkgo::argv::SuiteOptions;
+use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::run::{Limits, SuiteSpec};
 use multibeam_model::secrets::Redactor;
@@ -67,12 +68,13 @@ pub(super) fn options(suite: &SuiteSpec) -> SuiteOptions {
     if suite.flake_attempts > 1 {
         args.push(format!("--ginkgo.flake-attempts={}", suite.flake_attempts));
     }
+    let shuffles = take_switch(&mut args, &["ginkgo.randomize-all", "ginkgo.randomizeAllSpecs"]);
     SuiteOptions {
         focus: suite.focus.clone(),
         skip: suite.skip.clone(),
         label_filter: suite.label_filter.clone(),
         timeout: suite.timeout,
-        randomize_all: false,
+        randomize_all: shuffles == Some(true),
         args,
     }
 }

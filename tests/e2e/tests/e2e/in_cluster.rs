@@ -31,7 +31,7 @@ fn start(scratch: &Scratch, file: RunFile) -> Program {
 }
 
 /// Lets pods get the program without what only a debugger needs, which is most of it.
-fn with_program(scratch: &Scratch, file: RunFile) -> RunFile {
+pub(crate) fn with_program(scratch: &Scratch, file: RunFile) -> RunFile {
     let program = scratch.path().join("multibeam");
     let stripped = Command::new("strip").arg("-o").arg(&program).arg(program_path()).status();
     assert!(stripped.unwrap().success(), "strip");

@@ -25,6 +25,7 @@ mod large_reports;
 mod library;
 mod network;
 mod outputs;
+mod report_dir;
 mod results_directory;
 mod resume;
 mod same_as_ginkgo;

@@ -50,6 +50,7 @@ impl Runs {
                 run.clone(),
                 shared.config.metrics.clone(),
             ),
+            files: shared.files.clone(),
             reports: Arc::clone(&shared.reports),
             cluster_name: shared.config.cluster.clone(),
             cluster: shared.cluster.get().cloned().flatten(),

@@ -1,0 +1,163 @@
+//! Adds files from other hosts to the directory of a target. No path leaves it, nothing is replaced, and there is a
+//! limit.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use multibeam_proto::MAX_FILE_BYTES;
+use multibeam_rt::walk::files_below;
+
+/// The folder for what a suite writes into its report directory.
+pub const SUITE_FILES: &str = "files";
+
+/// The folders of a target that take files.
+pub(super) const FOLDERS: [&str; 2] = [SUITE_FILES, "evidence"];
+
+/// The most bytes in each of these folders.
+const FOLDER_BYTES: u64 = 1 << 30;
+
+/// The most files in each of them.
+const FOLDER_FILES: usize = 20_000;
+
+/// The longest path, in bytes.
+const PATH_BYTES: usize = 1024;
+
+/// The most names in a path. Readers of results refuse deep trees.
+const PATH_DEPTH: usize = 12;
+
+/// Why a file was not added.
+#[derive(Debug, thiserror::Error)]
+pub enum AddError {
+    /// Its path is not allowed.
+    #[error(
+        "expected a plain path of at most {PATH_DEPTH} names below files/ or evidence/, got {path:?}"
+    )]
+    Path {
+        /// The beginning of the path.
+        path: String,
+    },
+    /// It is too large.
+    #[error("a file is larger than {} MiB", MAX_FILE_BYTES >> 20)]
+    TooLarge,
+    /// There are too many files.
+    #[error("the limit for the files of a target is reached")]
+    Full,
+    /// The disk refuses it.
+    #[error("cannot keep a file: {0}")]
+    Disk(#[from] io::Error),
+}
+
+/// The directory of a target.
+#[derive(Debug)]
+pub struct TargetFolder {
+    directory: PathBuf,
+    /// The files and bytes in each of [`FOLDERS`].
+    used: [(usize, u64); 2],
+}
+
+impl TargetFolder {
+    /// The directory at this path. What is there already counts for the limits.
+    #[must_use]
+    pub fn at(directory: PathBuf) -> Self {
+        let used = FOLDERS.map(|folder| {
+            let folder = directory.join(folder);
+            let sizes = files_below(&folder).flat_map(|path| fs::metadata(folder.join(path)));
+            sizes.fold((0, 0), |(files, bytes), size| (files + 1, bytes + size.len()))
+        });
+        Self { directory, used }
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.used.iter().map(|(_, bytes)| bytes).sum()
+    }
+
+    /// Adds a file, unless it is there. If another one has its path, `a.txt` becomes `a.2.txt`.
+    ///
+    /// # Errors
+    /// See [`AddError`].
+    pub fn add(&mut self, path: &str, data: &[u8]) -> Result<(), AddError> {
+        let refused = || AddError::Path { path: path.chars().take(200).collect() };
+        let (files, bytes) = &mut self.used[folder_of(path).ok_or_else(refused)?];
+        let (wanted, size) = (self.directory.join(path), data.len() as u64);
+        let mut place = wanted.clone();
+        for number in 2.. {
+            let Ok(there) = fs::symlink_metadata(&place) else { break };
+            if there.is_file() && there.len() == size && fs::read(&place)? == data {
+                return Ok(());
+            }
+            let end = wanted.extension().map(|it| format!(".{}", it.to_string_lossy()));
+            place = wanted.with_extension(format!("{number}{}", end.unwrap_or_default()));
+        }
+        if data.len() > MAX_FILE_BYTES {
+            return Err(AddError::TooLarge);
+        } else if *files >= FOLDER_FILES || *bytes + size > FOLDER_BYTES {
+            return Err(AddError::Full);
+        }
+        fs::create_dir_all(place.parent().unwrap_or(&self.directory))?;
+        let mut file = tempfile::Builder::new()
+            .permissions(fs::Permissions::from_mode(0o666))
+            .tempfile_in(&self.directory)?;
+        file.write_all(data)?;
+        file.persist(&place).map_err(io::Error::from)?;
+        (*files, *bytes) = (*files + 1, *bytes + size);
+        Ok(())
+    }
+}
+
+/// The place in [`FOLDERS`] of the folder that a path is in; `None` if the path is not allowed.
+fn folder_of(path: &str) -> Option<usize> {
+    let is_plain = |name: &str| !matches!(name, "" | "." | "..");
+    let is_allowed = path.len() <= PATH_BYTES
+        && path.split('/').count() <= PATH_DEPTH
+        && path.split('/').all(is_plain)
+        && !path.contains(|it: char| it.is_control() || it == '\\');
+    let (folder, _) = path.split_once('/').filter(|_| is_allowed)?;
+    FOLDERS.iter().position(|known| *known == folder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_path_leaves_its_folder() {
+        let root = tempfile::tempdir().unwrap();
+        let mut folder = TargetFolder::at(root.path().join("target"));
+        let (long, deep) = (format!("files/{}", "x".repeat(PATH_BYTES)), "files/".repeat(12) + "x");
+        let paths = ["", "files", "files/", "e2e.log", "/files/a", "files/../e2e.log", "other/a"];
+        for path in paths.into_iter().chain(["files//a", "files/a\n", "files/..\\a", &long, &deep])
+        {
+            assert!(matches!(folder.add(path, b"x"), Err(AddError::Path { .. })), "{path}");
+        }
+        assert_eq!(files_below(root.path()).count(), 0);
+    }
+
+    #[test]
+    fn a_file_is_kept_once_and_replaces_no_other() {
+        let root = tempfile::tempdir().unwrap();
+        let mut folder = TargetFolder::at(root.path().to_owned());
+        for data in ["one", "two", "one", "two", "three"] {
+            folder.add("files/pod/logs.txt", data.as_bytes()).unwrap();
+        }
+        let read =
+            |name: &str| fs::read_to_string(root.path().join("files/pod").join(name)).unwrap();
+        assert_eq!(["logs.txt", "logs.2.txt", "logs.3.txt"].map(read), ["one", "two", "three"]);
+        assert_eq!(files_below(root.path()).count(), 3);
+    }
+
+    #[test]
+    fn a_full_folder_stays_full_after_a_restart_and_leaves_room_in_the_other() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("files")).unwrap();
+        fs::File::create(root.path().join("files/large")).unwrap().set_len(FOLDER_BYTES).unwrap();
+        let mut folder = TargetFolder::at(root.path().to_owned());
+        assert!(matches!(folder.add("files/a", b"x"), Err(AddError::Full)));
+        folder.add("evidence/a", b"x").unwrap();
+    }
+}

@@ -1,0 +1,142 @@
+//! Reads and removes flags in the arguments that a user gives a suite, as Go's flag package would read them.
+
+use std::time::Duration;
+
+use super::flag;
+
+/// The file with the complete JSON report in the report directory of Kubernetes' suite.
+pub const COMPLETE_JSON: &str = "ginkgo/report.json";
+
+/// The same for the complete JUnit report.
+pub const COMPLETE_JUNIT: &str = "ginkgo/report.xml";
+
+/// Removes the flags with these names, and gives their values in order.
+pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
+    let (mut values, mut words) = (Vec::new(), std::mem::take(args).into_iter());
+    while let Some(word) = words.next() {
+        match flag(&word).filter(|(name, _)| names.contains(name)) {
+            Some((_, Some(value))) => values.push(value.to_owned()),
+            Some((_, None)) => values.push(words.next().unwrap_or_default()),
+            None => args.push(word),
+        }
+    }
+    values
+}
+
+/// Removes the boolean flags with these names, and gives the value of the last one. Those with other values stay.
+pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
+    let mut last = None;
+    args.retain(|word| {
+        let found = flag(word).filter(|(name, _)| names.contains(name));
+        let value = found.and_then(|(_, value)| value.map_or(Some(true), boolean));
+        last = value.or(last);
+        value.is_none()
+    });
+    last
+}
+
+/// The value of the last flag with this name.
+#[must_use]
+pub fn value_of(args: &[String], name: &str) -> Option<String> {
+    take(&mut args.to_vec(), &[name]).pop()
+}
+
+/// Replaces values of flags. `replace` gets the name and the value.
+pub fn replace_values(args: &mut [String], mut replace: impl FnMut(&str, &str) -> Option<String>) {
+    let mut open = None;
+    for word in args {
+        let new = match (flag(word), open.take()) {
+            (Some((name, None)), _) => {
+                open = Some(name.to_owned());
+                None
+            }
+            (Some((name, Some(value))), _) => replace(name, value)
+                .map(|new| format!("{}{new}", &word[..word.len() - value.len()])),
+            (None, name) => name.and_then(|name| replace(&name, word)),
+        };
+        if let Some(new) = new {
+            *word = new;
+        }
+    }
+}
+
+/// Whether Kubernetes' suite writes [`COMPLETE_JSON`] and [`COMPLETE_JUNIT`]. The one flag turns on both.
+#[must_use]
+pub fn wants_complete_reports(args: &[String]) -> bool {
+    take_switch(&mut args.to_vec(), &["report-complete-ginkgo"]) == Some(true)
+}
+
+/// The name of the JUnit file in a report directory.
+#[must_use]
+pub fn junit_name(prefix: &str) -> String {
+    format!("junit_{prefix}01.xml")
+}
+
+/// A boolean as Go reads it.
+#[must_use]
+pub fn boolean(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
+        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
+        _ => None,
+    }
+}
+
+/// A duration as Go reads it, such as `1h30m` or `1.5s`. It must not be negative.
+#[must_use]
+pub fn duration(text: &str) -> Option<Duration> {
+    let is_digit = |it: char| it.is_ascii_digit() || it == '.';
+    let (mut rest, mut sum) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
+    if rest == "0" {
+        return Some(sum);
+    }
+    loop {
+        let (number, after) = rest.split_at(rest.find(|it| !is_digit(it))?);
+        let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
+        let unit = match unit {
+            "ns" => 1e-9,
+            "us" | "µs" => 1e-6,
+            "ms" => 1e-3,
+            "s" => 1.0,
+            "m" => 60.0,
+            "h" => 3600.0,
+            _ => return None,
+        };
+        let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * unit).ok()?;
+        sum = sum.checked_add(part).filter(|sum| i64::try_from(sum.as_nanos()).is_ok())?;
+        if after.is_empty() {
+            return Some(sum);
+        }
+        rest = after;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Vec<String> {
+        line.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn flags_are_taken_in_every_spelling() {
+        let mut args = words("-a=1 --keep x --a 2 -b= -ab=3 -s --s=false -s=maybe");
+        assert_eq!(take(&mut args, &["a", "b"]), ["1", "2", ""]);
+        assert_eq!(take_switch(&mut args, &["s"]), Some(false));
+        assert_eq!(args, words("--keep x -ab=3 -s=maybe"));
+        replace_values(&mut args, |name, value| (name != "s").then(|| format!("{name}:{value}")));
+        assert_eq!(args, words("--keep keep:x -ab=ab:3 -s=maybe"));
+    }
+
+    #[test]
+    fn durations_are_those_of_go() {
+        for (text, millis) in [("0", 0), ("1h30m", 5_400_000), ("1.5s", 1500), (".5m250ms", 30_250)]
+        {
+            assert_eq!(duration(text), Some(Duration::from_millis(millis)), "{text}");
+        }
+        for text in ["", "5", "1d", "-1s", "s", "1h5", "1..s", "9999999999h"] {
+            assert_eq!(duration(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! `--report-dir` and `--report-prefix`, as Kubernetes' suite has them: a fixed place for the JUnit file, and for
+//! everything else that the suite's processes write.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_coordinator::files::folder::SUITE_FILES;
+use multibeam_ginkgo::argv::given::{
+    COMPLETE_JSON, COMPLETE_JUNIT, junit_name, value_of, wants_complete_reports,
+};
+use multibeam_ginkgo::render::junit;
+use multibeam_model::run::{PodSpec, RunSpec};
+use multibeam_results::RunJson;
+use multibeam_results::layout::{JUNIT, REPORT, RunDirectory};
+use multibeam_rt::walk::files_below;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{MOST_TEXT, read, unwritten, write_beside, write_file};
+use crate::runs::report_file::ReportFile;
+use crate::suites::questions::has_flag;
+
+/// The suite's flag. Each process gets a directory of its own in place of its value.
+const FLAG: &str = "report-dir";
+
+/// Where it is saved, in the hidden directory of a run.
+const SAVED: &str = "report-dir.json";
+
+/// The format of that file.
+const FORMAT: u32 = 1;
+
+/// Where reports are copied at the end of a run. With several targets, each has a folder there.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportDir {
+    /// The directory.
+    pub path: PathBuf,
+    /// The JUnit file is `junit_<prefix>01.xml`.
+    pub prefix: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    format: u32,
+    #[serde(flatten)]
+    wanted: ReportDir,
+}
+
+impl ReportDir {
+    /// The one that the arguments of a suite name.
+    #[must_use]
+    pub fn in_arguments(args: &[String]) -> Option<Self> {
+        let path = value_of(args, FLAG).filter(|path| !path.is_empty())?.into();
+        Some(Self { path, prefix: value_of(args, "report-prefix").unwrap_or_default() })
+    }
+
+    /// Makes the directory, so that a mistake shows before the run. `is_left`: no program here sees the run's end.
+    pub(crate) fn create(&mut self, is_left: bool) -> Result<(), Error> {
+        if is_left {
+            return Err(Error::input(
+                "with --endpoint and --detach, nobody would fill --report-dir",
+            )
+            .hint("leave out --detach"));
+        } else if self.prefix.contains('/') {
+            let prefix = &self.prefix;
+            return Err(Error::input(format!(
+                "expected a report prefix without /, got {prefix:?}"
+            )));
+        }
+        self.path = std::path::absolute(&self.path).or_fail(ErrorKind::Input)?;
+        fs::create_dir_all(&self.path).map_err(|error| {
+            let what = format!("cannot make the report directory {}: {error}", self.path.display());
+            Error::new(ErrorKind::of_directory(&error), what)
+        })
+    }
+
+    /// Gives the flag to each suite that has it.
+    pub(crate) async fn tell_suites(spec: &mut RunSpec) {
+        let usual = PodSpec::default().suite;
+        let mut asked = std::collections::BTreeMap::new();
+        for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
+            let binary = spec.pods.as_ref().map_or(&suite.binary, |pods| &pods.suite);
+            if value_of(&suite.args, FLAG).is_some() {
+                continue;
+            }
+            if !asked.contains_key(binary) {
+                let has = *binary == usual || has_flag(Path::new(binary), FLAG).await;
+                asked.insert(binary.clone(), has);
+            }
+            if asked[binary] {
+                suite.args.insert(0, format!("--{FLAG}={SUITE_FILES}"));
+            }
+        }
+    }
+
+    /// Saves it for the program that resumes a run.
+    pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
+        let saved = serde_json::to_vec(&Saved { format: FORMAT, wanted: self.clone() });
+        write_file(&run.hidden().join(SAVED), &saved.or_fail(ErrorKind::Input)?)
+    }
+
+    /// The one that was saved with a run.
+    pub(crate) fn of(run: &RunDirectory) -> Option<Self> {
+        let saved: Saved =
+            serde_json::from_slice(&read(&run.hidden().join(SAVED), MOST_TEXT).ok()?).ok()?;
+        (saved.format == FORMAT).then_some(saved.wanted)
+    }
+
+    /// Copies the files of a run there.
+    pub(crate) fn fill(&self, run: &RunDirectory, summary: &RunJson) -> Result<(), Error> {
+        let run = run.path();
+        for target in &summary.targets {
+            let Some(suite) = &target.suite else { continue };
+            let from = run.join(&target.dir);
+            let to = match summary.targets.len() {
+                1 => self.path.clone(),
+                _ => self.path.join(&target.dir),
+            };
+            copy(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
+            if wants_complete_reports(&suite.arguments) {
+                copy(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
+                let (report, path) = (ReportFile::of(run, target)?, to.join(COMPLETE_JUNIT));
+                write_beside(&path, |out| {
+                    junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
+                })
+                .map_err(|error| unwritten(&path, error))?;
+            }
+            let files = from.join(SUITE_FILES);
+            files_below(&files).try_for_each(|name| copy(&files.join(&name), &to.join(&name)))?;
+        }
+        Ok(())
+    }
+}
+
+fn copy(from: &Path, to: &Path) -> Result<(), Error> {
+    fs::create_dir_all(to.parent().unwrap_or(to))
+        .and_then(|()| write_beside(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))
+        .map_err(|error| unwritten(to, error))
+}

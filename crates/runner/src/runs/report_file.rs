@@ -1,0 +1,78 @@
+//! The `report.json` of a target as a source for the renderers. Only one spec report at a time is in memory.
+
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Write as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use multibeam_ginkgo::render::{Dialect, ReportSource};
+use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_reports};
+use multibeam_ginkgo::version::Version;
+use multibeam_results::layout::REPORT;
+use multibeam_results::run_json::TargetJson;
+use serde_json::value::RawValue;
+
+use crate::error::Error;
+
+/// The merged report of a target.
+#[derive(Debug)]
+pub struct ReportFile {
+    /// How its version of Ginkgo writes reports.
+    pub dialect: Dialect,
+    /// The report without its spec reports.
+    pub suite: SuiteHeader,
+    /// Each spec report, with its offset and length in `copy`.
+    specs: Vec<(SpecSummary, u64, usize)>,
+    copy: File,
+}
+
+impl ReportFile {
+    /// Reads that of a target in the directory of a run.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn of(run: &Path, target: &TargetJson) -> Result<Self, Error> {
+        let ginkgo = target.suite.as_ref().and_then(|suite| suite.ginkgo.split(' ').next());
+        let dialect = Dialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
+        let path = run.join(&target.dir).join(REPORT);
+        Self::read(&path, dialect)
+            .map_err(|error| Error::environment(format!("cannot read {}: {error}", path.display())))
+    }
+
+    fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
+        let mut copy = BufWriter::new(tempfile::tempfile_in(path.parent().unwrap_or(path))?);
+        let (mut specs, mut offset) = (Vec::new(), 0);
+        let suites = read_reports(BufReader::new(File::open(path)?), |raw: Box<RawValue>| {
+            let raw = raw.get().as_bytes();
+            let summary = copy.write_all(raw).map(|()| SpecSummary::parse(raw));
+            let summary = summary.and_then(|summary| summary.map_err(io::Error::other));
+            specs.push(summary.map(|summary| (summary, offset, raw.len())));
+            offset += raw.len() as u64;
+        });
+        let suite = suites.map_err(io::Error::other)?.pop().unwrap_or_default();
+        let specs = specs.into_iter().collect::<Result<_, _>>()?;
+        Ok(Self { dialect, suite, specs, copy: copy.into_inner()? })
+    }
+}
+
+impl ReportSource for ReportFile {
+    type Error = io::Error;
+
+    fn suite(&self) -> &SuiteHeader {
+        &self.suite
+    }
+
+    fn len(&self) -> usize {
+        self.specs.len()
+    }
+
+    fn summary(&self, index: usize) -> &SpecSummary {
+        &self.specs[index].0
+    }
+
+    fn load(&self, index: usize) -> io::Result<Vec<u8>> {
+        let (_, offset, length) = self.specs[index];
+        let mut bytes = vec![0; length];
+        self.copy.read_exact_at(&mut bytes, offset).map(|()| bytes)
+    }
+}

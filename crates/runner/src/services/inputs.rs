@@ -1,0 +1,92 @@
+//! Files that the arguments of a suite name, for suites in pods. In a pod such a file has its path on this host below
+//! [`INPUTS`], so the stored arguments also tell a resumed run what to copy.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use multibeam_ginkgo::argv::given::{replace_values, value_of};
+use multibeam_kubernetes::pods::INPUTS;
+use multibeam_model::run::{RunSpec, SuiteSpec};
+
+use crate::error::Error;
+use crate::files::read;
+use crate::suites::arguments::{existing, replace_paths};
+
+/// The largest file that is copied into pods.
+const INPUT_BYTES: usize = 16 << 20;
+
+/// Names a description of a storage driver, which names further files.
+const DRIVER_FLAG: &str = "storage.testdriver";
+
+/// The contents of files, by their absolute paths on this host.
+pub(super) type Inputs = BTreeMap<String, Vec<u8>>;
+
+/// Lets the arguments name the copies in pods.
+pub(crate) fn redirect(suite: &mut SuiteSpec) {
+    let base = Path::new(suite.working_dir.as_deref().unwrap_or("."));
+    replace_paths(&mut suite.args, base, |_, path| {
+        Path::new(&path).is_file().then(|| format!("{INPUTS}{path}"))
+    });
+}
+
+/// Reads the files that the pods of a run need.
+///
+/// # Errors
+/// When one cannot be read, or is too large.
+pub(super) fn read_all(spec: &RunSpec) -> Result<Inputs, Error> {
+    let mut inputs = Inputs::new();
+    for suite in spec.targets.iter().map(|target| &target.suite) {
+        let mut named = Vec::new();
+        replace_values(&mut suite.args.clone(), |name, value| {
+            let path = value.strip_prefix(INPUTS)?;
+            named.push((path.to_owned(), name == DRIVER_FLAG));
+            None
+        });
+        let root = value_of(&suite.args, "repo-root").unwrap_or_else(|| ".".to_owned());
+        while let Some((path, is_driver)) = named.pop() {
+            let mut bytes = read(Path::new(&path), INPUT_BYTES).map_err(|error| {
+                Error::input(format!("cannot copy {path} into the worker pods: {error}"))
+            })?;
+            if let (true, Ok(text)) = (is_driver, std::str::from_utf8(&bytes)) {
+                let bases = [Path::new(&root), Path::new(&path).parent().unwrap_or(Path::new("/"))];
+                let redirected = redirect_classes(text, |name| {
+                    let file = bases.iter().map(|base| base.join(name)).find(|it| it.is_file());
+                    let found = existing(&file?)?;
+                    named.push((found.clone(), false));
+                    Some(format!("{INPUTS}{found}"))
+                });
+                bytes = redirected.into_bytes();
+            }
+            inputs.insert(path, bytes);
+        }
+    }
+    Ok(inputs)
+}
+
+/// Replaces the values of `FromFile` in the description of a driver, which is YAML or JSON.
+fn redirect_classes(text: &str, mut replace: impl FnMut(&str) -> Option<String>) -> String {
+    const KEY: &str = "FromFile";
+    let mut parts = text.split(KEY);
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let value = part.trim_start_matches(['"', '\'', ':', ' ']);
+        let name =
+            value.split(['"', '\'', ',', '}', '#', '\n']).next().unwrap_or_default().trim_end();
+        out += KEY;
+        out += &replace(name).map_or_else(|| part.to_owned(), |new| part.replacen(name, &new, 1));
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn classes_are_found_in_yaml_and_json() {
+        let text = "StorageClass:\n  FromFile: sc.yaml # ours\nA: {FromFile: gone.yaml}\n\"B\": {\"FromFile\": \"a b.yaml\"}";
+        let new =
+            redirect_classes(text, |name| (name != "gone.yaml").then(|| format!("/in/{name}")));
+        assert_eq!(new, text.replace("sc.y", "/in/sc.y").replace("a b", "/in/a b"));
+    }
+}

@@ -1,0 +1,118 @@
+//! The arguments that people give `e2e.test` on a command line. Those for which a run has settings of its own are
+//! moved there.
+
+use std::path::Path;
+use std::time::Duration;
+
+use multibeam_ginkgo::argv::given::{duration, replace_values, take, take_switch};
+
+use crate::error::Error;
+
+/// The settings in the arguments of a suite.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Arguments {
+    /// Patterns of `--ginkgo.focus`, also empty ones.
+    pub focus: Vec<String>,
+    /// Patterns of `--ginkgo.skip`, also empty ones.
+    pub skip: Vec<String>,
+    /// The last `--ginkgo.label-filter`, which may be empty.
+    pub label_filter: Option<String>,
+    /// The shorter one of `--ginkgo.timeout` and `--test.timeout`. Zero stands for none.
+    pub timeout: Option<Duration>,
+    /// `--ginkgo.seed`.
+    pub seed: Option<i64>,
+    /// `--ginkgo.fail-fast`.
+    pub fail_fast: Option<bool>,
+    /// All others.
+    pub rest: Vec<String>,
+}
+
+impl Arguments {
+    /// Sorts the arguments of a suite.
+    ///
+    /// # Errors
+    /// When a value is wrong.
+    pub fn of(args: &[String]) -> Result<Self, Error> {
+        let mut rest: Vec<String> = Vec::new();
+        for arg in args {
+            match rest.last_mut() {
+                // `--name ""` is an empty value.
+                Some(last) if arg.is_empty() && last.starts_with('-') && !last.contains('=') => {
+                    last.push('=');
+                }
+                _ => rest.push(arg.clone()),
+            }
+        }
+        // Suite processes never use colours, and run once.
+        take_switch(&mut rest, &["ginkgo.no-color", "ginkgo.noColor"]);
+        rest.retain(|arg| arg.trim_start_matches('-') != "test.count=1");
+        let own = last(&mut rest, "ginkgo.timeout", "a duration such as 90m", duration)?;
+        let of_go = last(&mut rest, "test.timeout", "a duration such as 90m", duration)?;
+        Ok(Self {
+            timeout: [own, of_go].into_iter().flatten().filter(|it| !it.is_zero()).min().or(own),
+            seed: last(&mut rest, "ginkgo.seed", "a number", |text| text.parse().ok())?,
+            focus: take(&mut rest, &["ginkgo.focus"]),
+            skip: take(&mut rest, &["ginkgo.skip"]),
+            label_filter: take(&mut rest, &["ginkgo.label-filter"]).pop(),
+            fail_fast: take_switch(&mut rest, &["ginkgo.fail-fast", "ginkgo.failFast"]),
+            rest,
+        })
+    }
+}
+
+fn last<T>(
+    args: &mut Vec<String>,
+    name: &str,
+    expected: &str,
+    read: fn(&str) -> Option<T>,
+) -> Result<Option<T>, Error> {
+    let wrong = |text| Error::input(format!("expected {expected} for --{name}, got {text:?}"));
+    take(args, &[name]).pop().map(|text| read(&text).ok_or_else(|| wrong(text))).transpose()
+}
+
+/// Offers `replace` each value that names a file or directory, and its absolute path. Relative ones begin at `base`.
+pub(crate) fn replace_paths(
+    args: &mut [String],
+    base: &Path,
+    mut replace: impl FnMut(&Path, String) -> Option<String>,
+) {
+    replace_values(args, |name, value| {
+        // The files of Ginkgo and Go are patterns or outputs. A plain word is a file only by chance.
+        let may_be = !name.starts_with("ginkgo.") && !name.starts_with("test.");
+        let path = (may_be && value.contains(['/', '.'])).then(|| base.join(value))?;
+        replace(Path::new(value), existing(&path)?)
+    });
+}
+
+/// The absolute path of something that exists, without `..` and with its own name.
+pub(crate) fn existing(path: &Path) -> Option<String> {
+    let path = std::path::absolute(path).ok().filter(|path| path.exists())?;
+    let resolved = match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) => parent.canonicalize().ok()?.join(name),
+        _ => path.canonicalize().ok()?,
+    };
+    resolved.into_os_string().into_string().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_leave_the_arguments() {
+        let line = "--ginkgo.focus=a -ginkgo.focus b --ginkgo.skip= --node-os  --ginkgo.timeout=24h \
+                    -test.timeout=60m --ginkgo.no-color --ginkgo.label-filter=x --ginkgo.label-filter=";
+        let found = Arguments::of(&Vec::from_iter(line.split(' ').map(str::to_owned))).unwrap();
+        let expected = Arguments {
+            focus: vec!["a".into(), "b".into()],
+            skip: vec![String::new()],
+            label_filter: Some(String::new()),
+            timeout: Some(Duration::from_secs(3600)),
+            rest: vec!["--node-os=".into()],
+            ..Arguments::default()
+        };
+        assert_eq!(found, expected);
+        let wrong = Arguments::of(&["--ginkgo.timeout=5".into()]).unwrap_err();
+        assert!(wrong.message().contains("--ginkgo.timeout"), "{wrong}");
+    }
+}
