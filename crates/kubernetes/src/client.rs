@@ -4,15 +4,18 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::Request;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
 use kube::Client;
 use kube::client::Body;
+use tokio::time::timeout;
 use tower::retry::Retry;
-use tower::{ServiceExt, service_fn};
+use tower::{BoxError, ServiceExt, service_fn};
 
 use crate::error::ClusterError;
-use crate::explain::Facts;
+use crate::explain::{Facts, message};
 use crate::kubeconfig::Access;
 use crate::repeat::{Failed, Patience, Repeat};
 use crate::session::{Limit, Sessions};
@@ -95,7 +98,25 @@ impl Connection {
         self.get_within(path, patience, self.timeouts.request).await
     }
 
-    /// The same, with another limit for the server's response time.
+    /// Sends a GET request once, for an answer that may be long or never end. An error status is an error.
+    pub(crate) async fn stream(&self, path: &str) -> Result<Incoming, ClusterError> {
+        let begun =
+            async { self.sessions.begin_answer(Request::get(path).body(Bytes::new())?).await };
+        let (head, body) = begun.await.map_err(|error| self.broken(path, error))?.into_parts();
+        if head.status.is_success() {
+            return Ok(body);
+        }
+        let body = timeout(self.timeouts.request, Limited::new(body, 64 << 10).collect()).await;
+        let body = body.ok().and_then(Result::ok).map(|body| body.to_bytes()).unwrap_or_default();
+        Err(self.facts.refused(&getting(path), head.status.as_u16(), &message(&body)))
+    }
+
+    /// Explains why the answer of [`Connection::stream`] did not arrive.
+    pub(crate) fn broken(&self, path: &str, error: BoxError) -> ClusterError {
+        self.facts.explain(&getting(path), kube::Error::Service(error))
+    }
+
+    /// Like [`Connection::get`], with another limit for the server's response time.
     pub(crate) async fn get_within(
         &self,
         path: &str,
@@ -112,4 +133,9 @@ impl Connection {
         })
         .await
     }
+}
+
+/// The operation of a GET request, without its query.
+fn getting(path: &str) -> String {
+    format!("get {}", path.split('?').next().unwrap_or(path))
 }

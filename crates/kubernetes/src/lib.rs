@@ -15,6 +15,7 @@
 //! Access ──▶ Cluster ──▶ identify / ready      (is this the cluster we think it is?)
 //!               ├──────▶ diagnose, pull        (is it fit for a suite?)
 //!               ├──────▶ survey, remove        (what have earlier runs left?)
+//!               ├──────▶ inspect, watch        (what goes on in it?)
 //!               ├──────▶ RunLock               (one run at a time)
 //!               ├──────▶ Baseline::take        (before the first spec)
 //!               └──────▶ clean_up              (after a suite process was killed)
@@ -30,6 +31,7 @@ mod error;
 mod explain;
 pub mod host;
 mod input;
+pub mod inspect;
 pub mod kubeconfig;
 pub mod lock;
 mod mark;
@@ -45,6 +47,7 @@ mod session;
 mod tls;
 mod transport;
 mod waiting;
+pub mod watch;
 
 pub use cleanup::{Baseline, CleanupReport, Scope};
 pub use client::Timeouts;

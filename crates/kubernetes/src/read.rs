@@ -5,9 +5,11 @@ use std::fmt::Debug;
 use kube::Api;
 use kube::api::ListParams;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
+use crate::repeat::Patience;
 
 /// How many objects one response may have.
 const PAGE: u32 = 500;
@@ -36,6 +38,40 @@ where
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params.continue_token = Some(token),
             None => return Ok(kept),
+        }
+    }
+}
+
+/// Reads the first `most` objects of the collection at `path`, of any kind, and returns the version of the list.
+///
+/// # Errors
+/// If one of the pages cannot be read.
+pub(crate) async fn untyped(
+    cluster: &Cluster,
+    path: &str,
+    mut most: usize,
+    mut keep: impl FnMut(Value),
+) -> Result<Option<String>, ClusterError> {
+    let (operation, client) = (format!("list {path}"), cluster.connection.client(Patience::Short));
+    let mut params = ListParams::default();
+    loop {
+        params.limit = Some(u32::try_from(most).unwrap_or(PAGE).clamp(1, PAGE));
+        let page = async {
+            let request = kube::core::Request::new(path).list(&params);
+            client.request::<Value>(request.map_err(kube::Error::BuildRequest)?).await
+        };
+        let mut page = cluster.connection.explained(&operation, page).await?;
+        if let Some(Value::Array(items)) = page.get_mut("items").map(Value::take) {
+            let left = most;
+            most = most.saturating_sub(items.len().max(1));
+            items.into_iter().take(left).for_each(&mut keep);
+        } else {
+            most = 0;
+        }
+        let text = |key| page["metadata"][key].as_str().filter(|it| !it.is_empty());
+        params.continue_token = text("continue").map(str::to_owned);
+        if params.continue_token.is_none() || most == 0 {
+            return Ok(text("resourceVersion").map(str::to_owned));
         }
     }
 }

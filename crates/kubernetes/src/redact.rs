@@ -34,7 +34,7 @@ pub(crate) fn redact<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>)
     }
 }
 
-fn without_pem(text: &str) -> String {
+pub(crate) fn without_pem(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = rest.find("-----BEGIN") {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
 use jiff::Timestamp;
 use kube::Config;
 use kube::client::ConfigExt;
@@ -95,18 +96,25 @@ impl Sessions {
         outcome
     }
 
+    /// Sends a request once, and returns as soon as the response begins.
+    pub(crate) async fn begin_answer(
+        &self,
+        request: Request<Bytes>,
+    ) -> Result<Response<Incoming>, BoxError> {
+        let (session, limit) = (self.current().await?, self.timeouts.request);
+        tokio::time::timeout(limit, session.ask(request))
+            .await
+            .unwrap_or_else(|_| Err(self.facts.unreachable(Obstacle::Timeout(limit)).into()))
+    }
+
     async fn exchange(
         &self,
         session: &Session,
-        mut request: Request<Bytes>,
+        request: Request<Bytes>,
     ) -> Result<Response<Bytes>, BoxError> {
         let limit = request.extensions().get().map_or(self.timeouts.request, |Limit(limit)| *limit);
-        if let Some(header) = &session.credentials.authorization {
-            request.headers_mut().insert(AUTHORIZATION, header.clone());
-        }
         let whole = async {
-            let answer = session.http.clone().oneshot(request.map(Full::from)).await?;
-            let (head, body) = answer.into_parts();
+            let (head, body) = session.ask(request).await?.into_parts();
             Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
         };
         tokio::time::timeout(limit, whole)
@@ -181,6 +189,13 @@ impl Sessions {
 }
 
 impl Session {
+    async fn ask(&self, mut request: Request<Bytes>) -> Result<Response<Incoming>, BoxError> {
+        if let Some(header) = &self.credentials.authorization {
+            request.headers_mut().insert(AUTHORIZATION, header.clone());
+        }
+        self.http.clone().oneshot(request.map(Full::from)).await
+    }
+
     fn differs_from(&self, other: &Self) -> bool {
         self.credentials.differ(&other.credentials) || self.trust != other.trust
     }

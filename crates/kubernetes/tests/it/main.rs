@@ -10,6 +10,7 @@ mod connect;
 mod credentials;
 mod doctor;
 mod host;
+mod inspect;
 mod leftovers;
 mod limits;
 mod pods;
