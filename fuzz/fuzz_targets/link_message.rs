@@ -9,6 +9,7 @@ use multibeam_proto::coordinator::v1 as wire;
 use prost::Message as _;
 
 fuzz_target!(|data: &[u8]| {
+    let _ = serde_json::from_slice::<multibeam_model::remark::Remark>(data);
     let Some((&way, data)) = data.split_first() else { return };
     if way & 1 == 0 {
         let Ok(read) = wire::WorkerMessage::decode(data) else { return };

@@ -161,6 +161,9 @@ impl Task {
             ToHub::ServedBy { run, target, reply } => {
                 let _ = reply.send(self.runs.get(&run).and_then(|run| run.served_by(target)));
             }
+            ToHub::Remark { run, target, remark } => {
+                self.with_run(&run, |run| run.show_remark(target, remark));
+            }
             ToHub::Performed { run, performed } => self.performed(&run, performed, now),
             ToHub::Begin(begin, reply) => {
                 // The caller may be gone. The run begins anyway.

@@ -9,6 +9,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::priority;
 use multibeam_model::event::Event;
 use multibeam_model::link::{Hello, WorkerMessage};
+use multibeam_model::remark::Remark;
 use multibeam_model::status::RunStatus;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{GroupId, RunId, TargetId, WorkerId};
@@ -43,6 +44,8 @@ pub(crate) enum ToHub {
     /// Asks for the names of the clusters that serve a target. `None` if the run is not under way or has no
     /// such target.
     ServedBy { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
+    /// A worker of a target has something for the watchers.
+    Remark { run: RunId, target: TargetId, remark: Remark },
     /// Effects of a run are in the ledger.
     Performed { run: RunId, performed: Performed },
     /// A run is in the ledger and begins.

@@ -3,6 +3,7 @@
 mod cancel;
 mod fresh;
 mod resume;
+mod tell;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -231,6 +232,13 @@ impl Coordinator for CoordinatorService {
         let catalog = ToHub::Catalog { run, target, sent: Box::new(sent) };
         self.hub.active()?.tell(catalog).await?;
         Ok(Response::new(wire::UploadCatalogResponse {}))
+    }
+
+    async fn tell(
+        &self,
+        request: Request<wire::TellRequest>,
+    ) -> Result<Response<wire::TellResponse>, Status> {
+        self.take_remark(request).await.map(|()| Response::new(wire::TellResponse {}))
     }
 
     async fn submit(

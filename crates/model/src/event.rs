@@ -9,6 +9,7 @@ use crate::counted::Counted;
 use crate::ids::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId};
 use crate::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
 use crate::plan::Planned;
+use crate::remark::Waiting;
 use crate::time::Timestamp;
 
 /// The version of the event format. It is in the first line of every stream.
@@ -214,6 +215,8 @@ pub enum What {
         /// Its full text.
         spec: String,
     },
+    /// What a spec that is late waits for, as far as its cluster shows it.
+    SpecWaiting(Waiting),
     /// A spec ended. It counts once its attempt is sealed.
     SpecDone {
         /// Its attempt.

@@ -19,6 +19,7 @@ pub mod outcome;
 pub mod plan;
 pub mod record;
 pub mod relay;
+pub mod remark;
 pub mod run;
 pub mod same_tests;
 pub mod secrets;

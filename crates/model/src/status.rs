@@ -11,6 +11,7 @@ use crate::event::{Phase, Work};
 use crate::ids::{AttemptId, ClusterId, ProcessId, SessionId, TargetId};
 use crate::outcome::{Cause, SpecState, Verdict};
 use crate::plan::Planned;
+use crate::remark::Waiting;
 use crate::time::Timestamp;
 
 pub use apply::waiting_for;
@@ -47,6 +48,26 @@ pub struct RunStatus {
     pub verdict: Option<Verdict>,
     /// Warnings so far.
     pub warnings: Vec<String>,
+    /// What running specs wait for, if they are late.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<Waiting>,
+}
+
+// === impl RunStatus ===
+
+impl RunStatus {
+    /// The spec that a process runs in an attempt.
+    #[must_use]
+    pub fn running(&self, process: ProcessId, attempt: AttemptId) -> Option<&RunningSpec> {
+        let running = &self.sessions.get(&process.session)?.running;
+        running.iter().find(|it| it.process == process && it.attempt == attempt)
+    }
+
+    /// What the spec of a process waits for; empty if that is not known.
+    #[must_use]
+    pub fn note_of(&self, process: ProcessId) -> &str {
+        self.waiting.iter().find(|it| it.process == process).map_or("", |it| &it.note)
+    }
 }
 
 /// What a run waits for before it begins.

@@ -751,6 +751,19 @@ pub struct UploadCatalogRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UploadCatalogResponse {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TellRequest {
+    #[prost(string, tag = "1")]
+    pub run: ::prost::alloc::string::String,
+    /// The place in the run's list of a target that the worker serves.
+    #[prost(uint32, tag = "2")]
+    pub target: u32,
+    /// The remark as JSON. One of an unknown kind is refused.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub remark_json: ::prost::bytes::Bytes,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TellResponse {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubmitRequest {
     /// The run, every default applied and every matrix expanded, as JSON.
     #[prost(bytes = "bytes", tag = "1")]
@@ -991,6 +1004,29 @@ pub mod coordinator_client {
                     ),
                 );
             self.inner.client_streaming(req, path, codec).await
+        }
+        /// Something for the watchers of a run that is not stored: a warning, or what a spec waits for.
+        /// Caller: worker.
+        pub async fn tell(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TellRequest>,
+        ) -> std::result::Result<tonic::Response<super::TellResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/multibeam.coordinator.v1.Coordinator/Tell",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("multibeam.coordinator.v1.Coordinator", "Tell"));
+            self.inner.unary(req, path, codec).await
         }
         /// Starts a run, or takes one up again. Caller: user.
         pub async fn submit(
@@ -1243,6 +1279,12 @@ pub mod coordinator_server {
             tonic::Response<super::UploadCatalogResponse>,
             tonic::Status,
         >;
+        /// Something for the watchers of a run that is not stored: a warning, or what a spec waits for.
+        /// Caller: worker.
+        async fn tell(
+            &self,
+            request: tonic::Request<super::TellRequest>,
+        ) -> std::result::Result<tonic::Response<super::TellResponse>, tonic::Status>;
         /// Starts a run, or takes one up again. Caller: user.
         async fn submit(
             &self,
@@ -1486,6 +1528,49 @@ pub mod coordinator_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/multibeam.coordinator.v1.Coordinator/Tell" => {
+                    #[allow(non_camel_case_types)]
+                    struct TellSvc<T: Coordinator>(pub Arc<T>);
+                    impl<T: Coordinator> tonic::server::UnaryService<super::TellRequest>
+                    for TellSvc<T> {
+                        type Response = super::TellResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TellRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Coordinator>::tell(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TellSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -163,6 +163,11 @@ impl Narrator {
                     false => lasting(Role::Bad, &subject, text).with(message),
                 }
             }
+            What::SpecWaiting(it) if it.note.is_empty() => return None,
+            What::SpecWaiting(it) => {
+                let text = format!("waiting: {}", status.running(it.process, it.attempt)?.spec);
+                passing(&target_name(status, it.attempt.target), text).with(&it.note)
+            }
             What::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
                 let (target, cluster) = of_session(session).unwrap_or_else(unknown);
                 lasting(Role::Bad, &target, format!("{state}: {node} ({cluster})")).with(message)

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::{Hello, ORDER_FORMAT, ProcessOrder, WorkerMessage};
 use multibeam_model::record::{CatalogRecord, PayloadRef, RunRecord, TargetRecord};
+use multibeam_model::remark::{Remark, Waiting};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::{
     AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp, WorkerId,
@@ -269,6 +270,22 @@ async fn a_run_knows_from_its_beginning_which_clusters_do_not_answer() {
     assert_eq!(unready(&mut hub, "r"), [true, false]);
     ready(&mut hub, "a-2", 2, true);
     assert_eq!(unready(&mut hub, "r"), [false, false]);
+}
+
+#[tokio::test]
+async fn a_warning_of_workers_is_shown_once_and_no_note_without_its_spec() {
+    let mut hub = hub();
+    begin(&mut hub, "r", &["a"]);
+    let (run, target) = (RunId("r".into()), TargetId(0));
+    let process = ProcessId { session: SessionId(1), number: ProcessNumber(1), incarnation: 1 };
+    let attempt = AttemptId { target, group: GroupId(0), number: 1 };
+    let warning = Remark::Warning { message: "blind".into() };
+    let note = Remark::Waiting(Waiting { process, attempt, note: "a pod".into() });
+    for remark in [warning.clone(), note, warning] {
+        hub.handle(ToHub::Remark { run: run.clone(), target, remark });
+    }
+    let status = watch(&mut hub, "r").status;
+    assert_eq!((status.warnings, status.waiting), (vec!["blind".to_owned()], Vec::new()));
 }
 
 #[tokio::test]

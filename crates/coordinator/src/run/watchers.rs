@@ -1,14 +1,47 @@
 //! Passes what happens in a run on to its watchers, the log, and its trace.
 
-use multibeam_model::AttemptId;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, What};
 use multibeam_model::link::{CoordinatorMessage, ProcessNews};
+use multibeam_model::remark::{Remark, Waiting};
+use multibeam_model::{AttemptId, TargetId};
 
 use super::{ActiveRun, events};
-use crate::clock::event;
+use crate::clock::{event, wall};
+
+/// With so many warnings, those of workers are dropped.
+const MOST_WARNINGS: usize = 200;
 
 impl ActiveRun {
+    /// Shows a remark of a worker of this target, unless watchers know it or it comes too late.
+    pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark) {
+        let status = &self.status;
+        match remark {
+            _ if self.has_shown_end() => {}
+            Remark::Warning { message } => {
+                if status.warnings.len() < MOST_WARNINGS && !status.warnings.contains(&message) {
+                    self.show(What::Warning { message });
+                }
+            }
+            Remark::WaitingIfLate(it) if !self.is_late(&it) => {}
+            Remark::Waiting(it) | Remark::WaitingIfLate(it) => {
+                let runs =
+                    it.attempt.target == target && status.running(it.process, it.attempt).is_some();
+                if runs && status.note_of(it.process) != it.note {
+                    self.show(What::SpecWaiting(it));
+                }
+            }
+        }
+    }
+
+    /// Whether a spec has run a quarter longer than expected.
+    fn is_late(&self, Waiting { process, attempt, .. }: &Waiting) -> bool {
+        self.status.running(*process, *attempt).is_some_and(|running| {
+            let limit = self.expected.in_target(attempt.target).expect(&running.spec) * 5 / 4;
+            u128::try_from(wall().0 - running.since.0).is_ok_and(|ran| ran > limit.as_nanos())
+        })
+    }
+
     /// Shows all watchers something that happens now.
     pub(super) fn show(&mut self, what: What) {
         self.show_event(event(what));

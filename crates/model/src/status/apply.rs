@@ -10,6 +10,7 @@ use crate::counted::Counted;
 use crate::event::{Event, Phase, What, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
 use crate::outcome::{SUITE_PROCESS, SpecState, Verdict};
+use crate::remark::Waiting;
 use crate::time::Timestamp;
 
 impl TargetStatus {
@@ -66,7 +67,16 @@ impl RunStatus {
         let at = event.at;
         // After a takeover, earlier ends are replayed with their old times.
         self.updated = self.updated.max(at);
+        self.waiting.retain(|it| match &event.what {
+            What::SpecStarted { process, .. }
+            | What::SpecDone { process, .. }
+            | What::ProcessEnded { process, .. }
+            | What::SpecWaiting(Waiting { process, .. }) => it.process != *process,
+            What::SessionClosed { session, .. } => it.process.session != *session,
+            _ => true,
+        });
         match &event.what {
+            What::SpecWaiting(it) => self.waiting.extend((!it.note.is_empty()).then(|| it.clone())),
             What::RunStarted {
                 run,
                 name,

@@ -6,6 +6,7 @@ use multibeam_model::counted::Counted;
 use multibeam_model::event::{Phase, What, Work};
 use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::plan::Planned;
+use multibeam_model::remark::Waiting;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, ProcessId, ProcessNumber, RunId, SessionId, TargetId, Timestamp,
 };
@@ -55,6 +56,7 @@ pub(crate) fn samples() -> Vec<What> {
         What::SessionClosed { session, lost: false },
         What::ProcessEnded { process, end: ProcessEnd::Exit(0), complete: true },
         What::SpecStarted { attempt, process, cluster, spec: text() },
+        What::SpecWaiting(Waiting { process, attempt, note: text() }),
         What::SpecDone {
             attempt,
             process,

@@ -17,7 +17,7 @@ const RAFT: &str = "/multibeam.aggregator.v1.Raft";
 pub fn coordinator() -> RequireRole {
     let mut rules = RequireRole::new().allow(RESULTS, &[Role::User]);
     rules = rules.allow(PUT_FILE, &[Role::Worker]).allow(GET_FILES, &[Role::User]);
-    for call in ["Work", "UploadCatalog"] {
+    for call in ["Work", "UploadCatalog", "Tell"] {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::Worker]);
     }
     for call in
@@ -33,6 +33,7 @@ pub fn pods() -> RequireRole {
     let calls = [
         format!("{COORDINATOR}/Work"),
         format!("{COORDINATOR}/UploadCatalog"),
+        format!("{COORDINATOR}/Tell"),
         format!("{LEDGER}/Report"),
         PUT_FILE.to_owned(),
     ];

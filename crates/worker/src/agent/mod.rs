@@ -27,6 +27,7 @@ mod ship;
 mod start;
 mod starts;
 mod target;
+pub mod tell;
 mod uploads;
 
 use std::fs::File;

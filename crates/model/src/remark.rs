@@ -1,0 +1,34 @@
+//! What a worker tells the watchers of a run. It decides nothing, and is not in the ledger.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{AttemptId, ProcessId};
+
+/// The most bytes of a remark as JSON.
+pub const MOST_REMARK: usize = 16 << 10;
+
+/// A remark.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "remark")]
+pub enum Remark {
+    /// A problem that a user should know about. The same text is shown once.
+    Warning {
+        /// The text.
+        message: String,
+    },
+    /// What a spec waits for.
+    Waiting(Waiting),
+    /// The same for something that specs also bring about on purpose. It is only shown if the spec is late.
+    WaitingIfLate(Waiting),
+}
+
+/// What a running spec waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Waiting {
+    /// Where it runs.
+    pub process: ProcessId,
+    /// Its attempt.
+    pub attempt: AttemptId,
+    /// One line for people; empty when that is over.
+    pub note: String,
+}

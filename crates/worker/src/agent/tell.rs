@@ -1,0 +1,50 @@
+//! Tells the watchers of a run what the worker sees in its cluster.
+
+use std::time::Duration;
+
+use multibeam_model::remark::Remark;
+use multibeam_model::{RunId, TargetId};
+use multibeam_proto::coordinator::v1::TellRequest;
+use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::endpoints::Endpoints;
+
+/// How long a remark waits for a coordinator.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Sends the remarks about one target.
+#[derive(Clone, Debug)]
+pub struct Teller {
+    client: CoordinatorClient<Endpoints>,
+    run: RunId,
+    target: TargetId,
+}
+
+impl Teller {
+    /// For a target that this worker serves.
+    #[must_use]
+    pub fn new(client: CoordinatorClient<Endpoints>, run: RunId, target: TargetId) -> Self {
+        Self { client, run, target }
+    }
+
+    /// Shows a warning, unless the run has it already.
+    pub async fn warn(&self, message: String) {
+        self.tell(&Remark::Warning { message }).await;
+    }
+
+    /// Sends a remark. A run can do without it, and older coordinators know none, so a failure is only logged.
+    pub async fn tell(&self, remark: &Remark) {
+        let request = TellRequest {
+            run: self.run.0.clone(),
+            target: self.target.0,
+            remark_json: serde_json::to_vec(remark).unwrap_or_default().into(),
+        };
+        let told = retry(Backoff::SERVICE, random, || {
+            let (mut client, request) = (self.client.clone(), request.clone());
+            async move { client.tell(request).await }
+        });
+        if !matches!(tokio::time::timeout(PATIENCE, told).await, Ok(Ok(_))) {
+            tracing::info!(?remark, "the coordinator did not take a remark");
+        }
+    }
+}
