@@ -1,11 +1,14 @@
-//! Logs of any tool: read, in one piece and byte by byte.
+//! Logs of any tool: read, in one piece and byte by byte. Also what the pods of a probe print.
 #![no_main]
 
 use std::io::{self, Read};
+use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
 use multibeam_conformance::log::Log;
 use multibeam_fuzz as _;
+use multibeam_probe::{Board, Node, Site, diagnose, doubts};
+use serde_json::json;
 
 /// Gives one byte at a time.
 struct Dripping<'a>(&'a [u8]);
@@ -17,7 +20,24 @@ impl Read for Dripping<'_> {
     }
 }
 
+/// Takes the data as the output of a probe's pod, and as the events of its other one.
+fn probe(data: &[u8]) {
+    let node = Node { name: "a".to_owned(), addresses: Vec::new(), service: Err(String::new()) };
+    let api = ([10, 0, 0, 1], 443).into();
+    let site = Site { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
+    let mut board = Board::new(site, Duration::from_secs(1));
+    let status = json!({"podIPs": [{"ip": "10.1.0.1"}], "containerStatuses": [{"state": {"running": {}}}]});
+    let pods = ["client-0", "server-0"].map(|name| json!({"metadata": {"name": name}, "status": status}));
+    let events = serde_json::from_slice(data).unwrap_or_default();
+    board.see_pods(&json!({"items": pods}), &events, &[]);
+    let round = board.round(0).unwrap();
+    board.heard(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
+    let seen = board.observations();
+    let _ = (diagnose(&seen), doubts(&seen));
+}
+
 fuzz_target!(|data: &[u8]| {
+    probe(data);
     let whole = Log::read(data);
     if let Ok(log) = &whole {
         assert!(log.specs.values().all(|mention| (1..=log.lines).contains(&mention.line)));

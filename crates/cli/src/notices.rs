@@ -26,6 +26,7 @@ pub(crate) fn notices() -> Notices {
                 server: None,
                 outcome: Ok(diagnosis),
                 unpulled: Vec::new(),
+                probed: None,
             });
             let mut out = Vec::new();
             if text(&mut out, &Vec::from_iter(examined), error_style(), columns()).is_ok() {

@@ -13,7 +13,7 @@
 //!
 //! ```text
 //! Access ──▶ Cluster ──▶ identify / ready      (is this the cluster we think it is?)
-//!               ├──────▶ diagnose, pull        (is it fit for a suite?)
+//!               ├──────▶ diagnose, pull, probe (is it fit for a suite?)
 //!               ├──────▶ survey, remove        (what have earlier runs left?)
 //!               ├──────▶ inspect, watch        (what goes on in it?)
 //!               ├──────▶ RunLock               (one run at a time)
@@ -36,12 +36,14 @@ pub mod kubeconfig;
 pub mod lock;
 mod mark;
 pub mod pods;
+pub mod probe;
 mod proxy;
 pub mod pull;
 mod pull_secret;
 mod read;
 mod redact;
 mod repeat;
+mod scratch;
 mod server_clock;
 mod session;
 mod tls;

@@ -8,7 +8,7 @@
 
 mod abandoned;
 mod account;
-mod exec;
+pub(crate) mod exec;
 mod install;
 mod nodes;
 pub mod objects;

@@ -4,17 +4,16 @@
 //! are in a namespace of their own, which is removed in any case. If this program is killed, the pods end by
 //! themselves, and [`clean`](crate::clean) finds the namespace.
 
-mod object;
 mod verdict;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Namespace, Pod, Secret, ServiceAccount};
+use k8s_openapi::api::core::v1::{Pod, ServiceAccount};
 use kube::Api;
-use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::api::ListParams;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
@@ -23,6 +22,7 @@ use crate::error::ClusterError;
 use crate::pull_secret::PullSecret;
 use crate::read::each;
 use crate::repeat::Patience;
+use crate::scratch::{Purpose, Scratch};
 use verdict::Verdict;
 
 /// How to try images.
@@ -97,10 +97,7 @@ pub async fn pull(
     settings: &PullSettings,
     stop: impl Future<Output = ()>,
 ) -> Result<Pulled, ClusterError> {
-    let client = cluster.connection.client(Patience::Full);
-    let namespaces: Api<Namespace> = Api::all(client.clone());
-    // Unique, so that it is known even if the answer to its creation is lost.
-    let name = format!("multibeam-pull-{:x}", Timestamp::now().as_nanosecond());
+    let scratch = Scratch::new(cluster, Purpose::Pull, settings.secret.clone());
     let mut pulled = Pulled::default();
     let pairs = images.iter().flat_map(|image| nodes.iter().map(move |node| (&**node, &**image)));
     let pairs: Vec<(&str, &str)> = pairs.collect();
@@ -109,25 +106,12 @@ pub async fn pull(
         return Ok(pulled);
     }
     let outcome = tokio::select! {
-        outcome = try_all(cluster, &name, &pairs, settings, &mut pulled) => outcome,
+        outcome = try_all(cluster, &scratch, &pairs, settings, &mut pulled) => outcome,
         () = stop => Ok(()),
     };
-    let params = DeleteParams::default();
-    let deleted = namespaces.delete(&name, &params);
-    let deleted = cluster.connection.explained("delete a namespace", deleted).await;
-    let end = Instant::now() + settings.removal;
-    let gone = match deleted {
-        Err(error) => error.is_not_found(),
-        Ok(_) => loop {
-            let found = namespaces.get_metadata_opt(&name);
-            match cluster.connection.explained("read a namespace", found).await {
-                Ok(None) => break true,
-                _ if Instant::now() >= end => break false,
-                _ => sleep(settings.poll).await,
-            }
-        },
-    };
-    pulled.left = (!gone).then_some(name);
+    scratch.delete().await;
+    let is_gone = scratch.goes(settings.removal, settings.poll).await;
+    pulled.left = (!is_gone).then_some(scratch.name);
     outcome?;
     pulled.failed.sort();
     Ok(pulled)
@@ -135,28 +119,15 @@ pub async fn pull(
 
 async fn try_all(
     cluster: &Cluster,
-    namespace: &str,
+    scratch: &Scratch,
     pairs: &[(&str, &str)],
     settings: &PullSettings,
     pulled: &mut Pulled,
 ) -> Result<(), ClusterError> {
     let client = cluster.connection.client(Patience::Full);
     let connection = &cluster.connection;
-    let params = PostParams::default();
-    let namespaces: Api<Namespace> = Api::all(client.clone());
-    let object = object::namespace(namespace);
-    match connection.explained("create a namespace", namespaces.create(&params, &object)).await {
-        // An earlier try has created it.
-        Err(error) if !error.is_conflict() => return Err(error),
-        _ => {}
-    }
-    if let Some(secret) = settings.secret.as_ref().map(object::secret) {
-        let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
-        match connection.explained("create a secret", secrets.create(&params, &secret)).await {
-            Err(error) if !error.is_conflict() => return Err(error),
-            _ => {}
-        }
-    }
+    let namespace = &scratch.name;
+    scratch.create().await?;
     // No pod is accepted before a controller has created this.
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), namespace);
     let end = Instant::now() + settings.patience;
@@ -175,7 +146,7 @@ async fn try_all(
         let room = settings.at_once.saturating_sub(open.len());
         let next: Vec<_> = waiting.by_ref().take(room).collect();
         let created = next.into_iter().map(|(number, (node, image))| {
-            start(cluster, &pods, format!("image-{number}"), node, image, settings)
+            start(scratch, format!("image-{number}"), node, image, settings)
         });
         for created in join_all(created).await {
             open.extend([created?]);
@@ -202,21 +173,20 @@ async fn try_all(
     }
 }
 
+/// Starts a pod that only makes a node get an image. It does not ask the scheduler, so it is never pending there.
 async fn start<'a>(
-    cluster: &Cluster,
-    pods: &Api<Pod>,
+    scratch: &Scratch,
     name: String,
     node: &'a str,
     image: &'a str,
     settings: &PullSettings,
 ) -> Result<(String, Try<'a>), ClusterError> {
-    let (params, pod) = (PostParams::default(), object::pod(&name, node, image, settings));
-    let created = pods.create(&params, &pod);
-    match cluster.connection.explained("create a pod", created).await {
-        // An earlier try has created it.
-        Err(error) if !error.is_conflict() => Err(error),
-        _ => Ok((name, Try { node, image, began: Instant::now(), failing: None })),
-    }
+    // No image has it, so nothing runs.
+    let command = ["/multibeam/only-pulls-the-image"];
+    let container = json!({"name": "image", "image": image, "command": command});
+    let pod = scratch.pod(&name, Some(node), container, settings.patience);
+    scratch.add("v1", "pods", &pod).await?;
+    Ok((name, Try { node, image, began: Instant::now(), failing: None }))
 }
 
 impl Try<'_> {

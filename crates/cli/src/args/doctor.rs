@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use multibeam_conformance::Release;
 
 use super::clusters::ClusterArgs;
@@ -13,9 +13,10 @@ use super::clusters::ClusterArgs;
 Exit status:
   0  ready: nothing was found, or only warnings
   1  not ready: there is at least one error
-  2  stopped with Ctrl-C before all images were tried
+  2  stopped with Ctrl-C before all was tried
   3  the input is wrong
   4  a cluster cannot be reached")]
+#[command(group = ArgGroup::new("pods").args(["pull", "probe"]).multiple(true))]
 pub struct DoctorArgs {
     /// Check the clusters of this run file.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context"])]
@@ -34,21 +35,26 @@ pub struct DoctorArgs {
     #[arg(long)]
     pub pull: bool,
 
+    /// Also try the cluster with a few small pods: their start, exec and logs, the network, Services, DNS, and the
+    /// controllers. This takes at most a minute. The pods use the agnhost image among those of --pull.
+    #[arg(long)]
+    pub probe: bool,
+
     /// A mirror with the suite and its images, or an archive or directory with the suite.
-    #[arg(long, value_name = "REGISTRY|PATH", requires = "pull")]
+    #[arg(long, value_name = "REGISTRY|PATH", requires = "pods")]
     #[arg(conflicts_with_all = ["file", "image", "images", "suite"])]
     pub registry: Option<String>,
 
     /// An image to pull. Can be repeated.
-    #[arg(long, value_name = "NAME", requires = "pull")]
+    #[arg(long, value_name = "NAME", requires = "pods")]
     pub image: Vec<String>,
 
     /// A file with images to pull, one per line.
-    #[arg(long, value_name = "FILE", requires = "pull")]
+    #[arg(long, value_name = "FILE", requires = "pods")]
     pub images: Option<PathBuf>,
 
     /// Pull the images that the conformance specs of this suite need.
-    #[arg(long, value_name = "FILE", requires = "pull")]
+    #[arg(long, value_name = "FILE", requires = "pods")]
     pub suite: Option<PathBuf>,
 
     /// Print JSON.

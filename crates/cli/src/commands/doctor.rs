@@ -1,13 +1,17 @@
 //! `multibeam doctor`
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use multibeam_ginkgo::argv::given::value_of;
 use multibeam_kubernetes::host::missing_for_official_suite;
+use multibeam_kubernetes::probe::{ProbeSettings, probe};
 use multibeam_kubernetes::pull::{PullSettings, pull};
 use multibeam_kubernetes::{
     Access, Cluster, ClusterError, Diagnosis, Finding, Timeouts, Wanted, diagnose,
 };
+use multibeam_probe::agnhost;
 use multibeam_rt::drain::Signals;
 use multibeam_runner::run_file::clusters::{accesses, without_cluster};
 use multibeam_runner::run_file::disk::Extent;
@@ -21,8 +25,21 @@ use tokio::sync::watch;
 use crate::args::{ColorChoice, DoctorArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
-use crate::terminal::{columns, count, print, say, style};
+use crate::terminal::{columns, count, note, print, say, style};
 use crate::view::doctor::{Examined, json, text};
+
+/// A probe waits for its namespace to go until this long after its beginning, and no longer than [`REMOVAL`].
+const WHOLE_PROBE: Duration = Duration::from_secs(55);
+
+/// The controller of namespaces begins to remove one after 5 s.
+const REMOVAL: Duration = Duration::from_secs(12);
+
+/// What pods are to try in one cluster.
+struct Tries {
+    /// The images for every node.
+    images: Vec<String>,
+    probe: Option<ProbeSettings>,
+}
 
 /// Says whether clusters are ready for a suite.
 pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -39,13 +56,18 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
             diagnosis.add(of_host(loaded.as_ref(), index, wanted));
         }
     }
-    let whole =
-        if args.pull { pull_all(&args, loaded, named, &mut looked).await } else { Ok(true) };
+    let has_pods = args.pull || args.probe;
+    let whole = if has_pods { try_all(&args, loaded, named, &mut looked).await } else { Ok(true) };
     let all: Vec<Examined> = looked.into_iter().map(|(_, examined)| examined).collect();
     print(|out| match args.json {
         true => json(out, &all),
         false => text(out, &all, style(color), columns()),
     })?;
+    if !args.probe && !args.json && all.iter().any(|it| it.outcome.is_ok()) {
+        note(
+            "the network was not tried: `multibeam doctor --probe` does that with a few small pods",
+        );
+    }
     // The other findings are useful without the images.
     let whole = whole?;
     let diagnoses = || all.iter().map(|it| it.outcome.as_ref());
@@ -91,8 +113,8 @@ fn of_host(loaded: Option<&Loaded>, cluster: u32, wanted: &Wanted) -> Vec<Findin
     }
 }
 
-/// Tries the named images, or else those of the suites. Gives whether all were tried.
-async fn pull_all(
+/// Starts pods with the named images, or else with those of the suites. Gives whether all was tried.
+async fn try_all(
     args: &DoctorArgs,
     mut loaded: Option<Loaded>,
     named: Vec<String>,
@@ -117,7 +139,22 @@ async fn pull_all(
         }
         false => vec![named; looked.len()],
     };
-    try_images(looked, &images, &settings).await
+    let mut all = Vec::new();
+    for (index, images) in (0..).zip(images) {
+        let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
+        let target = targets.find(|target| target.clusters.contains(&index));
+        let domain = target.and_then(|target| value_of(&target.suite.args, "dns-domain"));
+        let image = agnhost(images.iter().map(String::as_str)).filter(|_| args.probe);
+        if args.probe && image.is_none() && !images.is_empty() {
+            return Err(CliError::input("expected agnhost among the images, for the probe").hint(
+                "name it with --image, such as registry.k8s.io/e2e-test-images/agnhost:2.55",
+            ));
+        }
+        let probe = image
+            .map(|it| ProbeSettings::new(it.into(), settings.secret.clone(), domain.as_deref()));
+        all.push(Tries { images: if args.pull { images } else { Vec::new() }, probe });
+    }
+    until_stopped(looked, &all, &settings).await
 }
 
 async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
@@ -133,38 +170,56 @@ async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
         Err(error) => (None, Err(without_cluster(&error, &name))),
     };
     let server = cluster.as_ref().map(|cluster| cluster.server().to_owned());
-    (cluster, Examined { name, server, outcome, unpulled: Vec::new() })
+    (cluster, Examined { name, server, outcome, unpulled: Vec::new(), probed: None })
 }
 
-/// Makes the nodes of each cluster pull its images. Gives whether all were tried: Ctrl-C stops this, and removes
-/// the pods.
-async fn try_images(
+/// Pulls images in one cluster, and then probes it. Gives whether all was tried.
+async fn try_one(
+    cluster: &Cluster,
+    examined: &mut Examined,
+    tries: &Tries,
+    settings: &PullSettings,
+    stopped: watch::Receiver<bool>,
+) -> Result<bool, ClusterError> {
+    let Ok(diagnosis) = &mut examined.outcome else { return Ok(true) };
+    let stop = || async { drop(stopped.clone().wait_for(|stop| *stop).await) };
+    let warn_of = |left: Option<&str>| {
+        let Some(namespace) = left else { return };
+        say(format_args!(
+            "warning: the namespace {namespace} is still being deleted (hint: `multibeam clean` removes what is left)"
+        ));
+    };
+    let nodes = &diagnosis.facts.usable_nodes;
+    let pulled = pull(cluster, nodes, &tries.images, settings, stop()).await?;
+    diagnosis.add(pulled.findings());
+    warn_of(pulled.left.as_deref());
+    examined.unpulled = pulled.failed;
+    let Some(settings) = tries.probe.as_ref().filter(|_| pulled.untried == 0) else {
+        return Ok(pulled.untried == 0);
+    };
+    let began = Instant::now();
+    let probed = probe(cluster, settings, stop()).await;
+    diagnosis.add(probed.findings());
+    warn_of(probed.left_after(WHOLE_PROBE.saturating_sub(began.elapsed()).min(REMOVAL)).await);
+    examined.probed = Some(probed.seen);
+    Ok(!probed.is_stopped)
+}
+
+/// Tries all clusters at once. Gives whether all was tried: Ctrl-C stops this, and removes the pods.
+async fn until_stopped(
     looked: &mut [(Option<Cluster>, Examined)],
-    images: &[Vec<String>],
+    all: &[Tries],
     settings: &PullSettings,
 ) -> Result<bool, CliError> {
     let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
     let (stop, stopped) = watch::channel(false);
-    let tries = looked.iter_mut().zip(images).filter_map(|((cluster, examined), images)| {
-        let (cluster, diagnosis) = (cluster.as_ref()?, examined.outcome.as_mut().ok()?);
-        let mut stopped = stopped.clone();
-        let unpulled = &mut examined.unpulled;
-        Some(async move {
-            let stop = async move { drop(stopped.wait_for(|stop| *stop).await) };
-            let nodes = diagnosis.facts.usable_nodes.clone();
-            let pulled = pull(cluster, &nodes, images, settings, stop).await?;
-            diagnosis.add(pulled.findings());
-            if let Some(namespace) = pulled.left {
-                say(format_args!(
-                    "warning: the namespace {namespace} is still being deleted (hint: `multibeam clean` removes what is left)"
-                ));
-            }
-            *unpulled = pulled.failed;
-            Ok::<_, ClusterError>(pulled.untried == 0)
-        })
+    let tries = looked.iter_mut().zip(all).filter_map(|((cluster, examined), tries)| {
+        Some(try_one(cluster.as_ref()?, examined, tries, settings, stopped.clone()))
     });
-    let most = images.iter().map(Vec::len).max().unwrap_or_default();
-    let what = format!("trying {} on every node", count(most, "image"));
+    let what = match all.iter().map(|it| it.images.len()).max().unwrap_or_default() {
+        0 => "probing with a few pods".to_owned(),
+        most => format!("trying {} on every node", count(most, "image")),
+    };
     let notices = notices();
     let all = notices.while_waiting(&what, join_all(tries));
     tokio::pin!(all);

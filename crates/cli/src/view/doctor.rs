@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use multibeam_kubernetes::pull::Unpulled;
 use multibeam_kubernetes::{Diagnosis, Finding, Severity};
+use multibeam_probe::{Fault, Observations, diagnose};
 use serde::Serialize;
 
 use crate::terminal::{Line, Role, Style, count, width};
@@ -25,6 +26,8 @@ pub(crate) struct Examined {
     pub(crate) outcome: Result<Diagnosis, String>,
     /// Images that nodes did not get.
     pub(crate) unpulled: Vec<Unpulled>,
+    /// What its probe has seen, if there was one.
+    pub(crate) probed: Option<Observations>,
 }
 
 #[derive(Serialize)]
@@ -47,6 +50,14 @@ struct Cluster<'a> {
     suite_flags: &'a [String],
     findings: &'a [Finding],
     unpulled: &'a [Unpulled],
+    probe: Option<Probe<'a>>,
+}
+
+#[derive(Serialize)]
+struct Probe<'a> {
+    faults: Vec<Fault>,
+    #[serde(flatten)]
+    seen: &'a Observations,
 }
 
 /// Writes everything as JSON.
@@ -72,6 +83,7 @@ pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
             suite_flags: diagnosis.map(|it| &*it.suite_flags).unwrap_or_default(),
             findings: diagnosis.map(|it| &*it.findings).unwrap_or_default(),
             unpulled: &it.unpulled,
+            probe: it.probed.as_ref().map(|seen| Probe { faults: diagnose(seen), seen }),
         }
     });
     let document = Document { format: FORMAT, clusters: clusters.collect() };
@@ -112,7 +124,9 @@ pub(crate) fn text(
             Some(Severity::Error) => (Role::Bad, "not ready"),
             _ => (Role::Good, "ready"),
         };
-        head.push(Role::Dim, &format!("  {release}{}  ", nodes.unwrap_or_default()));
+        let probed = it.probed.as_ref().map(|seen| format!(", {} probed", seen.nodes.len()));
+        let (nodes, probed) = (nodes.unwrap_or_default(), probed.unwrap_or_default());
+        head.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
         head.push(verdict.0, verdict.1);
         print(&head)?;
         for finding in &diagnosis.findings {

@@ -179,6 +179,31 @@ async fn an_image_that_no_node_gets_is_an_error() {
 }
 
 #[tokio::test]
+async fn only_a_probe_tries_the_network_and_it_says_what_it_may_not_try() {
+    let home = tempfile::tempdir().unwrap();
+    e2e_test(home.path());
+    let (server, kubeconfig) = cluster(&["a", "b"]).await;
+    let doctor = ["doctor", "--kubeconfig", &kubeconfig];
+    let (_, _, said) = ask(home.path(), &doctor).await;
+    assert!(said.contains("the network was not tried"), "{said}");
+    let (status, _, said) =
+        ask(home.path(), &[&doctor[..], &["--probe", "--image=x"]].concat()).await;
+    assert!(status == 3 && said.contains("expected agnhost"), "{said}");
+    assert!(created(&server, "/namespaces").is_empty());
+
+    server.on(|asked, _| {
+        let is_refused = asked.method == "POST" && asked.path.ends_with("/namespaces");
+        is_refused.then(|| Reply::failure(403, "Forbidden", "not for you"))
+    });
+    let probe = ["--probe", "--json", "--registry", home.path().to_str().unwrap()];
+    let (status, out, _) = ask(home.path(), &[&doctor[..], &probe].concat()).await;
+    let found = &serde_json::from_str::<Value>(&out).unwrap()["clusters"][0];
+    assert_eq!((status, &found["findings"][0]["check"]), (0, &json!("unprobed")));
+    assert_eq!(found["probe"]["faults"], json!([]));
+    assert!(found["probe"]["checks"][0]["said"].as_str().unwrap().contains("not for you"));
+}
+
+#[tokio::test]
 async fn leftovers_are_shown_and_go_only_when_confirmed() {
     let home = tempfile::tempdir().unwrap();
     let (server, kubeconfig) = cluster(&["a", "b"]).await;

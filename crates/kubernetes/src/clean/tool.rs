@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::cleanup::others::Other;
 use crate::cleanup::{Object, named};
 use crate::pods::objects::{MANAGED_BY, RUN};
+use crate::scratch::Purpose;
 
 /// The objects of one manifest are made within this time.
 const TOGETHER: SignedDuration = SignedDuration::from_secs(10);
@@ -55,8 +56,7 @@ impl ToolNamespace {
             (tool, true)
         } else if has_our_label(&labels) {
             let of_run = labels.get(RUN).map(|run| format!("multibeam-{run}").to_lowercase());
-            let has_our_name =
-                of_run.as_ref() == Some(&name) || name.starts_with("multibeam-pull-");
+            let has_our_name = of_run.as_ref() == Some(&name) || Purpose::has_named(&name);
             (Tool::Multibeam, has_our_name && may_be_ours(&object))
         } else {
             let mut roles = others.iter().filter(|role| is_for(role, &name));

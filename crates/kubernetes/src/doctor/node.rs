@@ -19,10 +19,10 @@ pub(crate) struct NodeView {
     /// Keys of the taints that keep pods away.
     pub(super) taints: Vec<String>,
     /// Such as `linux`.
-    pub(super) os: String,
+    pub(crate) os: String,
     /// Such as `amd64`.
     pub(super) arch: String,
-    pub(super) ips: Vec<IpAddr>,
+    pub(crate) ips: Vec<IpAddr>,
     /// What it runs short of, such as `DiskPressure`.
     pub(super) pressure: Vec<String>,
     /// How many pods it can have.
@@ -76,7 +76,7 @@ impl NodeView {
     }
 
     /// Whether specs run there. The suite counts these nodes.
-    pub(super) fn is_usable(&self) -> bool {
+    pub(crate) fn is_usable(&self) -> bool {
         self.ready && !self.cordoned && self.taints.is_empty()
     }
 

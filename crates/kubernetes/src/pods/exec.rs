@@ -1,16 +1,16 @@
 //! Runs a command in a pod.
 
 use bytes::Bytes;
-use futures::future::{Either, join, select};
+use futures::future::{Either, join, join3, select};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::Api;
 use kube::api::AttachParams;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::objects::CONTAINER;
 
-/// How much input is on its way at once.
+/// How much input or output is on its way at once.
 const INPUT_BYTES: usize = 256 << 10;
 
 /// How much of what a command says is kept.
@@ -18,7 +18,7 @@ const SAID_BYTES: u64 = 4 << 10;
 
 /// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Ended {
+pub(crate) enum Ended {
     /// With status 0.
     Well,
     /// With another one. This is the beginning of what it wrote to standard error.
@@ -42,7 +42,7 @@ pub(super) async fn run(
         .max_stdin_buf_size(INPUT_BYTES);
     let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
     let (stdin, stderr, status) = (process.stdin(), process.stderr(), process.take_status());
-    let (Some(mut stdin), Some(mut stderr), Some(status)) = (stdin, stderr, status) else {
+    let (Some(mut stdin), Some(stderr), Some(status)) = (stdin, stderr, status) else {
         return Ok(Ended::Unknown);
     };
     let write = async {
@@ -51,21 +51,44 @@ pub(super) async fn run(
         // Closing it could close the whole connection.
         std::future::pending::<()>().await;
     };
-    let listen = async {
-        let mut said = Vec::new();
-        let _ = (&mut stderr).take(SAID_BYTES).read_to_end(&mut said).await;
-        // A command that nobody listens to does not end.
-        let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
-        String::from_utf8_lossy(&said).trim().to_owned()
-    };
+    let listen = beginning(stderr, SAID_BYTES);
     let (write, end) = (std::pin::pin!(write), std::pin::pin!(join(status, listen)));
     match select(end, write).await {
-        Either::Left(((status, said), _)) => Ok(ended(status.as_ref(), said)),
+        Either::Left(((status, said), _)) => Ok(ended(status.as_ref(), &said)),
         Either::Right(((), _)) => Ok(Ended::Unknown),
     }
 }
 
-fn ended(status: Option<&Status>, said: String) -> Ended {
+/// Runs a command in a container, and gives the first `most` bytes of its standard output.
+pub(crate) async fn output(
+    pods: &Api<Pod>,
+    pod: &str,
+    container: &str,
+    command: &[&str],
+    most: u64,
+) -> kube::Result<(Ended, Vec<u8>)> {
+    let streams = AttachParams::default().container(container).max_stdout_buf_size(INPUT_BYTES);
+    let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
+    let (stdout, stderr, status) = (process.stdout(), process.stderr(), process.take_status());
+    let (Some(stdout), Some(stderr), Some(status)) = (stdout, stderr, status) else {
+        return Ok((Ended::Unknown, Vec::new()));
+    };
+    let (status, printed, said) =
+        join3(status, beginning(stdout, most), beginning(stderr, SAID_BYTES)).await;
+    Ok((ended(status.as_ref(), &said), printed))
+}
+
+/// Reads a stream to its end, and keeps the first `most` bytes.
+async fn beginning(mut stream: impl AsyncRead + Unpin, most: u64) -> Vec<u8> {
+    let mut kept = Vec::new();
+    let _ = (&mut stream).take(most).read_to_end(&mut kept).await;
+    // A command that nobody listens to does not end.
+    let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
+    kept
+}
+
+fn ended(status: Option<&Status>, said: &[u8]) -> Ended {
+    let said = String::from_utf8_lossy(said).trim().to_owned();
     let Some(status) = status else { return Ended::Unknown };
     if status.status.as_deref() == Some("Success") {
         return Ended::Well;

@@ -14,6 +14,7 @@ mod inspect;
 mod leftovers;
 mod limits;
 mod pods;
+mod probe;
 mod pull;
 mod real_cluster;
 mod run_lock;

@@ -20,6 +20,7 @@ fn examined() -> Vec<Examined> {
         server: Some("https://e:1".to_owned()),
         outcome,
         unpulled: Vec::new(),
+        probed: None,
     };
     let findings =
         vec![finding(Severity::Error, "1 of 2 nodes can run pods"), finding(Severity::Info, "x")];

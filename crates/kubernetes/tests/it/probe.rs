@@ -1,0 +1,91 @@
+//! The probe, against a stand-in API server that has neither a scheduler nor controllers.
+
+use std::time::Duration;
+
+use http::Method;
+use multibeam_kubernetes::PullSecret;
+use multibeam_kubernetes::probe::{ProbeSettings, probe};
+use serde_json::{Value, json};
+
+use crate::stand_in::{Entrance, Reply, StandIn};
+
+const LONG: Duration = Duration::from_secs(600);
+
+fn settings(patience: Duration) -> ProbeSettings {
+    let usual =
+        ProbeSettings::new("mirror/agnhost:1".into(), PullSecret::parse(r#"{"auths":{}}"#), None);
+    ProbeSettings { patience, deadline: LONG, poll: Duration::from_millis(5), ..usual }
+}
+
+/// A cluster whose kubelets can use no image, and of whose nodes only `a` and `b` get specs.
+async fn cluster() -> StandIn {
+    let server = StandIn::start().await;
+    server.objects(|objects| {
+        for (name, os, ready) in [
+            ("a", "linux", "True"),
+            ("b", "linux", "True"),
+            ("c", "linux", "False"),
+            ("d", "windows", "True"),
+        ] {
+            let status = json!({"conditions": [{"type": "Ready", "status": ready}]});
+            let node = json!({"metadata": {"labels": {"kubernetes.io/os": os}}, "status": status});
+            objects.put(&format!("/api/v1/nodes/{name}"), node);
+        }
+        let api = json!({"spec": {"clusterIPs": ["10.0.0.1"], "ports": [{"port": 443}]}});
+        objects.put("/api/v1/namespaces/default/services/kubernetes", api);
+    });
+    server.on(|asked, objects| {
+        if asked.method != Method::POST || !asked.body["spec"]["nodeName"].is_string() {
+            return None;
+        }
+        let mut pod = asked.body.clone();
+        let waiting = json!({"reason": "InvalidImageName", "message": "no such name"});
+        pod["status"] = json!({"containerStatuses": [{"state": {"waiting": waiting}}]});
+        objects.put(&format!("{}/{}", asked.path, asked.body["metadata"]["name"].as_str()?), pod);
+        Some(Reply::json(201, &asked.body))
+    });
+    server
+}
+
+fn sent(server: &StandIn, method: Method, end: &str) -> Vec<Value> {
+    let all = server.log().into_iter();
+    all.filter(|it| it.method == method && it.path.ends_with(end)).map(|it| it.body).collect()
+}
+
+#[tokio::test]
+async fn faults_are_found_side_by_side_with_harmless_pods() {
+    let server = cluster().await;
+    let settings = settings(Duration::from_millis(20));
+    let probed = probe(&server.connect().await, &settings, std::future::pending()).await;
+    let found: Vec<String> = probed.findings().into_iter().map(|it| it.what).collect();
+    let expected = [
+        "the scheduler gives pods no node",
+        "controllers do not act on DaemonSets, Deployments, Jobs, StatefulSets, and kube-root-ca.crt",
+        "an image cannot be pulled on all nodes: a, b",
+    ];
+    assert_eq!(found, expected);
+    assert_eq!(probed.left_after(LONG).await, None);
+    let pods = sent(&server, Method::POST, "/pods");
+    assert_eq!(pods.len(), 5);
+    for pod in pods.iter().map(|pod| &pod["spec"]) {
+        let args = &pod["containers"][0]["args"];
+        assert!(args[0] == "pause" || args[1] == "--http-override=/hostname", "{args}");
+        assert_eq!(pod["securityContext"]["runAsNonRoot"], true);
+        assert_eq!(pod["automountServiceAccountToken"], false);
+        assert_eq!(pod["imagePullSecrets"], json!([{"name": "logins"}]));
+    }
+}
+
+#[tokio::test]
+async fn a_probe_that_is_stopped_claims_nothing_and_leaves_nothing() {
+    let server = cluster().await;
+    let has_pods = async {
+        while sent(&server, Method::GET, "/pods").is_empty() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    let probed = probe(&server.connect().await, &settings(LONG), has_pods).await;
+    assert!(probed.is_stopped && probed.findings().iter().all(|it| it.check == "unprobed"));
+    assert_eq!(sent(&server, Method::DELETE, "/pods").len(), 1);
+    assert_eq!(probed.left_after(LONG).await, None);
+}

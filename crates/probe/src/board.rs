@@ -1,0 +1,301 @@
+//! The state of a probe that is under way: which checks there are, and for how long each has failed.
+
+mod plan;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use multibeam_text::{clean, shorten};
+use serde_json::Value;
+
+use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
+use crate::pod::{State, condition, failing_probe, items, words};
+use crate::script::{Answer, Command, answers, script};
+use crate::site::{Role, Service, Site};
+use plan::Pods;
+
+/// How much of the time between two answers of the API server counts. The rest is the cluster being slow.
+const LONGEST_STEP: Duration = Duration::from_secs(2);
+
+/// How long a command waits at most, in seconds. It begins with one, because a new Service takes a moment.
+const LONGEST_WAIT: u64 = 5;
+
+/// How many characters are kept of what was said.
+const SAID: usize = 400;
+
+/// See the module.
+#[derive(Debug)]
+pub struct Board {
+    site: Site,
+    /// How long a check has to fail.
+    patience: Duration,
+    /// The time during which the API server has answered.
+    age: Duration,
+    entries: BTreeMap<Path, Entry>,
+    /// The nodes whose pods run, by index.
+    running: BTreeMap<usize, Pods>,
+    /// The nodes whose pods are known to serve requests.
+    serving: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    outcome: Outcome,
+    said: String,
+    /// For how long it has failed.
+    failing: Duration,
+    /// Whether it fails right now, so that time counts against it.
+    is_failing: bool,
+}
+
+/// Checks that a client makes at once.
+#[derive(Debug)]
+pub struct Round {
+    node: usize,
+    paths: Vec<Path>,
+    /// One for each path, and then the client's request to itself.
+    commands: Vec<Command>,
+    seconds: u64,
+}
+
+impl Round {
+    /// The script for `sh -c`. What it prints goes to [`Board::heard`].
+    #[must_use]
+    pub fn script(&self) -> String {
+        script(&self.commands, self.seconds)
+    }
+}
+
+impl Board {
+    /// A board without checks. One has failed when it has done so for `patience`.
+    #[must_use]
+    pub fn new(site: Site, patience: Duration) -> Self {
+        let (age, entries, running, serving) = Default::default();
+        Self { site, patience, age, entries, running, serving }
+    }
+
+    /// A check has worked. Nothing changes that.
+    pub fn pass(&mut self, path: Path) {
+        self.set(path, Outcome::Passed, "", false);
+    }
+
+    /// A check cannot be tried.
+    pub fn skip(&mut self, path: Path, why: &str) {
+        self.set(path, Outcome::Skipped, why, false);
+    }
+
+    /// A check has not worked yet, and may only be slow.
+    pub fn wait(&mut self, path: Path, said: &str) {
+        self.set(path, Outcome::Open, said, false);
+    }
+
+    /// A check fails, until something else is said of it. Without words, it has no answer.
+    pub fn fail(&mut self, path: Path, said: Option<&str>) {
+        self.set(path, Outcome::Open, said.unwrap_or(NO_ANSWER), true);
+    }
+
+    fn set(&mut self, path: Path, outcome: Outcome, said: &str, is_failing: bool) -> &mut Entry {
+        let new = || Entry { outcome, said: String::new(), failing: Duration::ZERO, is_failing };
+        let entry = self.entries.entry(path).or_insert_with(new);
+        if entry.outcome != Outcome::Passed {
+            let said = shorten(&clean(said.trim()), SAID).into_owned();
+            *entry = Entry { outcome, said, failing: entry.failing, is_failing };
+        }
+        entry
+    }
+
+    /// The API server has answered, this long after its last answer.
+    pub fn tick(&mut self, since: Duration) {
+        let step = since.min(LONGEST_STEP);
+        self.age += step;
+        for entry in self.entries.values_mut().filter(|entry| entry.is_failing) {
+            entry.failing += step;
+        }
+    }
+
+    /// How a check stands.
+    #[must_use]
+    pub fn outcome(&self, path: &Path) -> Outcome {
+        match self.entries.get(path) {
+            Some(it) if it.outcome != Outcome::Open || it.failing < self.patience => it.outcome,
+            Some(_) => Outcome::Failed,
+            None => Outcome::Open,
+        }
+    }
+
+    /// Takes the list of the pods, that of their events, and the nodes on which they do not run yet.
+    pub fn see_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
+        for index in 0..self.site.nodes.len() {
+            if let [Some(client), Some(server)] =
+                Role::ALL.map(|role| named(pods, &role.pod(index)))
+            {
+                self.see_node(index, [client, server], items(&events["items"]), nodes);
+            }
+        }
+    }
+
+    fn see_node(&mut self, index: usize, pods: [&Value; 2], events: &[Value], nodes: &[Value]) {
+        let name = self.site.nodes[index].name.clone();
+        let at = |check| Path::at(check, &name);
+        let node = nodes.iter().find(|node| node["metadata"]["name"] == name.as_str());
+        let lost = node.and_then(|it| condition(it, "Ready")).filter(|it| it["status"] != "True");
+        let stuck = match (pods.map(|pod| State::of(pod, events)), lost) {
+            ([State::Running(_), State::Running(server)], _) => {
+                self.pass(at(Check::Start));
+                self.runs(index, server);
+                let is_ready =
+                    |pod: &&Value| condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
+                if pods.iter().all(is_ready) {
+                    self.serving.insert(name.clone());
+                    return self.pass(at(Check::Ready));
+                }
+                let unready = pods.iter().filter(|pod| !is_ready(pod));
+                return match unready.filter_map(|pod| failing_probe(pod, events)).next() {
+                    Some(said) => self.fail(at(Check::Ready), Some(&said)),
+                    None => self.wait(at(Check::Ready), ""),
+                };
+            }
+            ([State::NoRoom(said), _] | [_, State::NoRoom(said)], _) => {
+                return self.skip(at(Check::Start), &said);
+            }
+            ([State::Stuck(said), _] | [_, State::Stuck(said)], _) => said,
+            (_, Some(condition)) => format!("NodeNotReady: {}", words(condition)),
+            ([State::Starting(said), _] | [_, State::Starting(said)], None) => {
+                self.set(at(Check::Start), Outcome::Open, &said, false).failing = Duration::ZERO;
+                return;
+            }
+        };
+        // The kubelet has been failing since the beginning, not since it has proved that.
+        self.set(at(Check::Start), Outcome::Open, &stuck, false).failing = self.age;
+    }
+
+    fn runs(&mut self, index: usize, server: Vec<IpAddr>) {
+        if self.running.contains_key(&index) {
+            return;
+        }
+        self.running.insert(index, Pods { server, has_endpoints: false });
+        let node = self.site.nodes[index].clone();
+        for check in [Check::Exec, Check::Logs, Check::Proxy] {
+            self.wait(Path::at(check, &node.name), "");
+        }
+        match &node.service {
+            Ok(_) => self.wait(Path::at(Check::Endpoints, &node.name), ""),
+            Err(why) => self.skip(Path::at(Check::Service, &node.name), why),
+        }
+    }
+
+    /// Takes the list of the pods, of which the one with this name is left to the scheduler.
+    pub fn see_scheduling(&mut self, pods: &Value, name: &str) {
+        let Some(pod) = named(pods, name) else { return };
+        let path = Path::at(Check::Schedule, "");
+        match condition(pod, "PodScheduled") {
+            _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
+            // The scheduler works, and may find room later.
+            Some(refusal) => self.wait(path, &words(refusal)),
+            None => self.fail(path, Some("nothing happens to a new pod")),
+        }
+    }
+
+    /// Takes the list of the endpoint slices.
+    pub fn see_endpoints(&mut self, slices: &Value) {
+        for index in Vec::from_iter(self.running.keys().copied()) {
+            let node = &self.site.nodes[index];
+            let Ok(service) = &node.service else { continue };
+            let is_its = |slice: &&Value| {
+                slice["metadata"]["labels"]["kubernetes.io/service-name"] == Service::name(index)
+            };
+            let slices = items(&slices["items"]).iter().filter(is_its);
+            let endpoints: usize = slices.map(|slice| items(&slice["endpoints"]).len()).sum();
+            let path = Path::at(Check::Endpoints, &node.name);
+            let Some(pods) = self.running.get_mut(&index) else { continue };
+            let families = service.addresses.len().min(pods.server.len());
+            pods.has_endpoints |= endpoints >= Role::ALL.len() * families;
+            match pods.has_endpoints {
+                true => self.pass(path),
+                false => self.fail(path, Some("a Service with running pods gets no endpoints")),
+            }
+        }
+    }
+
+    /// Whether the pods of the node with this index run.
+    #[must_use]
+    pub fn is_running(&self, node: usize) -> bool {
+        self.running.contains_key(&node)
+    }
+
+    /// What the client on a node has still to try; `None` if there is nothing at the moment.
+    #[must_use]
+    pub fn round(&self, node: usize) -> Option<Round> {
+        let mut planned = plan::checks(&self.site, &self.running, node);
+        planned.retain(|(path, _)| matches!(self.outcome(path), Outcome::Open | Outcome::Failed));
+        if planned.iter().all(|(path, _)| path.check.only_explains()) {
+            return None;
+        }
+        let failing = planned.iter().filter_map(|(path, _)| self.entries.get(path));
+        let failing = failing.map(|entry| entry.failing.as_secs()).max().unwrap_or_default();
+        let (paths, mut commands): (Vec<_>, Vec<_>) = planned.into_iter().unzip();
+        commands.push(plan::own_server(node));
+        Some(Round { node, paths, commands, seconds: (1 + failing / 2).min(LONGEST_WAIT) })
+    }
+
+    /// Takes the output of a round, which has ended this long after the one before it.
+    pub fn heard(&mut self, round: Round, output: &str, since: Duration) {
+        let mut answers = answers(&round.commands, output);
+        // A client that is too slow to answer itself proves nothing about others.
+        let is_fit = matches!(answers.pop().flatten(), Some(Answer::Right(_)));
+        if is_fit {
+            self.serving.insert(self.site.nodes[round.node].name.clone());
+        }
+        let step = since.min(Duration::from_secs(round.seconds) + LONGEST_STEP);
+        for (path, answer) in round.paths.into_iter().zip(answers) {
+            let is_served =
+                path.check.only_explains() || path.to.is_empty() || self.serving.contains(&path.to);
+            match answer {
+                Some(Answer::Right(said)) => {
+                    self.set(path, Outcome::Open, &said, false).outcome = Outcome::Passed;
+                }
+                Some(Answer::Impossible(said)) => self.skip(path, &said),
+                Some(Answer::Wrong(said)) if is_fit && is_served => {
+                    self.set(path, Outcome::Open, &said, false).failing += step;
+                }
+                Some(Answer::Wrong(said)) => self.wait(path, &said),
+                None => {}
+            }
+        }
+    }
+
+    /// Whether more time would change nothing.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        let seen = self.observations();
+        let is_down = |node: &str| self.outcome(&Path::at(Check::Kubelet, node)) == Outcome::Failed;
+        !seen.checks.iter().any(|Observation { path, outcome, .. }| {
+            let is_explained = path.check == Check::Start && is_down(&path.to);
+            *outcome == Outcome::Open && !path.check.only_explains() && !is_explained
+        })
+    }
+
+    /// What is known by now.
+    #[must_use]
+    pub fn observations(&self) -> Observations {
+        let mut paths: BTreeSet<Path> = self.entries.keys().cloned().collect();
+        for (index, node) in self.site.nodes.iter().enumerate() {
+            if self.outcome(&Path::at(Check::Exec, &node.name)) == Outcome::Passed {
+                let planned = plan::checks(&self.site, &self.running, index);
+                paths.extend(planned.into_iter().map(|(path, _)| path));
+            }
+        }
+        let observe = |path: Path| Observation {
+            outcome: self.outcome(&path),
+            said: self.entries.get(&path).map(|entry| entry.said.clone()).unwrap_or_default(),
+            path,
+        };
+        let nodes = self.site.nodes.iter().map(|node| node.name.clone()).collect();
+        Observations { nodes, checks: paths.into_iter().map(observe).collect() }
+    }
+}
+
+fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+    items(&list["items"]).iter().find(|it| it["metadata"]["name"] == name)
+}

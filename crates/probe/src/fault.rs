@@ -1,0 +1,174 @@
+//! What is broken in a cluster, and which conformance specs fail of it.
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of fault. Those that break more come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// A webhook or policy keeps pods from being created.
+    Admission,
+    /// Pods get no node.
+    Scheduler,
+    /// Controllers do not act.
+    Controllers,
+    /// A kubelet or its runtime does not work.
+    Kubelet,
+    /// A node does not get an image.
+    Image,
+    /// Pods get no sandbox, usually because they get no network.
+    PodSandbox,
+    /// Containers do not start.
+    PodStart,
+    /// The kubelet's probes do not reach pods.
+    Readiness,
+    /// The API server does not reach a kubelet.
+    KubeletAccess,
+    /// Commands cannot be run in pods.
+    Exec,
+    /// Logs cannot be read.
+    Logs,
+    /// Pods on one node do not reach each other.
+    SameNode,
+    /// Pods on different nodes do not reach each other.
+    AcrossNodes,
+    /// The API server does not reach pods.
+    ApiServerToPod,
+    /// Only small packets arrive.
+    LargePackets,
+    /// Only TCP arrives.
+    Udp,
+    /// New Services do not work.
+    Services,
+    /// Node ports do not work.
+    NodePorts,
+    /// Pods do not reach the API server.
+    ApiService,
+    /// The cluster's DNS does not work.
+    Dns,
+    /// It works, but pods do not use it in the right way.
+    DnsResolver,
+    /// It works only over UDP.
+    DnsTcp,
+    /// It has another domain than the suite expects.
+    DnsDomain,
+    /// A pod does not reach itself through a Service.
+    Hairpin,
+}
+
+/// Something that is proven to be broken, and does not follow from something else.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Fault {
+    /// Its kind.
+    pub kind: Kind,
+    /// The nodes that have it; empty if all have that were tried, or if it is not a matter of nodes.
+    pub nodes: Vec<String>,
+    /// What fails, with the nodes.
+    pub what: String,
+    /// What the program said that tried it.
+    pub proof: String,
+    /// What else fails because of it, such as `DNS from b`.
+    pub follows: Vec<String>,
+    /// The kinds of that.
+    pub follow_kinds: Vec<Kind>,
+    /// The conformance specs that fail of it, in words.
+    pub specs: String,
+    /// Where to look.
+    pub advice: String,
+    /// Whether no conformance spec needs it.
+    pub is_minor: bool,
+}
+
+/// Specs that need the same: what they are called, and parts of their texts.
+pub(crate) type Specs = (&'static str, &'static [&'static str]);
+
+const DNS: Specs = ("DNS", &["DNS should provide DNS", "DNS should resolve DNS"]);
+const EXTERNAL_NAMES: Specs = ("ExternalName Services", &["Services should be able to change the"]);
+const SERVICES: Specs = (
+    "Services",
+    &[
+        "Services should serve",
+        "change the type from ExternalName",
+        "functioning NodePort service",
+        "session affinity",
+        "EndpointSlice should support a Service with multiple",
+    ],
+);
+/// Most specs of Services also use their names.
+const SERVICE_NAMES: Specs = (
+    "Services",
+    &[
+        "Services should serve a basic",
+        "Services should serve multiport",
+        "Services should be able to change the",
+        "functioning NodePort service",
+        "session affinity",
+    ],
+);
+const NODE_PORTS: Specs =
+    ("node ports", &["functioning NodePort service", "to NodePort", "for NodePort service"]);
+const GUESTBOOK: Specs = ("the guestbook", &["Guestbook application"]);
+const WEBHOOKS: Specs = ("webhooks", &["AdmissionWebhook", "CustomResourceConversionWebhook"]);
+const AGGREGATOR: Specs = ("the aggregator", &["Aggregator Should be able"]);
+const ISSUER: Specs = ("OIDC discovery", &["ServiceAccountIssuerDiscovery"]);
+const PROXY: Specs = (
+    "proxies",
+    &[
+        "Proxy version v1",
+        "serve a basic image",
+        "Update Demo",
+        "PreStop should",
+        "/etc/hosts entries",
+    ],
+);
+const POD_NETWORK: Specs = (
+    "pod networking",
+    &["Granular Checks: Pods", "PreStop should", "Container Lifecycle Hook", "pod DNS nameservers"],
+);
+const UDP: Specs = ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
+
+impl Kind {
+    /// The conformance specs that need what it breaks; `None` if their names do not tell.
+    pub(crate) fn specs(self) -> Option<&'static [Specs]> {
+        Some(match self {
+            Self::SameNode | Self::AcrossNodes => &[POD_NETWORK, SERVICES, GUESTBOOK],
+            Self::ApiServerToPod => &[WEBHOOKS, AGGREGATOR, PROXY, DNS, GUESTBOOK],
+            // A handshake of TLS fills packets.
+            Self::LargePackets => &[WEBHOOKS, AGGREGATOR],
+            Self::Udp => &[UDP],
+            // Most API servers call webhooks at the addresses of their Services.
+            Self::Services => &[SERVICES, GUESTBOOK, WEBHOOKS, AGGREGATOR],
+            Self::NodePorts => &[NODE_PORTS],
+            Self::ApiService => &[ISSUER, AGGREGATOR],
+            Self::Dns | Self::DnsResolver => &[DNS, SERVICE_NAMES, GUESTBOOK, ISSUER],
+            Self::DnsTcp => &[DNS],
+            Self::DnsDomain => &[DNS, EXTERNAL_NAMES],
+            Self::Hairpin => &[],
+            _ => return None,
+        })
+    }
+}
+
+impl Fault {
+    /// Whether the spec with this text needs what is broken, or what follows from that. `None` if the text does not
+    /// tell: then it depends on whether the spec has pods, and where.
+    #[must_use]
+    pub fn breaks(&self, spec: &str) -> Option<bool> {
+        if self.is_minor {
+            return Some(false);
+        }
+        let follow = self.follow_kinds.iter().filter_map(|kind| kind.specs()).flatten();
+        let mut parts = self.kind.specs()?.iter().chain(follow).flat_map(|(_, parts)| *parts);
+        Some(parts.any(|part| spec.contains(part)))
+    }
+
+    /// What fails first, and what follows.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        match self.follows.is_empty() {
+            true => self.what.clone(),
+            false => format!("{}; therefore also {}", self.what, self.follows.join("; ")),
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The probe of a cluster: what a few small pods try, and what it means if they fail.
+//!
+//! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` makes the pods, and reports to a
+//! [`Board`] what it sees. The board says what to try next, and ends with [`Observations`]. [`diagnose`] turns those
+//! into faults.
+//!
+//! Slow is not broken. A check fails only if it has never passed, and has failed for a long time during which the
+//! cluster answered otherwise. Whatever else does not pass is one of the [`doubts`].
+
+mod board;
+mod causes;
+mod diagnose;
+mod fault;
+mod observation;
+mod pod;
+mod script;
+mod site;
+mod words;
+
+pub use board::{Board, Round};
+pub use diagnose::{Probed, diagnose, doubts, untried};
+pub use fault::{Fault, Kind};
+pub use observation::{Check, Family, Observation, Observations, Outcome, Path};
+pub use site::{Dns, Node, Role, Service, Site, agnhost, dns_domain, sample};

@@ -1,0 +1,170 @@
+//! What a probe has seen, as plain data.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// What is said of a request that is still waiting.
+pub(crate) const NO_ANSWER: &str = "no answer";
+
+/// Something that is tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Check {
+    /// The probe gets its namespace and what else it needs.
+    Setup,
+    /// The API server accepts pods.
+    Create,
+    /// A pod gets a node.
+    Schedule,
+    /// The controller that `to` names does its work.
+    Controller,
+    /// The Service of a node's pods gets its endpoints.
+    Endpoints,
+    /// The pods of a node start.
+    Start,
+    /// The kubelet of a node answers the API server. Only helps to explain others.
+    Kubelet,
+    /// The pods of a node pass their readiness probes.
+    Ready,
+    /// A command runs in a pod.
+    Exec,
+    /// The log of a pod can be read.
+    Logs,
+    /// The API server reaches a pod.
+    Proxy,
+    /// A pod reaches another one.
+    Tcp,
+    /// The same with full packets.
+    Large,
+    /// The same over UDP.
+    Udp,
+    /// A pod reaches another one through a new Service.
+    Service,
+    /// The same over UDP.
+    ServiceUdp,
+    /// A pod reaches itself through a Service.
+    Hairpin,
+    /// A pod reaches a node port of the node `to`.
+    NodePort,
+    /// A pod reaches the API server through the Service `kubernetes`.
+    ApiService,
+    /// A pod looks up the Service `kubernetes`.
+    Dns,
+    /// The same over TCP.
+    DnsTcp,
+    /// A pod looks up a new Service.
+    DnsNew,
+    /// A pod looks up a name in the domain that the suite expects.
+    DnsDomain,
+    /// A pod asks the Service of the cluster's DNS, whatever its own settings say. Only helps to explain others.
+    DnsService,
+    /// A pod asks a DNS server, on the node or at the address `to`. Only helps to explain others.
+    DnsServer,
+    /// A pod shows its settings for DNS. Only helps to explain others.
+    Resolver,
+}
+
+/// A version of IP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Family {
+    /// Version 4.
+    IPv4,
+    /// Version 6.
+    IPv6,
+}
+
+/// A check at one place.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Path {
+    /// What is tried.
+    pub check: Check,
+    /// The node of the pod that tries it; empty if no pod does.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub from: String,
+    /// The node that it is tried on or against; empty if there is none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub to: String,
+    /// The version of IP, if that is not the cluster's main one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second: Option<Family>,
+}
+
+/// How a check went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// It worked at least once.
+    Passed,
+    /// It never worked, and slowness does not explain that.
+    Failed,
+    /// The time was up before either was known.
+    Open,
+    /// It cannot be tried, for example without the rights.
+    Skipped,
+}
+
+/// A check, and how it went.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Observation {
+    /// What was tried, and where.
+    #[serde(flatten)]
+    pub path: Path,
+    /// How it went.
+    pub outcome: Outcome,
+    /// The last words of the program that tried it, on one line.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub said: String,
+}
+
+/// All that a probe has seen.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Observations {
+    /// The nodes that got pods.
+    pub nodes: Vec<String>,
+    /// The checks. Those that need something that does not work are missing.
+    pub checks: Vec<Observation>,
+}
+
+impl Check {
+    /// Whether its failure alone is no fault.
+    pub(crate) fn only_explains(self) -> bool {
+        matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
+    }
+}
+
+impl Family {
+    pub(crate) fn of(address: IpAddr) -> Self {
+        if address.is_ipv4() { Self::IPv4 } else { Self::IPv6 }
+    }
+}
+
+impl Path {
+    /// A check that no pod makes. `to` may be empty.
+    #[must_use]
+    pub fn at(check: Check, to: &str) -> Self {
+        Self { check, from: String::new(), to: to.to_owned(), second: None }
+    }
+}
+
+impl Observations {
+    /// Those of a probe that could not begin.
+    #[must_use]
+    pub fn none(why: String) -> Self {
+        let path = Path::at(Check::Setup, "");
+        let checks = vec![Observation { path, outcome: Outcome::Skipped, said: why }];
+        Self { nodes: Vec::new(), checks }
+    }
+
+    /// The first observation of a check with this outcome whose path fits.
+    pub(crate) fn find(
+        &self,
+        check: Check,
+        outcome: Outcome,
+        fits: impl Fn(&Path) -> bool,
+    ) -> Option<&Observation> {
+        let mut all = self.checks.iter();
+        all.find(|it| it.path.check == check && it.outcome == outcome && fits(&it.path))
+    }
+}

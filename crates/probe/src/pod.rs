@@ -1,0 +1,106 @@
+//! What a pod and its events say about its start.
+
+use std::net::IpAddr;
+
+use serde_json::Value;
+
+/// The kubelet's reasons for waiting that are no trouble, or none that it may not get over.
+const PASSING: [&str; 5] =
+    ["", "ContainerCreating", "ErrImagePull", "ImagePullBackOff", "RegistryUnavailable"];
+
+/// How often the kubelet has to fail at the start of a pod. Once happens in healthy clusters.
+const FAILED_STARTS: u64 = 2;
+
+/// How often a readiness probe has to fail. The first ones come before the server listens.
+const FAILED_PROBES: u64 = 5;
+
+/// How far a pod is. Texts begin with the kubelet's reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    /// Nothing proves that it cannot start.
+    Starting(String),
+    /// It cannot start.
+    Stuck(String),
+    /// Its node has no room for it.
+    NoRoom(String),
+    /// It runs, with these addresses.
+    Running(Vec<IpAddr>),
+}
+
+/// The items of a JSON array; none if it is something else.
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The reason and the message of a state, a condition, or an event.
+pub(crate) fn words(of: &Value) -> String {
+    let words = format!("{}: {}", text(&of["reason"]), text(&of["message"]));
+    words.trim_end_matches([':', ' ']).to_owned()
+}
+
+/// A condition of a pod or node.
+pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
+    items(&object["status"]["conditions"]).iter().find(|it| it["type"] == kind)
+}
+
+/// Those events of a pod that have a reason.
+fn events_of<'a>(pod: &Value, events: &'a [Value], reason: &str) -> Vec<&'a Value> {
+    let is_its = |it: &&Value| it["involvedObject"]["name"] == pod["metadata"]["name"];
+    // Those that begin with "Error" repeat others. The kubelet's own limit for pulls is no fault.
+    let counts = |it: &&Value| {
+        let message = text(&it["message"]);
+        !message.starts_with("Error: ") && !message.contains("QPS exceeded")
+    };
+    events.iter().filter(is_its).filter(|it| it["reason"] == reason).filter(counts).collect()
+}
+
+fn times(events: &[&Value]) -> u64 {
+    let times = |it: &&Value| it["series"]["count"].as_u64().or(it["count"].as_u64()).unwrap_or(1);
+    events.iter().map(times).fold(0, u64::saturating_add)
+}
+
+impl State {
+    pub(crate) fn of(pod: &Value, events: &[Value]) -> Self {
+        let status = &pod["status"];
+        let state = &status["containerStatuses"][0]["state"];
+        let addresses =
+            items(&status["podIPs"]).iter().filter_map(|it| text(&it["ip"]).parse().ok());
+        let addresses: Vec<IpAddr> = addresses.collect();
+        if text(&status["reason"]).starts_with("OutOf") {
+            return Self::NoRoom(words(status));
+        } else if status["reason"].is_string() && status["phase"] == "Failed" {
+            return Self::Stuck(words(status));
+        } else if state["terminated"].is_object() {
+            let ended = &state["terminated"];
+            return Self::Stuck(format!("{} (exit status {})", words(ended), ended["exitCode"]));
+        } else if state["running"].is_object() && !addresses.is_empty() {
+            return Self::Running(addresses);
+        } else if !PASSING.contains(&text(&state["waiting"]["reason"])) {
+            return Self::Stuck(words(&state["waiting"]));
+        }
+        let pulls = times(&events_of(pod, events, "Pulling"));
+        // The latest step comes first: the pod has got over the failures of earlier ones.
+        let sandbox = pulls == 0 && events_of(pod, events, "Pulled").is_empty();
+        let failures =
+            events_of(pod, events, if sandbox { "FailedCreatePodSandBox" } else { "Failed" });
+        match failures.last() {
+            Some(last) if times(&failures) >= FAILED_STARTS => Self::Stuck(words(last)),
+            Some(last) => Self::Starting(words(last)),
+            None if pulls > 0 => Self::Starting("the node is pulling the image".to_owned()),
+            None if status["startTime"].is_null() => {
+                Self::Starting("the kubelet has not taken the pod".to_owned())
+            }
+            None => Self::Starting(words(&state["waiting"])),
+        }
+    }
+}
+
+/// Why a running pod is not ready, if its probe fails again and again.
+pub(crate) fn failing_probe(pod: &Value, events: &[Value]) -> Option<String> {
+    let failures = events_of(pod, events, "Unhealthy");
+    failures.last().filter(|_| times(&failures) >= FAILED_PROBES).map(|last| words(last))
+}

@@ -1,0 +1,151 @@
+//! The shell script with which a client makes its checks, all at once, and what it prints.
+
+use std::fmt::Write as _;
+use std::net::{IpAddr, SocketAddr};
+
+use crate::observation::NO_ANSWER;
+
+/// What is said of a DNS server that answers, but not with the address.
+pub(crate) const WRONG_ANSWER: &str = "wrong answer";
+
+/// Each check prints one line: its number, its status, and what it has said. The large header fills several packets
+/// of any usual size.
+const FUNCTIONS: &str = r#"set -f
+t() { n=$1; shift; o=$("$@" 2>&1); s=$?; set -- $o; printf '%s %s %.200s\n' $n $s "$*"; }
+get() { curl -gksS --noproxy '*' -m $W "$@"; }
+large() { get -H "X-Padding: $(printf %020000d 0)" "$@"; }
+udp() { echo hostname | nc -u -w $W "$@"; }
+ask() { dig +short +tries=1 +time=$W "$@"; }
+"#;
+
+/// A command, and what it prints if all is well.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Command {
+    line: String,
+    /// `None` if it only has to succeed.
+    expected: Option<String>,
+}
+
+/// What became of a command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Right(String),
+    Wrong(String),
+    /// The image lacks the program.
+    Impossible(String),
+}
+
+impl Command {
+    /// Asks a pod for its name.
+    pub(crate) fn tcp(to: SocketAddr, pod: String) -> Self {
+        Self { line: format!("get 'http://{to}/'"), expected: Some(pod) }
+    }
+
+    pub(crate) fn large(to: SocketAddr, pod: String) -> Self {
+        Self { line: format!("large 'http://{to}/'"), expected: Some(pod) }
+    }
+
+    pub(crate) fn udp(to: SocketAddr, pod: String) -> Self {
+        Self { line: format!("udp {} {}", to.ip(), to.port()), expected: Some(pod) }
+    }
+
+    /// Any answer will do, also a refusal.
+    pub(crate) fn api(to: SocketAddr) -> Self {
+        Self { line: format!("get -o /dev/null 'https://{to}/livez'"), expected: None }
+    }
+
+    /// `question` is a name with options of `dig`.
+    pub(crate) fn look_up(question: &str, address: IpAddr) -> Self {
+        let record = if address.is_ipv4() { "A" } else { "AAAA" };
+        Self { line: format!("ask {question} {record}"), expected: Some(address.to_string()) }
+    }
+
+    /// Any answer will do.
+    pub(crate) fn dns_server(at: SocketAddr, name: &str) -> Self {
+        Self { line: format!("ask @{} -p {} {name}", at.ip(), at.port()), expected: None }
+    }
+
+    pub(crate) fn resolver() -> Self {
+        Self { line: "grep -e ^nameserver -e ^search /etc/resolv.conf".to_owned(), expected: None }
+    }
+
+    fn judge(&self, status: u8, said: &str) -> Answer {
+        let is_expected = |expected: &String| said.split(' ').any(|word| word == expected);
+        let is_dig = self.line.starts_with("ask");
+        match status {
+            126 | 127 => Answer::Impossible(said.to_owned()),
+            _ if self.expected.as_ref().is_some_and(is_expected) => Answer::Right(String::new()),
+            0 if self.expected.is_none() && is_dig => Answer::Right(String::new()),
+            0 if self.expected.is_none() => Answer::Right(said.to_owned()),
+            0 if is_dig && said.is_empty() => Answer::Wrong(format!("{WRONG_ANSWER}: no address")),
+            _ if said.is_empty() => Answer::Wrong(NO_ANSWER.to_owned()),
+            0 => Answer::Wrong(format!("{WRONG_ANSWER}: {said}")),
+            // The first message of dig says most.
+            _ => Answer::Wrong(said.split(';').find(|it| !it.is_empty()).unwrap_or(said).into()),
+        }
+    }
+}
+
+/// A script for `sh`, in which each command waits for at most `seconds`.
+pub(crate) fn script(commands: &[Command], seconds: u64) -> String {
+    let mut script = format!("W={seconds}\n{FUNCTIONS}");
+    for (number, command) in commands.iter().enumerate() {
+        let _ = writeln!(script, "t {number} {} &", command.line);
+    }
+    script + "wait\n"
+}
+
+/// The answer to each command of a script; `None` if the output has none.
+pub(crate) fn answers(commands: &[Command], output: &str) -> Vec<Option<Answer>> {
+    let mut answers = vec![None; commands.len()];
+    let read = |line: &str| {
+        let mut parts = line.splitn(3, ' ');
+        let number: usize = parts.next()?.parse().ok()?;
+        let status = parts.next()?.parse().ok()?;
+        Some((number, commands.get(number)?.judge(status, parts.next().unwrap_or_default())))
+    };
+    for (number, answer) in output.lines().filter_map(read) {
+        answers[number] = Some(answer);
+    }
+    answers
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process;
+
+    use super::*;
+
+    #[test]
+    fn a_shell_runs_the_script_and_each_answer_finds_its_command() {
+        let to: SocketAddr = "[fd00::1]:80".parse().unwrap();
+        let commands = [
+            Command::tcp(to, "server-1".to_owned()),
+            Command::tcp(to, "server-10".to_owned()),
+            Command::large(to, "20011".to_owned()),
+            Command::look_up("kubernetes", to.ip()),
+            Command::look_up("other", to.ip()),
+            Command::udp(to, "server-1".to_owned()),
+        ];
+        let programs = r#"PATH=/nowhere
+            curl() { case $7 in X-*) echo ${#7};; *) [ "$6" = 'http://[fd00::1]:80/' ] && echo server-1;; esac; }
+            dig() { [ "$4 $5" = 'other AAAA' ] || { printf ';; timed out\n\n; * more\n'; return 9; }; }
+        "#;
+        let input = format!("{programs}{}", script(&commands, 1));
+        let output = process::Command::new("/bin/sh").args(["-c", &input]).output().unwrap();
+        let output = String::from_utf8(output.stdout).unwrap();
+        let answers = answers(&commands, &format!("99 0 x\nnoise\n{output}"));
+        let wrong = |said: &str| Some(Answer::Wrong(said.to_owned()));
+        let right = Some(Answer::Right(String::new()));
+        let no_address = wrong("wrong answer: no address");
+        let expected = [
+            right.clone(),
+            wrong("wrong answer: server-1"),
+            right,
+            wrong(" timed out "),
+            no_address,
+        ];
+        assert_eq!(answers[..5], expected, "{output}");
+        assert!(matches!(answers[5], Some(Answer::Impossible(_))), "{output}");
+    }
+}

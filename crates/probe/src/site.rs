@@ -1,0 +1,150 @@
+//! Where a probe takes place: its nodes, pods, and Services, and the cluster's own addresses.
+
+use std::net::{IpAddr, SocketAddr};
+
+/// How many nodes get pods.
+const MOST_NODES: usize = 20;
+
+/// The pods of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// Makes the checks. The API server tries to reach it.
+    Client,
+    /// Answers the clients.
+    Server,
+}
+
+/// A node with pods.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// Its name.
+    pub name: String,
+    /// Its internal addresses.
+    pub addresses: Vec<IpAddr>,
+    /// The Service of its pods, or why there is none.
+    pub service: Result<Service, String>,
+}
+
+/// A Service that leads to both pods of a node, each by the port of its [`Role`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Service {
+    /// Its addresses.
+    pub addresses: Vec<IpAddr>,
+    /// The node port that leads to the server.
+    pub node_port: Option<u16>,
+}
+
+/// The cluster's DNS, if it has the usual Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dns {
+    /// The address of that Service.
+    pub address: IpAddr,
+    /// Its ready endpoints, each with its node, or else its address.
+    pub servers: Vec<(String, SocketAddr)>,
+}
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Site {
+    /// The nodes. Pods and Services are named by their index here.
+    pub nodes: Vec<Node>,
+    /// The Service `kubernetes`. Its version of IP is the cluster's main one.
+    pub api: SocketAddr,
+    /// The cluster's DNS.
+    pub dns: Option<Dns>,
+    /// The domain that the suite expects: see [`dns_domain`].
+    pub domain: String,
+}
+
+impl Role {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Client, Self::Server];
+
+    /// Its name, which is also that of its port.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Client => "client",
+            Self::Server => "server",
+        }
+    }
+
+    /// Its port for TCP and UDP. That of the client is the one of the suite's webhooks: firewalls tell ports apart.
+    #[must_use]
+    pub fn port(self) -> u16 {
+        match self {
+            Self::Client => 8444,
+            Self::Server => 8080,
+        }
+    }
+
+    /// The name of its pod on the node with this index.
+    #[must_use]
+    pub fn pod(self, node: usize) -> String {
+        format!("{}-{node}", self.name())
+    }
+}
+
+impl Service {
+    /// Its name for the node with this index.
+    #[must_use]
+    pub fn name(node: usize) -> String {
+        format!("node-{node}")
+    }
+}
+
+/// All nodes, or some at even distances: the nodes of a pool or zone have similar names.
+#[must_use]
+pub fn sample<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
+    nodes.sort();
+    let taken = nodes.len().min(MOST_NODES);
+    (0..taken).map(|index| nodes[index * nodes.len() / taken].clone()).collect()
+}
+
+/// The newest agnhost among the images of a suite, which also has older ones.
+pub fn agnhost<'a>(images: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let version = |image: &str| -> Option<Vec<u32>> {
+        let (_, tag) = image.rsplit('/').next()?.split_once("agnhost")?;
+        let numbers = tag.split([':', '.', '-']).skip(1);
+        Some(numbers.map_while(|number| number.parse().ok()).collect())
+    };
+    let all = images.into_iter().filter_map(|image| Some((version(image)?, image)));
+    all.max().map(|(_, image)| image)
+}
+
+/// The domain that a suite expects, given its `--dns-domain`. It is safe in a command line.
+#[must_use]
+pub fn dns_domain(named: Option<&str>) -> String {
+    let is_name = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+    named.filter(is_name).unwrap_or("cluster.local").to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_cluster_is_sampled_over_all_its_pools() {
+        let pool = |pool: &'static str| (0..50).map(move |n| format!("{pool}-{n:02}"));
+        let taken = sample(pool("west").chain(pool("east")).collect());
+        assert_eq!(taken.iter().filter(|node| node.starts_with("east")).count(), 10);
+        assert_eq!(taken.len(), MOST_NODES);
+        assert_eq!(sample(pool("west").take(3).collect()).len(), 3);
+    }
+
+    #[test]
+    fn the_newest_agnhost_is_taken() {
+        let images = ["a.io/agnhost:2.9", "b.io/x/agnhost:2.63.0", "agnhost.io/pause:3.10"];
+        assert_eq!(agnhost(images), Some(images[1]));
+        let renamed =
+            ["m/e2e:e2e-1-k8s-io-agnhost-2-63-0-Ab", "m/e2e:e2e-2-k8s-io-agnhost-2-55-Cd"];
+        assert_eq!(agnhost(renamed), Some(renamed[0]));
+        assert_eq!(agnhost(["a.io/pause:3"]), None);
+    }
+
+    #[test]
+    fn the_domain_is_that_of_the_suite_and_never_a_command() {
+        assert_eq!(dns_domain(Some("c.d")), "c.d");
+        assert_eq!(dns_domain(Some("a; reboot")), "cluster.local");
+    }
+}

@@ -1,0 +1,235 @@
+//! What is said about faults.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use multibeam_text::list;
+
+use crate::fault::Kind;
+use crate::observation::{Check, Observation, Observations, Path};
+use crate::script::WRONG_ANSWER;
+
+/// How many nodes or pairs of them are named.
+const NAMED: usize = 4;
+
+/// Where some checks fail.
+pub(crate) struct Place {
+    /// Empty if they fail on all nodes, or on none in particular.
+    pub(crate) nodes: Vec<String>,
+    /// The same in words.
+    named: String,
+    /// From where to where, such as `a → b, b → a`.
+    pairs: String,
+}
+
+pub(crate) fn some(names: &[impl Display]) -> String {
+    let named = Vec::from_iter(names.iter().take(NAMED).map(ToString::to_string)).join(", ");
+    match names.len().saturating_sub(NAMED) {
+        0 => named,
+        more => format!("{named}, and {more} more"),
+    }
+}
+
+/// The node to look at if this fails; empty if there is none.
+pub(crate) fn node_of(path: &Path) -> &str {
+    match path.check {
+        Check::Controller => "",
+        Check::NodePort => &path.to,
+        _ if path.from.is_empty() => &path.to,
+        _ => &path.from,
+    }
+}
+
+impl Place {
+    pub(crate) fn of(seen: &Observations, failures: &[&Observation]) -> Self {
+        let paths = || failures.iter().map(|it| &it.path);
+        let is_pair = |it: &&Path| matches!(it.check, Check::Tcp | Check::Large | Check::Udp);
+        let mut nodes: BTreeSet<&str> = paths().map(node_of).filter(|it| !it.is_empty()).collect();
+        nodes.extend(paths().filter(is_pair).map(|it| it.to.as_str()));
+        // One node that is cut off fails with all others.
+        let is_in_all =
+            |node: &&str| paths().all(|it| is_pair(&it) && (it.from == *node || it.to == *node));
+        if let [one] = Vec::from_iter(nodes.iter().copied().filter(is_in_all))[..] {
+            nodes = BTreeSet::from([one]);
+        }
+        let mut nodes = Vec::from_iter(nodes.into_iter().map(str::to_owned));
+        let is_everywhere = nodes.len() == seen.nodes.len() && nodes.len() > 1;
+        let named = format!("{}{}", if is_everywhere { "all nodes: " } else { "" }, some(&nodes));
+        if is_everywhere || paths().any(|it| it.check == Check::Endpoints) {
+            nodes.clear();
+        }
+        let pair = |it: &Path| match it.check {
+            Check::ServiceUdp => format!("{} → a Service", it.from),
+            _ => format!("{} → {}", it.from, it.to),
+        };
+        Self { nodes, named, pairs: some(&Vec::from_iter(paths().map(pair))) }
+    }
+}
+
+/// What fails first.
+pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> String {
+    let Place { named: on, pairs, .. } = place;
+    let all = |holds: fn(&Observation) -> bool| failures.iter().all(|it| holds(it));
+    match kind {
+        Kind::Admission => "the API server accepts no pods".to_owned(),
+        Kind::Scheduler => "the scheduler gives pods no node".to_owned(),
+        Kind::Controllers => {
+            let names = failures.iter().map(|it| match it.path.check {
+                Check::Endpoints => "EndpointSlices",
+                _ => &it.path.to,
+            });
+            let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+            format!("controllers do not act on {}", list(&names))
+        }
+        Kind::Kubelet => format!("the kubelet starts no pods on {on}"),
+        Kind::Image => format!("an image cannot be pulled on {on}"),
+        Kind::PodSandbox if all(|it| it.said.contains("network")) => {
+            format!("pods get no network on {on}")
+        }
+        Kind::PodSandbox => format!("pods get no sandbox on {on}"),
+        Kind::PodStart => format!("containers do not start on {on}"),
+        Kind::Readiness => format!("the kubelet's probes do not reach pods on {on}"),
+        Kind::KubeletAccess => format!("the API server cannot reach the kubelet on {on}"),
+        Kind::Exec => format!("exec does not work on {on}"),
+        Kind::Logs => format!("logs of pods cannot be read on {on}"),
+        Kind::SameNode => format!("pods on the same node cannot reach each other on {on}"),
+        Kind::AcrossNodes => format!("pods on different nodes cannot reach each other ({pairs})"),
+        Kind::ApiServerToPod => format!("the API server cannot reach pods on {on}"),
+        Kind::LargePackets => format!("large packets between pods are lost ({pairs})"),
+        Kind::Udp => format!("UDP between pods is lost ({pairs})"),
+        Kind::Services if all(|it| it.path.from != it.path.to) => {
+            format!("new Services do not lead to pods on other nodes ({pairs})")
+        }
+        Kind::Services => format!("new Services cannot be reached from {on}"),
+        Kind::NodePorts => format!("node ports cannot be reached on {on}"),
+        Kind::ApiService => format!("pods cannot reach the API server from {on}"),
+        Kind::Dns if all(|it| it.path.check == Check::DnsNew) => {
+            format!("DNS does not know new Services, asked from {on}")
+        }
+        Kind::Dns if all(|it| it.said.starts_with(WRONG_ANSWER)) => {
+            format!("DNS does not know the cluster's Services, asked from {on}")
+        }
+        Kind::Dns => format!("DNS does not answer, asked from {on}"),
+        Kind::DnsResolver => {
+            format!("the cluster's DNS works, but not with the settings of pods on {on}")
+        }
+        Kind::DnsTcp => format!("DNS does not answer over TCP, asked from {on}"),
+        Kind::DnsDomain => "the cluster's domain is not the one that the suite expects".to_owned(),
+        Kind::Hairpin => format!("a pod cannot reach itself through a Service on {on}"),
+    }
+}
+
+/// What follows, after "therefore also".
+pub(crate) fn follower(kind: Kind, place: &Place) -> String {
+    let on = if place.nodes.is_empty() { "all nodes" } else { &place.named };
+    match kind {
+        Kind::AcrossNodes => "pods on different nodes".to_owned(),
+        Kind::Readiness => format!("readiness probes on {on}"),
+        Kind::ApiServerToPod => format!("the API server to pods on {on}"),
+        Kind::Services => format!("Services from {on}"),
+        Kind::NodePorts => format!("node ports on {on}"),
+        Kind::ApiService => format!("the API server from pods on {on}"),
+        _ => format!("DNS from {on}"),
+    }
+}
+
+/// The specs that fail of a fault that is not about one part of the network.
+pub(crate) fn any_specs(kind: Kind, place: &Place) -> String {
+    let there = if place.nodes.is_empty() { "" } else { " there" };
+    match kind {
+        Kind::Controllers => {
+            "the specs of these kinds fail, and all specs if namespaces get no ServiceAccount"
+                .into()
+        }
+        Kind::Readiness => format!("the specs of probes, webhooks, and StatefulSets fail{there}"),
+        Kind::KubeletAccess => format!("all specs fail that read a log or run a command{there}"),
+        Kind::Exec => format!("all specs fail that run a command in a pod{there}"),
+        Kind::Logs => format!("all specs fail that read the log of a pod{there}"),
+        _ => format!("all specs fail that start a pod{there}"),
+    }
+}
+
+/// Where to look.
+pub(crate) fn advice(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Admission => "repair or remove the webhook or policy that the API server names",
+        Kind::Scheduler => "check that kube-scheduler runs and holds its lease, and read its log",
+        Kind::Controllers => {
+            "check that kube-controller-manager runs and holds its lease, its --controllers, and its log"
+        }
+        Kind::Kubelet => {
+            "check the kubelet and the container runtime of the node, and read their logs"
+        }
+        Kind::Image => {
+            "make the registry reachable from the node, or name a mirror with --registry"
+        }
+        Kind::PodSandbox => {
+            "check the network plugin on the node: its pod, /etc/cni/net.d, its programs, and its free addresses"
+        }
+        Kind::PodStart => "read the logs of the kubelet and the container runtime of the node",
+        Kind::Readiness => "check the node's firewall and its routes to its own pods",
+        Kind::KubeletAccess => {
+            "check port 10250 of the node, the kubelet's certificate, --kubelet-preferred-address-types, and konnectivity"
+        }
+        Kind::Exec => {
+            "check the runtime's streaming server, and that proxies before the API server pass WebSockets"
+        }
+        Kind::Logs => {
+            "check the kubelet's directory of pod logs, and the runtime's settings for logs"
+        }
+        Kind::SameNode => {
+            "check net.ipv4.ip_forward, the FORWARD chain of the node's firewall, and default network policies"
+        }
+        Kind::AcrossNodes => {
+            "check the routes between the nodes' pod networks, and that firewalls pass the network plugin's tunnel (VXLAN, Geneve, IPIP, WireGuard)"
+        }
+        Kind::ApiServerToPod => {
+            "check the routes and firewalls from the control plane to pods, konnectivity, and the API server's NO_PROXY"
+        }
+        Kind::LargePackets => {
+            "lower the MTU of the network plugin: that of the nodes' network, less the header of its tunnel"
+        }
+        Kind::Udp => {
+            "check that firewalls pass UDP, and try without checksum offloading on the tunnel"
+        }
+        Kind::Services => {
+            "check kube-proxy or its replacement on the node and read its log; check br_netfilter, and with IPVS the kernel's modules"
+        }
+        Kind::NodePorts => {
+            "open the range of node ports (30000-32767) between the nodes, and check kube-proxy's --nodeport-addresses"
+        }
+        Kind::ApiService => {
+            "check the endpoints of the Service `kubernetes`, --advertise-address, and firewalls between pods and the control plane"
+        }
+        Kind::Dns => {
+            "check the DNS pods in kube-system, their logs, the endpoints of their Service, and that firewalls pass port 53"
+        }
+        Kind::DnsResolver => {
+            "check clusterDNS and clusterDomain of the kubelet, and a DNS cache on the node"
+        }
+        Kind::DnsTcp => "check that the DNS Service and firewalls pass port 53 over TCP",
+        Kind::DnsDomain => "name the cluster's domain with --dns-domain in the suite's arguments",
+        Kind::Hairpin => {
+            "check hairpinMode of the kubelet and the network plugin, and kube-proxy's masquerading"
+        }
+    }
+}
+
+/// What a check tries.
+pub(crate) fn subject(check: Check) -> &'static str {
+    match check {
+        Check::Setup => "the cluster",
+        Check::Create | Check::Start | Check::Ready | Check::Kubelet => "the start of pods",
+        Check::Schedule => "the scheduler",
+        Check::Controller | Check::Endpoints => "the controller manager",
+        Check::Exec => "exec, and so the network",
+        Check::Logs => "reading logs",
+        Check::Proxy => "the way from the API server to pods",
+        Check::Tcp | Check::Large | Check::Udp => "the network between pods",
+        Check::Service | Check::ServiceUdp | Check::Hairpin | Check::NodePort => {
+            "the way to Services"
+        }
+        Check::ApiService => "the way from pods to the API server",
+        _ => "DNS",
+    }
+}
