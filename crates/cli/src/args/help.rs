@@ -81,6 +81,7 @@ const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
     ),
     (Some("The suite"), &["label_filter", "flake_attempts", "timeout", "fail_fast", "env", "args"]),
     (Some("Results"), &["name", "label", "report_dir", "report_prefix"]),
+    (Some("Probe of the clusters"), &["require_ready", "no_probe"]),
     (Some("Follow"), &["detach", "web", "json", "plain"]),
     (Some("Resume or repeat"), &["resume", "force", "rerun_failed", "spec"]),
     (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),

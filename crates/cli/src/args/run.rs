@@ -122,6 +122,14 @@ pub struct RunArgs {
     #[arg(long, value_parser = clap::value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
 
+    /// End the run if the probe beside its first specs finds that a cluster is broken.
+    #[arg(long, conflicts_with_all = ["resume", "no_probe"])]
+    pub require_ready: bool,
+
+    /// Do not probe the clusters of Kubernetes' suite with a few small pods.
+    #[arg(long, conflicts_with = "resume")]
+    pub no_probe: bool,
+
     /// What to run without a run file.
     #[command(flatten)]
     pub selection: SelectionArgs,

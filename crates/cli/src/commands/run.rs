@@ -2,7 +2,7 @@
 
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_named;
-use multibeam_runner::{Detached, InCluster, Resolved, Run};
+use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
 use multibeam_web::{Source, serve_during};
 
 use crate::args::{ColorChoice, RunArgs};
@@ -47,6 +47,11 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
         .at((&args.location).into())
         .mode(args.mode.map(Into::into))
         .seed(args.seed)
+        .probe(
+            args.no_probe
+                .then_some(ProbeMode::Off)
+                .or(args.require_ready.then_some(ProbeMode::Require)),
+        )
         .in_cluster(pods.in_cluster.then_some(in_cluster))
         .report_dir(args.reports.wanted())
         .detached(args.detach)

@@ -22,6 +22,12 @@ pub(super) fn place_workers(spec: &mut RunSpec, wanted: Option<&InCluster>) {
     }
 }
 
+/// Tells the workers what to do about probes, if the front end has said so.
+pub(super) fn set_probe(spec: &mut RunSpec, mode: Option<multibeam_probe::Mode>) {
+    let Some(mode) = mode else { return };
+    spec.targets.iter_mut().for_each(|target| mode.set(&mut target.suite.env));
+}
+
 /// Takes out of a run what is only on this host, if its suites run in pods.
 pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
     let usual = PodSpec::default().suite;

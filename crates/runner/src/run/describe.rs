@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use multibeam_model::run::RunSpec;
+use multibeam_probe::Mode as ProbeMode;
 use multibeam_runfile::Mode;
 
 use crate::location::Location;
@@ -20,6 +21,7 @@ pub struct Run {
     pub(super) seed: Option<i64>,
     pub(super) in_cluster: Option<InCluster>,
     pub(super) report_dir: Option<ReportDir>,
+    pub(super) probe: Option<ProbeMode>,
     pub(super) is_detached: bool,
     pub(super) notices: Notices,
 }
@@ -76,7 +78,17 @@ impl Run {
 
     fn of(source: Source) -> Self {
         let (location, mode, seed, in_cluster, is_detached, notices) = Default::default();
-        Self { source, location, mode, seed, in_cluster, report_dir: None, is_detached, notices }
+        Self {
+            source,
+            location,
+            mode,
+            seed,
+            in_cluster,
+            probe: None,
+            report_dir: None,
+            is_detached,
+            notices,
+        }
     }
 
     /// Where it runs and where its results go.
@@ -92,6 +104,11 @@ impl Run {
     /// Uses this random seed, in place of that of the run file or a new one.
     pub fn seed(self, seed: Option<i64>) -> Self {
         Self { seed, ..self }
+    }
+
+    /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
+    pub fn probe(self, probe: Option<ProbeMode>) -> Self {
+        Self { probe, ..self }
     }
 
     /// Runs the workers as pods of the clusters.

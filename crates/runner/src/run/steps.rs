@@ -141,11 +141,12 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
 }
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
-    let Run { source, mut location, mode, seed, in_cluster, mut report_dir, is_detached, notices } =
-        run;
+    let Run { source, mut location, mode, seed, in_cluster, probe, .. } = run;
+    let Run { mut report_dir, is_detached, notices, .. } = run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let new = |mut spec: RunSpec| {
         spec.seed = seed.or(spec.seed);
+        adapt::set_probe(&mut spec, probe);
         adapt::place_workers(&mut spec, in_cluster.as_ref());
         Start::New(Box::new(spec))
     };

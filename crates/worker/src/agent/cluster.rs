@@ -150,6 +150,10 @@ impl ClusterLink {
         Ok(Self { cluster, kubeconfig, probing, _credentials: credentials })
     }
 
+    pub(super) fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
     pub(super) fn name(&self) -> &str {
         self.cluster.name()
     }

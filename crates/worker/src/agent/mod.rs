@@ -19,6 +19,7 @@ mod lease;
 mod leave;
 mod link;
 mod prepare;
+mod probe;
 mod process;
 mod rejoin;
 mod runs;

@@ -136,6 +136,9 @@ async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareE
         limits: order.limits.clone(),
         admission,
         is_looked_ahead: AtomicBool::new(false),
+        has_failures: AtomicBool::new(false),
+        last_probe: Default::default(),
+        probed: Default::default(),
     })
 }
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_ginkgo::protocol::{Answer, MessageError, Request, UnknownProtocol};
+use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_kubernetes::SuiteMark;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StartProcess, WorkerMessage};
@@ -23,6 +23,7 @@ use super::cluster::ClusterLink;
 use super::end_reports::EndReports;
 use super::executions::Executions;
 use super::files::Uploader;
+use super::probe::Probes;
 use super::ship::Shipper;
 use super::start::{Started, start};
 use super::starts::{self, Inbox, TurnRequest};
@@ -64,6 +65,7 @@ pub(super) struct Context {
     pub(super) lease: watch::Receiver<BootMillis>,
     pub(super) shipper: Shipper,
     pub(super) files: Uploader,
+    pub(super) probes: Probes,
     pub(super) reports: Arc<EndReports>,
     /// The cluster's name in run files.
     pub(super) cluster_name: String,
@@ -145,6 +147,7 @@ pub(super) async fn run(
             Done::Answered
         })
     });
+    shell.context.probes.begin();
     shell.live(driver, started, &mut inbox).await;
 }
 
@@ -195,6 +198,10 @@ impl Shell {
                 Some(incoming) = started.requests.recv() => {
                     if matches!(incoming.request, Request::DidRun(_)) {
                         self.interrupt_if_due().await;
+                    }
+                    if self.waits_for_probe(&incoming.request) {
+                        let _ = incoming.reply.send(Answer::TooEarly);
+                        continue;
                     }
                     self.incoming(incoming)
                 }
@@ -252,6 +259,7 @@ impl Shell {
                 exit = started.handle.wait() => {
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
+                    self.end_probes(inbox).await;
                     self.collect_files().await;
                     let ended = self.ended(exit, &started.handle);
                     return self.end(driver, ended, inbox).await;
@@ -260,18 +268,6 @@ impl Shell {
             driver.handle(input, &mut out);
             self.perform(&mut out).await;
         }
-    }
-
-    /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
-    async fn refuse(&mut self, error: &MessageError) {
-        let ginkgo = self.context.target.catalog.ginkgo.exact;
-        let why = match error {
-            MessageError::TooLarge { .. } => error.to_string(),
-            _ => UnknownProtocol { ginkgo, detail: error.to_string() }.to_string(),
-        };
-        let message = format!("suite process {} cannot go on: {why}", self.context.process);
-        tell(&self.context, ProcessNews::Mismatch { message }).await;
-        self.control.kill().await;
     }
 
     /// Reports lost output of the process, unless that was already reported.
@@ -350,6 +346,7 @@ impl Shell {
                     self.tasks.spawn(shipped.instrument(span));
                 }
                 Output::CheckCluster(ticket) => {
+                    self.context.probes.note_failure();
                     let cluster = self.context.cluster.clone();
                     self.checks.spawn(async move {
                         let unreachable = match cluster {

@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use super::cover;
 use super::host::{is_kubernetes, needs_kuberc_off};
 use super::process::Context;
+use super::target::REPO_LIST_VARIABLE;
 use crate::metrics::SPOOL;
 use crate::suite::process::{self, Handle, Launch};
 use crate::suite::server::{Incoming, Server};
@@ -21,9 +22,6 @@ const TARGET_VARIABLE: &str = "MULTIBEAM_TARGET";
 
 /// Tells a suite process its cluster's name, unless the run file sets it.
 const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
-
-/// Names the file that tells Kubernetes' suite where its images are.
-const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
 
 /// The report directory of a process, in its own directory.
 pub(super) const REPORTS: &str = "reports";

@@ -12,6 +12,9 @@ use multibeam_model::secrets::Redactor;
 
 use crate::driver::{Expected, SuiteMap};
 
+/// Names the file that tells Kubernetes' suite where its images are.
+pub(super) const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
+
 /// What the worker needs to start processes for a target.
 #[derive(Debug)]
 pub(super) struct Target {
@@ -39,6 +42,12 @@ pub(super) struct Target {
     pub(super) digest: String,
     /// Whether its suite was looked into for later runs.
     pub(super) is_looked_ahead: AtomicBool,
+    /// Whether one of its specs has failed on this worker.
+    pub(super) has_failures: AtomicBool,
+    /// When this worker's last probe for it began.
+    pub(super) last_probe: std::sync::Mutex<Option<tokio::time::Instant>>,
+    /// What those probes have found, the oldest first.
+    pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
 }
 
 /// What each group is expected to report.

@@ -56,6 +56,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "results",
             "conformance",
             "images",
+            "probe",
             "kubernetes",
             "worker",
             "coordinator",

@@ -1,10 +1,11 @@
-//! The signals with which a suite process is stopped, and the times between them.
+//! The signals with which a suite process is stopped, the times between them, and the end of its probes.
 
 use std::time::Duration;
 
-use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_ginkgo::protocol::{MessageError, Request, UnknownProtocol};
+use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
-use super::{Done, Shell, StopStep};
+use super::{Done, Inbox, Shell, StopStep, ToProcess, tell};
 use crate::guard::wire::Signal;
 
 /// How long before the interrupt of a hung spec a progress report is requested.
@@ -13,6 +14,9 @@ const PROGRESS_REPORT: Duration = Duration::from_secs(2);
 impl Shell {
     /// Sends the signals that an order requires.
     pub(super) async fn stop(&mut self, order: &ProcessOrder) {
+        if let ProcessOrder::SerialPhase { attempts } = order {
+            self.context.probes.close(!attempts.is_empty());
+        }
         let ProcessOrder::Stop(how) = order else { return };
         match how {
             // The answers that the process gets bring it to its end.
@@ -41,6 +45,44 @@ impl Shell {
         if std::mem::take(&mut self.interrupt_is_due) {
             self.control.signal(Signal::Interrupt).await;
         }
+    }
+
+    /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
+    pub(super) async fn refuse(&mut self, error: &MessageError) {
+        let ginkgo = self.context.target.catalog.ginkgo.exact;
+        let why = match error {
+            MessageError::TooLarge { .. } => error.to_string(),
+            _ => UnknownProtocol { ginkgo, detail: error.to_string() }.to_string(),
+        };
+        let message = format!("suite process {} cannot go on: {why}", self.context.process);
+        tell(&self.context, ProcessNews::Mismatch { message }).await;
+        self.control.kill().await;
+    }
+
+    /// Whether the process asks if its serial specs may begin, while a probe is still in the cluster.
+    pub(super) fn waits_for_probe(&mut self, request: &Request) -> bool {
+        matches!(request, Request::HaveNonprimaryProcsFinished)
+            && !self.interrupted
+            && self.context.probes.holds_serial_specs()
+    }
+
+    /// Waits until the probes of a process that has ended are removed. Any reason to hurry stops their checks.
+    pub(super) async fn end_probes(&mut self, inbox: &mut Inbox) {
+        let probes = &mut self.context.probes;
+        let mut is_hurried = self.interrupted || self.killed;
+        while !is_hurried {
+            is_hurried = tokio::select! {
+                biased;
+                () = probes.end() => return,
+                message = inbox.recv() => match message {
+                    Some(ToProcess::Order(ProcessOrder::Stop(how), _)) => how != StopHow::Recall,
+                    Some(ToProcess::Order(..) | ToProcess::Fact(_)) => false,
+                    Some(ToProcess::Leave) | None => true,
+                },
+            };
+        }
+        probes.stop();
+        probes.end().await;
     }
 
     pub(super) fn later(&mut self, after: Duration, step: StopStep) {

@@ -12,8 +12,10 @@ use tracing::{Instrument as _, Span, info_span};
 use super::Runs;
 use crate::agent::AgentConfig;
 use crate::agent::holds::mark_of;
+use crate::agent::probe::{Job, Probes};
 use crate::agent::process::{self, Context};
 use crate::agent::ship::Shipper;
+use crate::agent::tell::Teller;
 
 /// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
 const ORDER_QUEUE: usize = 256;
@@ -40,8 +42,20 @@ impl Runs {
         };
         self.ahead.begin(&shared, &target);
         let span = process_span(&run, process, &shared.config, context);
+        let directory = shared.config.data.join(&run.0).join(process.to_string());
+        let probe = shared.cluster.get().and_then(Option::as_ref).map(|link| Job {
+            run: run.clone(),
+            process,
+            target: Arc::clone(&target),
+            cluster: link.cluster().clone(),
+            guard: shared.config.guard.clone(),
+            directory: directory.clone(),
+            teller: Teller::new(shared.coordinator.clone(), run.clone(), start.target),
+            news: shared.news.clone(),
+        });
         let context = Context {
-            directory: shared.config.data.join(&run.0).join(process.to_string()),
+            directory,
+            probes: Probes::new(probe),
             guard: shared.config.guard.clone(),
             memory: shared.config.limits.memory.clone(),
             lease: self.lease.subscribe(),

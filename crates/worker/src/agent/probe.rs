@@ -1,0 +1,238 @@
+//! Probes of the cluster beside the specs of Kubernetes' suite.
+//!
+//! A probe belongs to the suite process that starts it. It is removed before the end of that process is reported, and
+//! before the serial specs of that process. Serial specs wait for the end of all other processes, so no probe is in
+//! the cluster then.
+
+use std::io::Read as _;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use multibeam_ginkgo::argv::given::value_of;
+use multibeam_kubernetes::probe::{ProbeSettings, probe};
+use multibeam_kubernetes::{Cluster, PullSecret};
+use multibeam_model::link::{ProcessNews, WorkerMessage};
+use multibeam_model::{ProcessId, RunId};
+use multibeam_probe::{Mode, Observations, Probed, agnhost, diagnose, doubts, untried};
+use multibeam_rt::clock::wall_ns;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::host::is_kubernetes;
+use super::lease;
+use super::target::{REPO_LIST_VARIABLE, Target};
+use super::tell::Teller;
+use crate::suite::process::{GuardProgram, Launch, spawn};
+
+/// How long a check has to fail. A cluster is never as busy as at the beginning of a run.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// When a probe ends in any case.
+const DEADLINE: Duration = Duration::from_secs(90);
+
+/// The least time between the beginnings of two probes of a target.
+const SPACING: Duration = Duration::from_secs(120);
+
+/// How many probes a worker makes for a target.
+const MOST_PROBES: usize = 20;
+
+/// How long serial specs wait for the empty namespace to go.
+const REMOVAL: Duration = Duration::from_secs(20);
+
+/// How long the suite may take to list its images.
+const LISTING: Duration = Duration::from_secs(30);
+
+/// How much is read of that list, and of the file with logins.
+const READ: u64 = 4 << 20;
+
+/// What a probe needs.
+#[derive(Debug)]
+pub(super) struct Job {
+    pub(super) run: RunId,
+    pub(super) process: ProcessId,
+    pub(super) target: Arc<Target>,
+    pub(super) cluster: Cluster,
+    pub(super) guard: GuardProgram,
+    /// The directory of the process.
+    pub(super) directory: PathBuf,
+    pub(super) teller: Teller,
+    pub(super) news: mpsc::Sender<WorkerMessage>,
+}
+
+/// The probes of one suite process.
+#[derive(Debug, Default)]
+pub(super) struct Probes {
+    /// `None` if it makes none, or no more.
+    job: Option<Arc<Job>>,
+    tasks: JoinSet<()>,
+    asked: watch::Sender<Asked>,
+    /// Whether serial specs are about to begin.
+    is_before_serial: bool,
+}
+
+/// What is asked of a probe that is under way.
+#[derive(Clone, Copy, Debug, Default)]
+struct Asked {
+    /// To end its checks now.
+    stop: bool,
+    /// Not to wait for its namespace to go.
+    hurry: bool,
+}
+
+impl Probes {
+    /// Starts nothing yet. There is no job without a cluster.
+    pub(super) fn new(job: Option<Job>) -> Self {
+        let is_wanted = |job: &Job| is_kubernetes(&job.target.catalog) && job.mode() != Mode::Off;
+        Self { job: job.filter(is_wanted).map(Arc::new), ..Self::default() }
+    }
+
+    /// The process has started. The first one of a session probes, unless this worker has done so for the target.
+    pub(super) fn begin(&mut self) {
+        let Some(job) = self.job.clone().filter(|job| job.process.number.is_first()) else {
+            return;
+        };
+        self.start(job, |last| last.is_none());
+    }
+
+    /// A spec has failed. So a probe that is under way is no longer stopped when the last parallel spec ends.
+    pub(super) fn note_failure(&self) {
+        if let Some(job) = &self.job {
+            job.target.has_failures.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Probes again, unless the last probe has only just begun, or serial specs have.
+    #[expect(dead_code, reason = "for when failures pile up")]
+    pub(super) fn again(&mut self) {
+        let Some(job) = self.job.clone() else { return };
+        let is_left = job.target.probed.borrow().len() < MOST_PROBES;
+        self.start(job, |last| is_left && last.is_none_or(|last| last.elapsed() >= SPACING));
+    }
+
+    fn start(&mut self, job: Arc<Job>, is_due: impl FnOnce(Option<Instant>) -> bool) {
+        let mut last = job.target.last_probe.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_due(*last) {
+            let is_first = last.replace(Instant::now()).is_none();
+            let (job, asked) = (Arc::clone(&job), self.asked.subscribe());
+            self.tasks.spawn(async move { job.run(is_first, asked).await });
+        }
+    }
+
+    /// The parallel specs are over. A probe goes on only if somebody needs its answer.
+    pub(super) fn close(&mut self, is_before_serial: bool) {
+        self.is_before_serial = is_before_serial;
+        let Some(job) = self.job.take() else { return };
+        if job.mode() != Mode::Require && !job.target.has_failures.load(Ordering::Relaxed) {
+            self.stop();
+        }
+    }
+
+    /// Ends the checks of a probe now.
+    pub(super) fn stop(&self) {
+        self.asked.send_modify(|asked| asked.stop = true);
+    }
+
+    /// Whether serial specs have to wait, because something of a probe is in the cluster.
+    pub(super) fn holds_serial_specs(&mut self) -> bool {
+        while self.tasks.try_join_next().is_some() {}
+        self.is_before_serial && !self.tasks.is_empty()
+    }
+
+    /// Waits until the pods of all probes are deleted. This can be dropped and called again.
+    pub(super) async fn end(&mut self) {
+        self.close(false);
+        self.asked.send_modify(|asked| asked.hurry = true);
+        // Not even a panic of a probe changes a result.
+        while self.tasks.join_next().await.is_some() {}
+    }
+}
+
+impl Job {
+    fn mode(&self) -> Mode {
+        Mode::of(&self.target.suite.env)
+    }
+
+    async fn run(&self, is_first: bool, asked: watch::Receiver<Asked>) {
+        let until =
+            async |is_asked: fn(&Asked) -> bool| drop(asked.clone().wait_for(is_asked).await);
+        let settings = tokio::select! {
+            settings = self.settings() => settings,
+            () = until(|asked| asked.stop) => return,
+        };
+        let Some(settings) = settings else {
+            if is_first && self.mode() == Mode::Require {
+                self.tell(&Observations::none("the suite lists no agnhost image".into()), true)
+                    .await;
+            }
+            return;
+        };
+        let probed = probe(&self.cluster, &settings, until(|asked| asked.stop)).await;
+        if !probed.is_stopped || !diagnose(&probed.seen).is_empty() {
+            self.tell(&probed.seen, is_first).await;
+        }
+        tokio::select! {
+            biased;
+            () = until(|asked| asked.hurry) => {}
+            _ = probed.left_after(REMOVAL) => {}
+        }
+    }
+
+    /// Keeps what a probe has found, shows it, and ends the target if it has to.
+    async fn tell(&self, seen: &Observations, is_first: bool) {
+        let is_required = is_first && self.mode() == Mode::Require;
+        let at = u64::try_from(wall_ns() / 1_000_000).unwrap_or_default();
+        let found = Probed { at, faults: diagnose(seen), doubts: doubts(seen) };
+        self.target.probed.send_modify(|all| all.push(found.clone()));
+        let cluster = self.cluster.name();
+        tracing::info!(cluster, faults = found.faults.len(), doubts = ?found.doubts, "a probe has ended");
+        let faults = Vec::from_iter(found.faults.iter().filter(|fault| !fault.is_minor));
+        for fault in &faults {
+            // Without the proof, which varies: the same warning is shown only once.
+            let (what, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
+            self.teller
+                .warn(format!("probe of {cluster}: {what}, so {specs} (hint: {advice})"))
+                .await;
+        }
+        // A slow cluster is worth a warning only to those who rely on the probe.
+        let doubts = if is_required { found.doubts.clone() } else { untried(seen) };
+        if is_first && !doubts.is_empty() {
+            self.teller.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
+        }
+        if let Some(fault) = faults.first().filter(|_| is_required) {
+            let message =
+                format!("cluster {cluster} is not ready: {} ({})", fault.what, fault.proof);
+            let (run, process, news) =
+                (self.run.clone(), self.process, ProcessNews::Mismatch { message });
+            let _ = self.news.send(WorkerMessage::Process { run, process, news }).await;
+        }
+    }
+
+    /// Asks the suite for its agnhost image, with the mirror that its specs use. `None` if it names none.
+    async fn settings(&self) -> Option<ProbeSettings> {
+        let Target { binary, directory, suite, .. } = &*self.target;
+        let lease = lease::deadline(lease::now(), LISTING);
+        // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
+        let mut launch = Launch::new(binary, directory, &self.directory.join("images.log"), lease)
+            .args(["--ginkgo.parallel.total=0", "--list-images"]);
+        if let Some(list) = &suite.images.repo_list {
+            let path = std::path::absolute(self.directory.join("probe-repo-list.yaml")).ok()?;
+            std::fs::write(&path, list).ok()?;
+            launch = launch.env(REPO_LIST_VARIABLE, path);
+        }
+        let launch = suite.env.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
+        let mut listing = spawn(&self.guard, launch).await.ok()?;
+        let images = listing.wait().await.is_success().then(|| listing.output_tail(READ))?;
+        let image = agnhost(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
+        let secret = suite.images.docker_config.as_ref().and_then(|path| {
+            PullSecret::parse(
+                &std::io::read_to_string(std::fs::File::open(path).ok()?.take(READ)).ok()?,
+            )
+        });
+        let usual =
+            ProbeSettings::new(image, secret, value_of(&suite.args, "dns-domain").as_deref());
+        Some(ProbeSettings { patience: PATIENCE, deadline: DEADLINE, ..usual })
+    }
+}
