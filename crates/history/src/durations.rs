@@ -6,7 +6,9 @@
 //! 2. how long it took with any labels, even with other tags (in another Kubernetes version);
 //! 3. the built-in table;
 //! 4. the median of its SIG: from the history if that knows enough specs of the SIG, or else from the table;
-//! 5. the median of everything that is known, so that an unknown long spec does not come last.
+//! 5. the median of everything that is known.
+//!
+//! The last two are guesses. The scheduler is told so, and starts such specs early.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -28,6 +30,13 @@ const ENOUGH: usize = 5;
 /// The estimate if nothing at all is known, which needs an empty table.
 const NOTHING_KNOWN: Robust =
     Robust { typical: Duration::from_secs(1), spread: Duration::from_secs(1) };
+
+/// How long a spec works. If it takes longer, it waits for the rest of the time: on a busy machine, conformance tests of
+/// any length take only seconds longer than on an idle one.
+const WORKS: Duration = Duration::from_secs(8);
+
+/// The least weight of a spec that is not in the table. Nobody has looked at whether it really waits.
+const LEAST_WEIGHT: f64 = 0.25;
 
 /// How long a spec should take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +90,7 @@ impl Basis {
         match self {
             Self::SameLabels => "earlier runs with the same labels",
             Self::OtherLabels => "earlier runs with other labels",
-            Self::Table => "the built-in table of a Kubernetes v1.30 conformance run",
+            Self::Table => "the built-in table of conformance tests",
             Self::Sig => "the median of their SIG",
             Self::Anything => "the median of all specs",
         }
@@ -91,6 +100,12 @@ impl Basis {
     #[must_use]
     pub fn is_history(self) -> bool {
         self <= Self::OtherLabels
+    }
+
+    /// Whether nothing is known about the spec itself.
+    #[must_use]
+    pub fn is_guess(self) -> bool {
+        self > Self::Table
     }
 }
 
@@ -165,6 +180,19 @@ impl Durations {
     #[must_use]
     pub fn expect(&self, text: &str) -> Duration {
         self.estimate(text).expected
+    }
+
+    /// The load of a spec while it runs: 1 for an ordinary one, nearly 0 for one that only waits, and more for a heavy
+    /// one. It follows the duration, and so what earlier runs have shown, unless the table knows better.
+    #[must_use]
+    pub fn weight(&self, text: &str) -> f64 {
+        let (folded, estimate) = (fold(text), self.estimate(text));
+        let of_duration = WORKS.div_duration_f64(estimate.expected.max(WORKS));
+        match self.table.filter(|table| table.specs.contains_key(&folded)) {
+            Some(table) => table.weights.get(&folded).copied().unwrap_or(of_duration),
+            None if estimate.basis.is_guess() => 1.0,
+            None => of_duration.max(LEAST_WEIGHT),
+        }
     }
 }
 
@@ -249,6 +277,19 @@ mod tests {
         let table = Durations::built_in();
         assert_eq!(few.estimate("[sig-x] new"), table.estimate("new"), "too few for a median");
         assert_eq!(table.estimate("[sig-apps] new").basis, Basis::Sig);
+    }
+
+    #[test]
+    fn specs_that_wait_weigh_little_and_unknown_ones_like_ordinary_ones() {
+        let suspended = "[sig-apps] CronJob should not schedule jobs when suspended [Conformance]";
+        let heavy = "[sig-network] Service endpoints latency should not be very high";
+        let seen = [("a", 1, "cilium", 16), ("b", 1, "cilium", 600), (FLOW, 1, "cilium", 80)];
+        let learned = Durations::of(&history(&seen), &labels("cilium"));
+        let percent = |text| (learned.weight(text) * 100.0).round() as u32;
+        assert_eq!(
+            [suspended, heavy, "a", "b", "new", FLOW].map(percent),
+            [3, 300, 50, 25, 100, 10]
+        );
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! The durations of one published conformance run of Kubernetes v1.30 (402 specs, one process, 6,096 s), for
-//! users without a history.
+//! The durations and weights of Kubernetes' conformance tests, for users without a history. `data/README.md` says where
+//! they come from.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use multibeam_model::spec_text::{fold, sig};
 
-use crate::file::{self, Origin};
-
 const TABLE: &str = include_str!("../data/durations.csv");
 
-/// Durations by spec, and by SIG.
+/// What is known by spec, and by SIG.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     /// By folded text, because names change between versions mostly in their white space and tags.
     pub(crate) specs: BTreeMap<String, Duration>,
-    /// Those of each SIG.
+    /// The weights that do not follow from the duration, by folded text.
+    pub(crate) weights: BTreeMap<String, f64>,
+    /// The durations of each SIG.
     pub(crate) sigs: BTreeMap<String, Vec<Duration>>,
 }
 
@@ -27,21 +27,17 @@ impl Table {
     pub(crate) fn built_in() -> &'static Self {
         static READ: OnceLock<Table> = OnceLock::new();
         READ.get_or_init(|| {
-            let read = file::read(TABLE.as_bytes(), &Origin::default());
-            let read = read.expect("the built-in table has the columns of a history");
-            let rows = read.lessons.into_iter().flat_map(|lesson| lesson.durations);
-            let rows = rows.map(|took| (took.spec, Duration::from_millis(took.millis.into())));
-            Self::of(rows)
+            let mut table = Self::default();
+            for row in csv::Reader::from_reader(TABLE.as_bytes()).deserialize() {
+                let (text, _source, weight, seconds): (String, String, Option<f64>, f64) =
+                    row.expect("the built-in table has these columns");
+                let duration = Duration::from_millis((seconds * 1000.0).round() as u64);
+                table.sigs.entry(sig(&text).to_owned()).or_default().push(duration);
+                table.weights.extend(weight.map(|weight| (fold(&text), weight)));
+                table.specs.insert(fold(&text), duration);
+            }
+            table
         })
-    }
-
-    fn of(rows: impl Iterator<Item = (String, Duration)>) -> Self {
-        let mut table = Self::default();
-        for (text, duration) in rows {
-            table.sigs.entry(sig(&text).to_owned()).or_default().push(duration);
-            table.specs.insert(fold(&text), duration);
-        }
-        table
     }
 }
 
@@ -50,10 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_complete() {
-        let table = Table::built_in();
-        assert_eq!(table.specs.len(), 402);
-        let total: Duration = table.specs.values().sum();
-        assert!(total.abs_diff(Duration::from_secs(6096)) < Duration::from_secs(1), "{total:?}");
+    fn no_two_rows_are_of_the_same_test() {
+        assert_eq!(Table::built_in().specs.len(), TABLE.lines().count() - 1);
     }
 }

@@ -6,7 +6,7 @@ use multibeam_forecast::{ClusterScene, Costs, Scene, Takes, TargetScene};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
-const TABLE: &str = include_str!("../../../crates/history/data/durations.csv");
+const TABLE: &str = include_str!("../../suites/shaped/durations.csv");
 
 /// The number of clusters, the number of processes on each, and how long the schedule may take, as a multiple
 /// of the limit.

@@ -218,7 +218,7 @@ fn lists_come_from_releases_files_and_suites() {
     let (_, stdout, _) = run(at, &["conformance", "stats", "v1.30", "--json"]);
     let stats: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(stats["all"]["serial"], 25);
-    assert!(stats["all"]["seconds"].as_u64().unwrap().abs_diff(6096) <= 1, "{stats}");
+    assert!(stats["all"]["seconds"].as_u64().unwrap().abs_diff(6263) <= 1, "{stats}");
 
     let suite = suite();
     let (status, stdout, stderr) = run(at, &["conformance", "stats", suite.to_str().unwrap()]);
