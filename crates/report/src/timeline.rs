@@ -1,5 +1,7 @@
 //! When everything ran, on which cluster and in which process, and what decided how long it took.
 
+use std::collections::BTreeSet;
+
 use multibeam_results::TargetJson;
 use multibeam_results::run_json::LostAttemptJson;
 
@@ -76,6 +78,30 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [Ran]) -> Vec<Session<'a>> 
     }
     found.retain(|session| !session.lanes.is_empty());
     found.sort_by(|a, b| (&a.cluster, a.from).cmp(&(&b.cluster, b.from)));
+    found
+}
+
+/// The indices of the sessions that the ends of their targets waited for. Each comes with the name of its target.
+///
+/// These are the last session of each target, the one that ended last before that began, and so on: a session opens when
+/// its cluster becomes free, or when another one has given work back.
+#[must_use]
+pub fn waited_for(all: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
+    let last = |fits: &dyn Fn(usize) -> bool| {
+        (0..all.len()).filter(|index| fits(*index)).max_by_key(|index| all[*index].1.to)
+    };
+    let mut found = BTreeSet::new();
+    for (target, _) in all {
+        let mut next = last(&|index| all[index].0 == *target);
+        while let Some((target, session)) =
+            next.filter(|index| found.insert(*index)).map(|it| all[it])
+        {
+            next = last(&|index| {
+                let (of, other) = all[index];
+                other.to <= session.from && (of == target || other.cluster == session.cluster)
+            });
+        }
+    }
     found
 }
 
@@ -248,6 +274,22 @@ mod tests {
         assert_eq!((found.len(), &*found[0].cluster), (1, "a, b"));
         let lanes: Vec<usize> = found[0].lanes.iter().map(|lane| lane.ran.len()).collect();
         assert_eq!(lanes, [1, 2, 0], "the last one is that of the lost attempt");
+    }
+
+    #[test]
+    fn a_short_last_session_does_not_hide_what_it_waited_for() {
+        let span = |cluster: &str, from, to| Session {
+            from,
+            to,
+            ..session(cluster.to_owned(), false, Vec::new(), &[])
+        };
+        let all =
+            [span("a", 0, 700), span("a", 1305, 1340), span("b", 0, 1300), span("b", 1305, 1380)];
+        let named: Vec<_> = all.iter().map(|it| ("t", it)).collect();
+        assert_eq!(waited_for(&named), BTreeSet::from([2, 3]));
+        let other = span("c", 0, 1302);
+        let named = [named, vec![("u", &other)]].concat();
+        assert_eq!(waited_for(&named), BTreeSet::from([2, 3, 4]), "it shares nothing with them");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::Links;
 use super::words::span;
 use crate::input::Run;
 use crate::reading::{How, Ran};
-use crate::timeline::{Phases, Session, sessions};
+use crate::timeline::{Phases, Session, sessions, waited_for};
 
 /// When nothing ran for longer than this, the next session gets a chart of its own: the run was resumed.
 const PAUSE: i64 = 600_000_000_000;
@@ -25,18 +25,25 @@ const MOST: usize = 10;
 struct One<'a> {
     target: &'a TargetJson,
     session: Session<'a>,
-    /// Whether its target ended with it.
-    is_last: bool,
+    /// Whether the end of a target waited for it.
+    is_critical: bool,
+}
+
+impl One<'_> {
+    /// Whether both are of the same target and cluster.
+    fn is_same_lane(&self, other: &Self) -> bool {
+        self.target.name == other.target.name && self.session.cluster == other.session.cluster
+    }
 }
 
 pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     let mut all = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
         let sessions = sessions(summary, &target.reported.ran);
-        let end = sessions.iter().map(|session| session.to).max();
-        all.extend(sessions.into_iter().map(|session| {
-            let is_last = Some(session.to) == end;
-            One { target: summary, session: with_losses(run, session), is_last }
+        all.extend(sessions.into_iter().map(|session| One {
+            target: summary,
+            session: with_losses(run, session),
+            is_critical: false,
         }));
     }
     // A session that ran no spec, because there was none left for it, only takes room.
@@ -50,6 +57,10 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     all.retain(|one| one.session.to > 0);
     if all.is_empty() {
         return chart::unplaced(run, &[]);
+    }
+    let spans: Vec<_> = all.iter().map(|one| (&*one.target.name, &one.session)).collect();
+    for index in waited_for(&spans) {
+        all[index].is_critical = true;
     }
     let parts = parts(&all);
     html! {
@@ -109,10 +120,13 @@ fn name(one: &One<'_>) -> String {
 /// Where the time of each cluster went.
 fn phases(all: &[One<'_>]) -> Markup {
     let rows = html! {
-        @for one in all {
+        @for (index, one) in all.iter().enumerate() {
+            @let earlier = all[..index].iter().filter(|it| it.is_same_lane(one)).count();
             @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &one.session.phases;
             tr {
-                th.short scope="row" { (visible(&name(one))) }
+                th.short scope="row" {
+                    (visible(&name(one))) @if earlier > 0 { " (session " (earlier + 1) ")" }
+                }
                 td.number { (span(one.session.to - one.session.from)) }
                 td.number { (span(*start)) }
                 td.number { (span(*parallel)) }
@@ -138,7 +152,7 @@ fn phases(all: &[One<'_>]) -> Markup {
 
 /// The longest specs that the end of each target waited for.
 fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
-    let last = all.iter().filter(|one| one.is_last);
+    let last = all.iter().filter(|one| one.is_critical);
     let mut specs: Vec<(&One<'_>, &Ran)> = last
         .flat_map(|one| one.session.phases.critical.iter().map(move |ran| (one, *ran)))
         .collect();
@@ -159,7 +173,7 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
     html! {
         p {
             "The end of a target waits for the serial specs of one cluster, and for the process that was the last to \
-             end before them. These are the longest specs of that kind: faster ones, or another cluster, would end \
+             end before them, also in the sessions before the last one. These are the longest specs of that kind: faster ones, or another cluster, would end \
              the run earlier."
         }
         (table("What decided how long it took", &columns, &rows))

@@ -1,8 +1,8 @@
 //! The specs that run now, those that have run longest first.
 
 use multibeam_model::event::Phase;
-use multibeam_model::ids::ClusterId;
-use multibeam_model::status::{RunStatus, RunningSpec};
+use multibeam_model::ids::{ClusterId, TargetId};
+use multibeam_model::status::{RunStatus, RunningSpec, TargetStatus};
 use multibeam_model::time::Timestamp;
 
 use super::words::and_more;
@@ -18,7 +18,12 @@ const CLUSTER_FROM: usize = 56;
 /// What serial specs wait for: on each cluster, they start when all other specs have ended.
 pub(crate) fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
-    let holding = draining.filter(|session| !session.running.is_empty());
+    let has_serial = |target: TargetId| {
+        // Other clusters may have run them all. An old coordinator does not say what is left.
+        let are_done = |it: &TargetStatus| it.left.serial.is_zero() && !it.left.parallel.is_zero();
+        status.targets.get(target.0 as usize).is_some_and(|it| it.serial > 0 && !are_done(it))
+    };
+    let holding = draining.filter(|it| !it.running.is_empty() && has_serial(it.target));
     let clusters: Vec<String> =
         holding.map(|session| clean(&cluster_name(status, session.cluster))).collect();
     match (clusters.is_empty(), status.clusters.len()) {

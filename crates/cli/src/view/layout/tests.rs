@@ -335,6 +335,11 @@ fn what_serial_specs_wait_for_is_said() {
     assert!(text.contains("running: 2; serial specs wait for those on x"), "{text}");
     story.phase(1, Phase::Serial);
     assert!(!plain(&story, 600.0, 120, 12).contains("wait for"));
+
+    let mut without = Story::new(&[("a", &["x"])]);
+    without.prepared(0, 10, 0, 60).session(1, 0, 0, 2).start(1, 2, "runs");
+    without.phase(1, Phase::Draining);
+    assert!(!plain(&without, 600.0, 120, 12).contains("wait for"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The chart of what ran when, with the plan, lost attempts, and the troubles of each cluster.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::timeline::{Trouble, TroubleKind};
 use multibeam_pages::{Bar, Kind, Lane, Mark, Markup, Row, State, Timeline, html, visible};
@@ -17,25 +17,23 @@ use crate::reading::{How, Ran};
 /// The chart of the sessions between two long pauses.
 pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'_>) -> Markup {
     let (from, to) = times(part);
-    // A cluster has one plan for each target, however many sessions it needed. A resumed run has no new one.
-    let mut seen = BTreeSet::new();
-    let plans = part.iter().map(|one| {
-        let is_first = number == 1 && seen.insert((&one.target.name, &one.session.cluster));
-        if is_first { plan::of(run, one) } else { Plan::new() }
-    });
-    let plans: Vec<Plan> = plans.collect();
+    // A cluster has one lane and one plan for each target, however many sessions it needed.
+    let clusters: Vec<&[&One<'_>]> = part.chunk_by(|a, b| a.is_same_lane(b)).collect();
+    // A resumed run has no new plan.
+    let plan = |own: &&[&One<'_>]| if number == 1 { plan::of(run, own[0]) } else { Plan::new() };
+    let plans: Vec<Plan> = clusters.iter().map(plan).collect();
     let planned = || plans.iter().flat_map(Plan::values).flatten();
     let planned_end = planned().map(|(_, to)| *to).max();
     // A plan that is far off must not squeeze what really ran.
     let margin = (to - from).max(0) / 2;
     let start = planned().map(|(from, _)| *from).fold(from, i64::min).max(from - margin);
     let end = planned_end.unwrap_or(to).clamp(to, to.saturating_add(margin));
-    let names: Vec<String> = part.iter().map(|one| name(one)).collect();
-    let lanes = part.iter().zip(&names).zip(&plans).map(|((one, name), plan)| Lane {
+    let names: Vec<String> = clusters.iter().map(|own| name(own[0])).collect();
+    let lanes = clusters.iter().zip(&names).zip(&plans).map(|((own, name), plan)| Lane {
         name,
-        note: note(one),
-        rows: rows(run, one, plan.clone(), start, links),
-        marks: marks(run, part, one, start),
+        note: note(own),
+        rows: rows(run, own, plan.clone(), start, links),
+        marks: own.iter().flat_map(|one| marks(run, part, one, start)).collect(),
     });
     let id = format!("timeline-{number}");
     let timeline = Timeline {
@@ -121,14 +119,17 @@ fn words(trouble: &Trouble) -> String {
     if trouble.detail.is_empty() { what.to_owned() } else { format!("{what} ({})", trouble.detail) }
 }
 
-fn note(one: &One<'_>) -> String {
-    let session = &one.session;
-    let processes = session.lanes.len();
+fn note(own: &[&One<'_>]) -> String {
+    let sessions = || own.iter().map(|one| &one.session);
+    let processes = sessions().map(|session| session.lanes.len()).max().unwrap_or_default();
     let mut note = format!("{processes} {}", if processes == 1 { "process" } else { "processes" });
-    if session.lost {
-        note += ", lost";
+    match (own.len(), sessions().filter(|session| session.lost).count()) {
+        (1, 0) => {}
+        (1, _) => note += ", lost",
+        (all, 0) => note += &format!(", {all} sessions"),
+        (all, lost) => note += &format!(", {all} sessions, {lost} of them lost"),
     }
-    let lost: usize = session.lanes.iter().map(|lane| lane.lost.len()).sum();
+    let lost: usize = sessions().flat_map(|it| &it.lanes).map(|lane| lane.lost.len()).sum();
     if lost > 0 {
         note += &format!(", {} lost", count(lost, "attempt"));
     }
@@ -138,20 +139,28 @@ fn note(one: &One<'_>) -> String {
 /// A row for each process that ran or was planned.
 fn rows<'a>(
     run: &Run,
-    one: &One<'a>,
+    own: &[&One<'a>],
     mut plan: Plan,
     start: i64,
     links: &Links<'_>,
 ) -> Vec<Row<'a>> {
-    let critical = one.session.phases.critical.iter().filter(|_| one.is_last);
-    let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
-    let mut rows = Vec::new();
-    for lane in &one.session.lanes {
-        let ran =
-            lane.ran.iter().map(|ran| bar(ran, start, critical.contains(&ran.position), links));
-        let bars = ran.chain(lane.lost.iter().filter_map(|it| lost(run, it, start))).collect();
-        rows.push((lane.process, bars, plan.remove(&lane.process).unwrap_or_default()));
+    let mut bars: BTreeMap<(u32, usize), Vec<Bar<'a>>> = BTreeMap::new();
+    for one in own {
+        let critical = one.session.phases.critical.iter().filter(|_| one.is_critical);
+        let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
+        // If it is not known which cluster ran what, a session has several lanes with one number.
+        let same = one.session.lanes.chunk_by(|a, b| a.process == b.process);
+        for (nth, lane) in same.flat_map(|lanes| lanes.iter().enumerate()) {
+            let ran =
+                lane.ran.iter().map(|ran| bar(ran, start, critical.contains(&ran.position), links));
+            let lost = lane.lost.iter().filter_map(|it| lost(run, it, start));
+            bars.entry((lane.process, nth)).or_default().extend(ran.chain(lost));
+        }
     }
+    let rows = bars
+        .into_iter()
+        .map(|((process, _), bars)| (process, bars, plan.remove(&process).unwrap_or_default()));
+    let mut rows: Vec<_> = rows.collect();
     rows.extend(plan.into_iter().map(|(process, planned)| (process, Vec::new(), planned)));
     rows.sort_by_key(|(process, ..)| *process);
     let rows = rows.into_iter().map(|(process, bars, planned)| Row {
