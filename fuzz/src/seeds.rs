@@ -465,7 +465,12 @@ fn link_messages() -> Vec<Vec<u8>> {
         order(order::Kind::Stop(1)),
     ];
     let coordinator = to_coordinator.map(|kind| {
-        let message = wire::WorkerMessage { number: 1, acknowledged: 2, kind: Some(kind) };
+        let message = wire::WorkerMessage {
+            number: 1,
+            acknowledged: 2,
+            load: Some(multibeam_model::load::Load::ASSUMED.into()),
+            kind: Some(kind),
+        };
         [vec![0], message.encode_to_vec()].concat()
     });
     let worker = to_worker.map(|kind| {

@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod inventory;
+mod load;
 mod shared;
 mod worker;
 

@@ -148,6 +148,10 @@ impl Task {
                     self.said(&worker, message, now);
                 }
             }
+            ToHub::Measured { worker, load } => {
+                self.workers.measured(&worker, load);
+                self.with_every_run(|run| run.measured(&worker, load, now));
+            }
             ToHub::Disconnected { worker, stream } => self.workers.disconnect(&worker, stream),
             ToHub::Catalog { run, target, sent } => {
                 self.with_run(&run, |run| run.catalog(target, *sent, now));
@@ -245,6 +249,9 @@ impl Task {
         let workers = workers.map(|(hello, unready)| (hello.clone(), unready.map(str::to_owned)));
         for (hello, unready) in workers.collect::<Vec<_>>() {
             self.with_run(id, |run| run.worker_joined(&hello, unready.as_deref(), now));
+            if let Some(load) = self.workers.load(&hello.worker) {
+                self.with_run(id, |run| run.measured(&hello.worker, load, now));
+            }
         }
     }
 

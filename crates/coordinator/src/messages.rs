@@ -9,6 +9,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::priority;
 use multibeam_model::event::Event;
 use multibeam_model::link::{Hello, WorkerMessage};
+use multibeam_model::load::Load;
 use multibeam_model::remark::Remark;
 use multibeam_model::status::RunStatus;
 use multibeam_model::timeline::Timeline;
@@ -37,6 +38,8 @@ pub(crate) enum ToHub {
     Connected { hello: Hello, stream: u64, sender: ToStream },
     /// A worker has sent a message.
     Said { worker: WorkerId, number: u64, acknowledged: u64, message: WorkerMessage },
+    /// A worker with `processes: auto` has sent a reading.
+    Measured { worker: WorkerId, load: Load },
     /// A stream ended.
     Disconnected { worker: WorkerId, stream: u64 },
     /// A worker sent a target's catalog.

@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_forecast::{ClusterScene, Costs, Scene, TargetScene};
+use multibeam_forecast::{ClusterScene, Conditions, Costs, Scene, TargetScene};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_history::Durations;
+use multibeam_model::load::{AUTO, Load, MOST_PROCESSES};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
 use multibeam_model::{ClusterId, GroupId, TargetId};
+pub use multibeam_sched::Bounds;
+use multibeam_sched::Hints;
 
 /// The plan of a target: its groups with at least one selected spec.
 #[must_use]
@@ -69,6 +72,27 @@ pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<Group
     spreads.collect()
 }
 
+/// The weights of a target's groups, and which of their durations are guesses.
+#[must_use]
+pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
+    let mut hints = Hints::default();
+    for (id, specs) in catalog.groups.iter().enumerate() {
+        for text in selected(catalog, specs).map(|spec| catalog.full_text(spec)) {
+            let weight = hints.weights.entry(group_id(id)).or_default();
+            *weight = weight.max(durations.weight(&text));
+            hints.guessed.extend(durations.estimate(&text).basis.is_guess().then(|| group_id(id)));
+        }
+    }
+    hints
+}
+
+/// What a forecast assumes of the clusters with `processes: auto` until they are measured.
+#[must_use]
+pub fn conditions(run: &RunSpec) -> Conditions {
+    let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, it)| it.processes == AUTO);
+    Conditions { loads: auto.map(|(id, _)| (id, Load::ASSUMED)).collect(), hints: BTreeMap::new() }
+}
+
 /// A run for a forecast: all its targets with their plans, and the workers that the run file names.
 #[must_use]
 pub fn scene(
@@ -84,9 +108,10 @@ pub fn scene(
             spread,
         }
     });
-    let cluster = |cluster: &ClusterSpec| ClusterScene {
-        workers: vec![cluster.processes; cluster.workers as usize],
-        ..ClusterScene::new(&cluster.name, 0)
+    let cluster = |cluster: &ClusterSpec| {
+        let slots = if cluster.processes == AUTO { MOST_PROCESSES } else { cluster.processes };
+        let workers = vec![slots; cluster.workers as usize];
+        ClusterScene { workers, ..ClusterScene::new(&cluster.name, 0) }
     };
     Scene {
         targets: targets.collect(),

@@ -15,6 +15,7 @@ use multibeam_history::History;
 use multibeam_model::command::{Command, Refusal, Reply};
 use multibeam_model::lesson::Lesson;
 use multibeam_model::link::WorkerMessage;
+use multibeam_model::load::Load;
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::RunState;
@@ -171,7 +172,7 @@ impl Coordinator for CoordinatorService {
         let mut messages = request.into_inner();
         let first = messages.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a hello"))?;
-        let WorkerMessage::Hello(hello) = parse(first)?.2 else {
+        let (.., WorkerMessage::Hello(mut hello), load) = parse(first)? else {
             return Err(Status::invalid_argument("expected a hello as the first message"));
         };
         if !peer.is_some_and(|peer| peer.may_serve(&hello.cluster)) {
@@ -186,7 +187,11 @@ impl Coordinator for CoordinatorService {
         // The stream belongs to this hub, and ends with it.
         let active = self.hub.active()?;
         let inbox = active.inbox.clone();
+        hello.slots = load.map_or(hello.slots, |load| load.processes);
         active.tell(ToHub::Connected { hello, stream: number, sender }).await?;
+        if let Some(load) = load {
+            active.tell(ToHub::Measured { worker: worker.clone(), load }).await?;
+        }
         // Ends when the hub ends, or with the stream, and then tells the hub.
         self.hub.spawner.spawn("stream of a worker", async move {
             loop {
@@ -194,13 +199,17 @@ impl Coordinator for CoordinatorService {
                     frame = messages.message() => frame,
                     () = inbox.closed() => return,
                 };
-                let Ok(Some(Ok((number, acknowledged, message)))) = frame.map(|it| it.map(parse))
+                let Ok(Some(Ok((number, acknowledged, message, load)))) =
+                    frame.map(|it| it.map(parse))
                 else {
                     break;
                 };
                 let said = ToHub::Said { worker: worker.clone(), number, acknowledged, message };
-                if inbox.send(said).await.is_err() {
-                    return;
+                let measured = load.map(|load| ToHub::Measured { worker: worker.clone(), load });
+                for message in measured.into_iter().chain([said]) {
+                    if inbox.send(message).await.is_err() {
+                        return;
+                    }
                 }
             }
             let _ = inbox.send(ToHub::Disconnected { worker, stream: number }).await;
@@ -357,11 +366,11 @@ pub(crate) fn ending() -> Status {
     Status::unavailable("this coordinator is shutting down (hint: ask the active one again)")
 }
 
-fn parse(frame: wire::WorkerMessage) -> Result<(u64, u64, WorkerMessage), Status> {
-    let (number, acknowledged) = (frame.number, frame.acknowledged);
+fn parse(frame: wire::WorkerMessage) -> Result<(u64, u64, WorkerMessage, Option<Load>), Status> {
+    let (number, acknowledged, load) = (frame.number, frame.acknowledged, frame.load);
     let message = WorkerMessage::try_from(frame)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
-    Ok((number, acknowledged, message))
+    Ok((number, acknowledged, message, load.map(Load::from)))
 }
 
 fn in_chunks(bytes: bytes::Bytes) -> Response<BoxStream<multibeam_proto::aggregator::v1::Chunk>> {

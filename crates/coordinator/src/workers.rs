@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::{CoordinatorMessage, Hello, ProcessOrder};
+use multibeam_model::load::Load;
 use multibeam_model::relay::{Inbox, Outbox};
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, WorkerId};
 use multibeam_proto::coordinator::v1 as wire;
@@ -43,6 +44,8 @@ pub(crate) struct Worker {
     heard: Moment,
     /// The last answer of its cluster, if the cluster is not ready.
     unready: Option<String>,
+    /// Its last reading, if it has `processes: auto`.
+    load: Option<Load>,
     /// Whether it has sent its inventory. Only news after the inventory is new to this coordinator.
     has_inventory: bool,
     /// The processes that it has or was ordered to start, except for those whose end it has reported.
@@ -103,6 +106,7 @@ impl Workers {
             stream: None,
             heard: now,
             unready: None,
+            load: None,
             has_inventory: false,
             processes: BTreeSet::new(),
         });
@@ -213,6 +217,18 @@ impl Workers {
         if let Some(worker) = self.known.get_mut(worker) {
             worker.unready = (!ready).then(|| detail.to_owned());
         }
+    }
+
+    /// Notes the reading of a worker, for runs that begin later.
+    pub(crate) fn measured(&mut self, worker: &WorkerId, load: Load) {
+        if let Some(worker) = self.known.get_mut(worker) {
+            worker.load = Some(load);
+        }
+    }
+
+    /// The last reading of a worker.
+    pub(crate) fn load(&self, worker: &WorkerId) -> Option<Load> {
+        self.known.get(worker)?.load
     }
 
     /// The workers of a cluster, each with the cluster's last answer to it if that was not "ready".

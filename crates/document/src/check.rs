@@ -4,7 +4,7 @@ use crate::diagnostic::{Code, Sink};
 use crate::human::{ByteSize, HumanDuration};
 use crate::render::quote;
 use crate::suggest;
-use crate::table::{Extra, OFF, Object, Rule, Ty};
+use crate::table::{AUTO, Extra, OFF, Object, Rule, Ty};
 use crate::yaml::{Kind, Node, Pos, Span};
 
 /// Reports everything in the node that does not match the type.
@@ -32,6 +32,11 @@ pub(crate) fn check(node: &Node, ty: &Ty, place: &str, sink: &mut Sink<'_>) {
             }
         }
         Ty::Int { min, max } => integer(node, (*min, *max), place, sink),
+        Ty::IntOrAuto { .. } if node.string() == Some(AUTO) => {}
+        Ty::IntOrAuto { min, max } => match node.integer() {
+            Some(_) => integer(node, (*min, *max), place, sink),
+            None => wrong_type(node, place, "a whole number or auto", sink),
+        },
         Ty::Duration { min, max } => duration(node, (*min, *max), false, place, sink),
         Ty::DurationOrOff { min, max } => duration(node, (*min, *max), true, place, sink),
         Ty::Size { min, max } => size(node, (*min, *max), place, sink),
@@ -146,7 +151,7 @@ fn wrong_type(node: &Node, place: &str, expected: &str, sink: &mut Sink<'_>) {
             }
             _ => None,
         },
-        ("a whole number", "a string") => match node.scalar() {
+        ("a whole number" | "a whole number or auto", "a string") => match node.scalar() {
             Some(text) if text.contains("${") => {
                 Some("a matrix cannot set numbers; write separate targets instead".to_owned())
             }

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::bounds::{MAX_ENTRIES, MAX_STRING_BYTES};
 use crate::format::Format;
 use crate::human::{DURATION_PATTERN, SIZE_PATTERN};
-use crate::table::{OFF, Object, Ty};
+use crate::table::{AUTO, OFF, Object, Ty};
 
 /// The JSON schema (draft 2020-12) of a format, for editors and for programs that write such files.
 /// It checks less than the parser: not the rules for strings, not the bounds of durations, and nothing that
@@ -64,6 +64,9 @@ fn ty(ty_: &Ty) -> Value {
         }
         Ty::Bool => json!({ "type": "boolean" }),
         Ty::Int { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
+        Ty::IntOrAuto { min, max } => json!({
+            "anyOf": [{ "type": "integer", "minimum": min, "maximum": max }, { "const": AUTO }],
+        }),
         Ty::Duration { .. } => {
             json!({ "type": "string", "minLength": 2, "pattern": DURATION_PATTERN })
         }

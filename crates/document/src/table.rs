@@ -114,7 +114,17 @@ pub enum Ty {
     },
     /// A mapping.
     Object(&'static Object),
+    /// A whole number within bounds (inclusive), or `auto`.
+    IntOrAuto {
+        /// The smallest.
+        min: i64,
+        /// The largest.
+        max: i64,
+    },
 }
+
+/// The word for "as many as fit" in place of a number.
+pub const AUTO: &str = "auto";
 
 /// The word for "no limit" in place of a duration.
 pub const OFF: &str = "off";

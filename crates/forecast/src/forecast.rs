@@ -9,8 +9,8 @@ use multibeam_model::{ClusterId, TargetId};
 use crate::bound::limit_on;
 use crate::course::{Bar, Course};
 use crate::draw::Draw;
-use crate::play::{Takes, play};
-use crate::scene::{ClusterScene, Costs, Scene};
+use crate::play::Takes;
+use crate::scene::{ClusterScene, Conditions, Costs, Scene};
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
 /// [`GROUPS`] groups are simulated in total, but never fewer than [`FEWEST`].
@@ -110,10 +110,7 @@ impl std::error::Error for ForecastError {}
 /// # Errors
 /// [`ForecastError`] if a target has nothing to run on.
 pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
-    let courses = Courses::of(scene)?;
-    let targets = scene.targets().map(|(id, _)| of_target(scene, id, &courses));
-    let targets = targets.collect::<Result<_, _>>()?;
-    Ok(Forecast { course: courses.course, targets })
+    Conditions::default().forecast(scene)
 }
 
 /// The same without the simulations of more clusters and processes.
@@ -121,8 +118,7 @@ pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
 /// # Errors
 /// As [`forecast`].
 pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-    let courses = Courses::of(scene)?;
-    Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
+    Conditions::default().planned(scene)
 }
 
 /// Only the simulated run in which everything takes as long as expected.
@@ -130,8 +126,38 @@ pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastErr
 /// # Errors
 /// As [`forecast`].
 pub fn planned_course(scene: &Scene) -> Result<Course, ForecastError> {
-    check(scene)?;
-    play(scene, &Takes::new()).ok_or(ForecastError::Endless)
+    Conditions::default().planned_course(scene)
+}
+
+impl Conditions {
+    /// [`forecast`] under these conditions.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn forecast(&self, scene: &Scene) -> Result<Forecast, ForecastError> {
+        let courses = Courses::of(scene, self)?;
+        let targets = scene.targets().map(|(id, _)| of_target(scene, self, id, &courses));
+        let targets = targets.collect::<Result<_, _>>()?;
+        Ok(Forecast { course: courses.course, targets })
+    }
+
+    /// [`planned`] under these conditions.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn planned(&self, scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+        let courses = Courses::of(scene, self)?;
+        Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
+    }
+
+    /// [`planned_course`] under these conditions.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn planned_course(&self, scene: &Scene) -> Result<Course, ForecastError> {
+        check(scene)?;
+        self.play(scene, &Takes::new()).ok_or(ForecastError::Endless)
+    }
 }
 
 /// How many groups [`planned`] simulates, which determines how long a call takes.
@@ -159,12 +185,13 @@ struct Courses {
 // === impl Courses ===
 
 impl Courses {
-    fn of(scene: &Scene) -> Result<Self, ForecastError> {
-        let course = planned_course(scene)?;
-        let sample = |seed| play(scene, &perturbed(scene, seed)).ok_or(ForecastError::Endless);
+    fn of(scene: &Scene, conditions: &Conditions) -> Result<Self, ForecastError> {
+        let course = conditions.planned_course(scene)?;
+        let sample =
+            |seed| conditions.play(scene, &perturbed(scene, seed)).ok_or(ForecastError::Endless);
         let samples = (0..samples(scene.groups()) as u64).map(sample).collect::<Result<_, _>>()?;
         let at_once = Scene { costs: Costs::NOTHING, ..scene.clone() };
-        let at_once = play(&at_once, &Takes::new()).ok_or(ForecastError::Endless)?;
+        let at_once = conditions.planned_course(&at_once)?;
         Ok(Self { course, at_once, samples })
     }
 
@@ -202,12 +229,13 @@ fn clusters_of(scene: &Scene, target: TargetId) -> impl Iterator<Item = &Cluster
 
 fn of_target(
     scene: &Scene,
+    conditions: &Conditions,
     id: TargetId,
     courses: &Courses,
 ) -> Result<TargetForecast, ForecastError> {
     let Planned { expected, low, high } = courses.planned(id);
-    let again = |scene: &Scene| {
-        let course = play(scene, &Takes::new()).ok_or(ForecastError::Endless)?;
+    let again = |(scene, conditions): (Scene, Conditions)| {
+        let course = conditions.planned_course(&scene)?;
         Ok::<Duration, ForecastError>(course.ends.get(&id).copied().unwrap_or_default())
     };
     Ok(TargetForecast {
@@ -215,8 +243,8 @@ fn of_target(
         range: (low, high),
         limit: limit_of(scene, id),
         critical: critical(&courses.course, id),
-        with_cluster: again(&one_more_cluster(scene, id))?,
-        with_processes: again(&more_processes(scene, id))?,
+        with_cluster: again(one_more_cluster(scene, conditions, id))?,
+        with_processes: again(more_processes(scene, conditions, id))?,
     })
 }
 
@@ -240,31 +268,33 @@ fn perturbed(scene: &Scene, seed: u64) -> Takes {
     groups.map(|(key, time, spread)| (key, time.mul_f64(draw.log_normal(spread)))).collect()
 }
 
-fn one_more_cluster(scene: &Scene, id: TargetId) -> Scene {
-    let mut scene = scene.clone();
-    let largest = clusters_of(&scene, id).max_by_key(|cluster| cluster.slots());
-    if let Some(more) =
-        largest.map(|like| ClusterScene { name: "one more".to_owned(), ..like.clone() })
-    {
+fn one_more_cluster(scene: &Scene, conditions: &Conditions, id: TargetId) -> (Scene, Conditions) {
+    let (mut more, mut conditions) = (scene.clone(), conditions.clone());
+    let Some(target) = more.targets.get_mut(id.0 as usize) else { return (more, conditions) };
+    let own = scene.clusters().filter(|(id, _)| target.clusters.contains(id));
+    if let Some((like, largest)) = own.max_by_key(|(_, cluster)| cluster.slots()) {
         let new = ClusterId(u32::try_from(scene.clusters.len()).unwrap_or(u32::MAX));
-        scene.clusters.push(more);
-        if let Some(target) = scene.targets.get_mut(id.0 as usize) {
-            target.clusters.push(new);
+        target.clusters.push(new);
+        more.clusters.push(ClusterScene { name: "one more".to_owned(), ..largest.clone() });
+        if let Some(load) = conditions.loads.get(&like).copied() {
+            conditions.loads.insert(new, load);
         }
     }
-    scene
+    (more, conditions)
 }
 
-fn more_processes(scene: &Scene, id: TargetId) -> Scene {
-    let mut scene = scene.clone();
+/// With `processes: auto`, this is as if there was memory for more.
+fn more_processes(scene: &Scene, conditions: &Conditions, id: TargetId) -> (Scene, Conditions) {
+    let (mut scene, mut conditions) = (scene.clone(), conditions.clone());
     let ids = scene.targets.get(id.0 as usize).map(|t| t.clusters.clone()).unwrap_or_default();
     for id in ids {
         let cluster = scene.clusters.get_mut(id.0 as usize);
         if let Some(slots) = cluster.and_then(|cluster| cluster.workers.first_mut()) {
             *slots += MORE_PROCESSES;
         }
+        conditions.loads.entry(id).and_modify(|load| load.processes += MORE_PROCESSES);
     }
-    scene
+    (scene, conditions)
 }
 
 /// See [`TargetForecast::critical`].
@@ -291,6 +321,7 @@ mod tests {
     use multibeam_model::run::Concurrency;
 
     use super::*;
+    use crate::play::play;
     use crate::scene::TargetScene;
 
     fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scene {

@@ -26,4 +26,4 @@ pub use forecast::{
 pub use orders::{Next, Orders};
 pub use play::{Takes, play, record};
 pub use rest::rest;
-pub use scene::{ClusterScene, Costs, Scene, TargetScene};
+pub use scene::{ClusterScene, Conditions, Costs, Scene, TargetScene};

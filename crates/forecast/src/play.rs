@@ -13,7 +13,7 @@ use multibeam_sched::{Input, Order, Output, Scheduler};
 
 use crate::course::Course;
 use crate::process::Process;
-use crate::scene::Scene;
+use crate::scene::{Conditions, Scene};
 
 /// How long each group really takes, by target and group. A missing group takes as long as expected.
 pub type Takes = BTreeMap<(TargetId, GroupId), Duration>;
@@ -42,14 +42,35 @@ pub(crate) enum Event {
 /// Simulates a run. `None` if it would never end, which the scheduler's own limits should make impossible.
 #[must_use]
 pub fn play(scene: &Scene, takes: &Takes) -> Option<Course> {
-    Play::beginning(scene, takes).run()
+    Conditions::default().play(scene, takes)
+}
+
+impl Conditions {
+    /// [`play`] under these conditions.
+    #[must_use]
+    pub fn play(&self, scene: &Scene, takes: &Takes) -> Option<Course> {
+        Play::beginning(scene, self, takes).run()
+    }
+
+    /// The scheduler of a simulated run at each of these times, which ascend, until the run is over.
+    #[must_use]
+    pub fn replay(&self, scene: &Scene, takes: &Takes, times: &[Moment]) -> Vec<Scheduler> {
+        let mut play = Play::beginning(scene, self, takes);
+        let at = |moment: &Moment| {
+            while play.queue.first_key_value().is_some_and(|((at, _), _)| at <= moment) {
+                play.next()?;
+            }
+            (!play.sched.is_over()).then(|| play.sched.clone())
+        };
+        times.iter().map_while(at).collect()
+    }
 }
 
 /// Simulates a run, and returns all inputs of the scheduler with their times. A scheduler that gets the same
 /// inputs makes the same decisions.
 #[must_use]
 pub fn record(scene: &Scene, takes: &Takes) -> Option<Vec<(Moment, Input)>> {
-    let mut play = Play::beginning(scene, takes);
+    let mut play = Play::beginning(scene, &Conditions::default(), takes);
     play.recorded = Some(Vec::new());
     play.go()?;
     play.recorded
@@ -79,9 +100,9 @@ pub(crate) struct Play<'a> {
 
 impl<'a> Play<'a> {
     /// A run from its beginning.
-    fn beginning(scene: &'a Scene, takes: &'a Takes) -> Self {
+    fn beginning(scene: &'a Scene, conditions: &Conditions, takes: &'a Takes) -> Self {
         let mut play = Self::new(scene, takes, Scheduler::new(scene.shape(), None));
-        play.set_up();
+        play.set_up(conditions);
         play
     }
 
@@ -112,11 +133,18 @@ impl<'a> Play<'a> {
     }
 
     /// Adds all workers, and the plans of all targets.
-    fn set_up(&mut self) {
+    fn set_up(&mut self, conditions: &Conditions) {
+        for (target, hints) in &conditions.hints {
+            self.sched.set_hints(*target, hints.clone());
+        }
         for (cluster, it) in self.scene.clusters() {
             for (n, &slots) in it.workers.iter().enumerate() {
                 let worker = WorkerId(format!("{}-{n:04}", it.name));
                 self.workers.insert(worker.clone(), cluster);
+                if let Some(load) = conditions.loads.get(&cluster) {
+                    // This has no effect before the worker joins.
+                    self.sched.observe(self.now, worker.clone(), *load, &mut self.out);
+                }
                 let joined = Input::WorkerJoined { worker: worker.clone(), cluster, slots };
                 self.after(Duration::ZERO, Event::Tell(joined));
                 for (target, it) in self.scene.targets() {
@@ -170,16 +198,6 @@ impl<'a> Play<'a> {
             }
         }
         Some(())
-    }
-
-    /// The state of the scheduler at a moment before the end of the run.
-    #[cfg(test)]
-    pub(crate) fn scheduler_at(scene: &Scene, takes: &Takes, moment: Moment) -> Scheduler {
-        let mut play = Play::beginning(scene, takes);
-        while play.queue.first_key_value().is_some_and(|((at, _), _)| *at <= moment) {
-            play.next().expect("the run is not over");
-        }
-        play.sched
     }
 
     pub(crate) fn after(&mut self, time: Duration, event: Event) {

@@ -27,7 +27,7 @@ pub fn rest(
     if scheduler.is_over() || scheduler.is_cancelled() {
         return None;
     }
-    let takes = at_pace(scheduler, scene);
+    let takes = at_pace(scheduler, scene, now);
     let mut steady = scheduler.clone();
     // The simulation uses the measured pace, so the scheduler must not adapt to it again.
     steady.freeze_concurrency();
@@ -44,10 +44,10 @@ pub fn rest(
 }
 
 /// How long the groups take at the pace measured so far.
-fn at_pace(scheduler: &Scheduler, scene: &Scene) -> Takes {
+fn at_pace(scheduler: &Scheduler, scene: &Scene, now: Moment) -> Takes {
     let groups = scene.targets().flat_map(|(id, target)| {
-        let pace = scheduler.pace(id);
-        target.plan.groups.iter().map(move |group| ((id, group.id), group.expected.mul_f64(pace)))
+        let paces = scheduler.paces(id, now);
+        target.plan.groups.iter().map(move |group| ((id, group.id), paces.of(group.expected)))
     });
     groups.collect()
 }
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
     use crate::draw::Draw;
     use crate::play::play;
-    use crate::scene::{ClusterScene, Costs, TargetScene};
+    use crate::scene::{ClusterScene, Conditions, Costs, TargetScene};
 
     const TARGET: TargetId = TargetId(0);
 
@@ -162,7 +162,7 @@ mod tests {
         let moments = (0..20).map(|twentieth| end * twentieth / 20);
         let said = moments.map(|at| {
             let now = Moment::default() + at;
-            let scheduler = Play::scheduler_at(scene, takes, now);
+            let scheduler = Conditions::default().replay(scene, takes, &[now]).remove(0);
             let left = rest(&scheduler, scene, now).expect("it is under way")[&TARGET];
             (left.as_secs_f64(), (end - at).as_secs_f64())
         });

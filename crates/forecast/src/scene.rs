@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_model::load::Load;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{ClusterId, GroupId, TargetId};
-use multibeam_sched::{RunShape, TargetShape};
+use multibeam_sched::{Hints, RunShape, TargetShape};
 
 /// A run that has not begun.
 #[derive(Clone, Debug)]
@@ -20,6 +21,15 @@ pub struct Scene {
     /// How much runs on a cluster at once. The adaptive limit has no effect, because no simulated cluster
     /// gets overloaded.
     pub concurrency: Concurrency,
+}
+
+/// What is known of a run besides its [`Scene`]. By default nothing is.
+#[derive(Clone, Debug, Default)]
+pub struct Conditions {
+    /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
+    pub loads: BTreeMap<ClusterId, Load>,
+    /// More about the groups of each target.
+    pub hints: BTreeMap<TargetId, Hints>,
 }
 
 /// One target of a [`Scene`].

@@ -6,6 +6,7 @@
 
 mod checks;
 mod hook;
+pub mod load;
 mod look;
 pub(crate) mod node;
 mod pod;

@@ -14,6 +14,7 @@ pub mod incident;
 pub mod inventory;
 pub mod lesson;
 pub mod link;
+pub mod load;
 pub mod markdown;
 pub mod outcome;
 pub mod plan;

@@ -187,7 +187,7 @@ pub struct ClusterSpec {
     pub context: Option<String>,
     /// How many workers an embedded run starts for it.
     pub workers: u32,
-    /// How many suite processes each worker offers.
+    /// How many suite processes each worker offers, or [`AUTO`](crate::load::AUTO).
     pub processes: u32,
 }
 

@@ -9,6 +9,7 @@ suite:
   binary: suites/v${matrix.kubernetes}/e2e.test
   args: [--provider=skeleton, --kubectl-path=./kubectl]   # beside the binary
   focus: ['\[Conformance\]']
+defaults: {processes: auto}
 targets:
   - name: v${matrix.kubernetes}
     matrix:

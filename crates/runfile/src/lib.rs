@@ -35,7 +35,7 @@ pub use multibeam_document::{Code, Diagnostic, Diagnostics, Place, Severity, Sty
 pub use name::{MAX_PLAIN_NAME, MAX_TARGET_NAME, is_target_name};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{
-    Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, MAX_PROCESSES, MAX_WORKERS,
+    AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, MAX_PROCESSES, MAX_WORKERS,
 };
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};
 pub use settings::coverage::{CLUSTER_NAME, Coverage};

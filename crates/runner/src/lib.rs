@@ -69,7 +69,8 @@ pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
 pub use report_dir::ReportDir;
 pub use run::{
-    Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, run_as_guard, watch,
+    Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, look_at_auto,
+    run_as_guard, watch,
 };
 pub use run_file::clusters::Clusters;
 pub use suites::selection::Selection;

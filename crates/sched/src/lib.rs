@@ -27,7 +27,8 @@
 //! | The parallel groups of a target are in one pool, open to all its clusters, by priority and then longest first. A busy process has one queued only if that delays nothing. | `policy::assignment` |
 //! | All clusters of a target finish at about the same time. | `policy::horizon` |
 //! | A queued group is taken back if another process can begin it earlier. | `policy::take_back` |
-//! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency` |
+//! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency`, `policy::limit` |
+//! | With `processes: auto`, processes start when they are needed, and end when they are not. | `policy::demand` |
 //! | Serial groups are divided when a process 1 starts: evenly, unless long parallel groups need the time. | `policy::division` |
 //! | If clusters run out of work while one has much of its serial share left, that is divided again. | `policy::recall` |
 //! | Targets that share a cluster take turns, so that serial groups have the whole cluster to themselves. | `steps::openings` |
@@ -37,6 +38,7 @@
 //! | A new coordinator adopts what still runs. | `steps::takeover` |
 //! | In large runs, routine news does not lead to a full pass. | `steps::passes` |
 
+mod hints;
 mod messages;
 mod policy;
 mod state;
@@ -46,10 +48,14 @@ mod view;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_model::load::Load;
 use multibeam_model::run::Limits;
-use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
+use multibeam_model::{ClusterId, GroupId, Moment, TargetId, WorkerId};
 
+pub use hints::Hints;
 pub use messages::{Input, Order, Output};
+pub use policy::limit::Bounds;
+pub use state::pace::Paces;
 pub use state::recovered::{
     Recovered, RecoveredGroup, RecoveredSession, RecoveredTarget, Takeover,
 };
@@ -101,6 +107,19 @@ impl Scheduler {
         if let Some(target) = self.run.targets.get_mut(&target).filter(|it| !it.prepared) {
             target.turns = state::turns::Turns::new(turns);
         }
+    }
+
+    /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].
+    pub fn set_hints(&mut self, target: TargetId, hints: Hints) {
+        if let Some(target) = self.run.targets.get_mut(&target).filter(|it| !it.prepared) {
+            target.hints = hints;
+        }
+    }
+
+    /// Takes a reading of a worker with `processes: auto`, and appends what is to be done. It replaces the worker's
+    /// slots, and from now on its cluster gets as many groups as it can bear.
+    pub fn observe(&mut self, now: Moment, worker: WorkerId, load: Load, out: &mut Vec<Output>) {
+        self.run.observe(now, worker, load, out);
     }
 
     /// Says how many slots a cluster has once all its workers have joined. Suites are told of this many

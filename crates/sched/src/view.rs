@@ -1,10 +1,12 @@
 //! What the scheduler knows of its processes, for forecasts: they play the rest of a run from here.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
 
 use crate::Scheduler;
+use crate::state::pace::Paces;
 use crate::state::process::{Process, Running};
 use crate::state::session::{BeforeSuite, Session};
 
@@ -50,12 +52,22 @@ impl Scheduler {
         if self.run.lacks_plans() || all().any(|(_, process)| process.awaits_inventory()) {
             return None;
         }
-        Some(all().map(|(session, process)| self.view(session, process, now)).collect())
+        let mut paces = BTreeMap::new();
+        let views = all().map(|(session, process)| {
+            let paces =
+                paces.entry(session.target).or_insert_with(|| self.paces(session.target, now));
+            Self::view(session, process, paces, now)
+        });
+        Some(views.collect())
     }
 
-    fn view(&self, session: &Session, process: &Process, now: Moment) -> ProcessView {
-        let pace = self.pace(session.target);
-        let left = |it: &Running| self.run.remaining_at(it, now).mul_f64(pace);
+    fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
+        // One that is late needs as long again as it is late, but no longer than until it counts as hung.
+        let left = |it: &Running| {
+            let elapsed = now.since(it.since);
+            let until_hung = it.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
+            elapsed.abs_diff(paces.of(it.expected)).min(until_hung)
+        };
         ProcessView {
             process: process.id,
             worker: process.worker.clone(),
@@ -84,14 +96,28 @@ impl Scheduler {
         self.run.pace(target)
     }
 
+    /// The same by the length of groups, as of a moment.
+    #[must_use]
+    pub fn paces(&self, target: TargetId, now: Moment) -> Paces {
+        let Some(state) = self.run.target(target) else { return Paces::default() };
+        // Those that end early are the first to end, so those that run count as well: as on time. Of one that is late,
+        // it is not known yet whether it hangs.
+        let mut lengths = state.lengths.clone();
+        for running in self.run.processes_of(target).flat_map(|(_, process)| process.running()) {
+            if now.since(running.since) <= running.expected {
+                lengths.add_group(running.expected, running.expected);
+            }
+        }
+        lengths.paces()
+    }
+
     /// The targets whose plan has not come.
     pub fn unprepared(&self) -> impl Iterator<Item = TargetId> {
         let open = self.run.targets.iter().filter(|(_, target)| target.ended.is_none());
         open.filter(|(_, target)| !target.prepared).map(|(id, _)| *id)
     }
 
-    /// From now on as many processes of each cluster get groups as now, even if
-    /// [`Concurrency::adaptive`](multibeam_model::run::Concurrency::adaptive) is set.
+    /// From now on the limit of each cluster stays as it is.
     pub fn freeze_concurrency(&mut self) {
         self.run.fixed_concurrency = true;
     }

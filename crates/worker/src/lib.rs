@@ -9,6 +9,7 @@ pub mod agent;
 pub mod discover;
 pub mod driver;
 pub mod guard;
+pub mod host_load;
 mod memory;
 pub mod metrics;
 pub mod retention;

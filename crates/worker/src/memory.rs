@@ -6,6 +6,7 @@
 //! suite process that uses the most. Then only one attempt is lost, and is made again. Elsewhere the kernel
 //! kills a single process. It chooses a suite process because of its `oom_score_adj` (see the guard).
 
+mod available;
 mod cgroup;
 mod usage;
 
@@ -76,6 +77,12 @@ impl MemoryWatch {
         processes.all.insert(number, (pid, sender));
         drop(processes);
         Watched { watch: self.clone(), number, verdict }
+    }
+
+    /// The bytes that each suite process uses, and those that this program could use besides.
+    pub(crate) fn used_and_available(&self) -> (Vec<u64>, Option<u64>) {
+        let pids: Vec<i32> = self.processes().all.values().map(|(pid, _)| *pid).collect();
+        (usage::of_trees(pids.into_iter()), available::below(Path::new("/")))
     }
 
     /// Kills processes that would use up the memory, until this is dropped.

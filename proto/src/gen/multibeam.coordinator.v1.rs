@@ -43,6 +43,9 @@ pub struct WorkerMessage {
     /// The highest number received from the other side: it need not send that and earlier ones again.
     #[prost(uint64, tag = "15")]
     pub acknowledged: u64,
+    /// From workers that choose their number of processes: with a hello, a heartbeat, or a prepared target.
+    #[prost(message, optional, tag = "13")]
+    pub load: ::core::option::Option<Load>,
     #[prost(oneof = "worker_message::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: ::core::option::Option<worker_message::Kind>,
 }
@@ -66,6 +69,37 @@ pub mod worker_message {
         #[prost(message, tag = "7")]
         Standing(super::Standing),
     }
+}
+/// What a worker has measured last. What it cannot measure is 0.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Load {
+    /// How many suite processes it has memory for. This replaces the slots of its hello.
+    #[prost(uint32, tag = "1")]
+    pub processes: u32,
+    #[prost(message, optional, tag = "2")]
+    pub room: ::core::option::Option<Room>,
+    /// How much later than at its best the API server answers, in milliseconds.
+    #[prost(uint32, tag = "3")]
+    pub api_delay_ms: u32,
+    /// How long the pods that are starting have been at it, in milliseconds.
+    #[prost(uint32, tag = "4")]
+    pub pod_wait_ms: u32,
+    /// How long work on its host takes, in percent of the processor time that it needs.
+    #[prost(uint32, tag = "5")]
+    pub host_slowdown: u32,
+}
+/// What the nodes that can run specs have free.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Room {
+    #[prost(uint32, tag = "1")]
+    pub nodes: u32,
+    #[prost(uint32, tag = "2")]
+    pub millicores: u32,
+    /// Bytes.
+    #[prost(uint64, tag = "3")]
+    pub memory: u64,
+    #[prost(uint32, tag = "4")]
+    pub pods: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Hello {

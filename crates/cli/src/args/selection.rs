@@ -89,9 +89,9 @@ pub struct SelectionArgs {
     #[arg(last = true, value_name = "ARGS")]
     pub args: Vec<String>,
 
-    /// Suite processes per cluster. Default: 4.
-    #[arg(long, value_name = "N",
-          value_parser = clap::value_parser!(u32).range(1..=256))]
+    /// Suite processes per cluster, or auto for as many as the cluster and this host can bear. Default: auto for
+    /// Kubernetes' suite, and 4 for others.
+    #[arg(long, value_name = "N", value_parser = processes::<256>)]
     pub processes: Option<u32>,
 
     /// Save these settings as a run file.
@@ -128,6 +128,15 @@ fn pair(text: &str) -> Result<(String, String), &'static str> {
 
 fn time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
+}
+
+/// Reads a number of processes up to `MOST`, or `auto`.
+pub(super) fn processes<const MOST: u32>(text: &str) -> Result<u32, String> {
+    match text.parse() {
+        Ok(number) if (1..=MOST).contains(&number) => Ok(number),
+        _ if text == "auto" => Ok(multibeam_model::load::AUTO),
+        _ => Err(format!("expected a number from 1 to {MOST}, or auto")),
+    }
 }
 
 impl From<&SelectionArgs> for Selection {

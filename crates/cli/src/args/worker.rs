@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::location::TlsArgs;
+use super::selection::processes;
 
 /// `multibeam worker`
 #[derive(Args, Debug)]
@@ -21,8 +22,9 @@ pub struct WorkerArgs {
     /// Suite binary on this host. Default: the path in the run file.
     #[arg(long, value_name = "FILE")]
     pub suite: Option<PathBuf>,
-    /// Number of suite processes that can run at the same time.
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1024))]
+    /// Number of suite processes that can run at the same time, or auto for as many as the cluster and this
+    /// host can bear.
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = processes::<1024>)]
     pub processes: u32,
     /// Directory for the output of suite processes. Default: worker-NAME.
     #[arg(long, value_name = "DIR")]

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_coordinator::plan::{scene, target_plan, target_spread};
-use multibeam_forecast::forecast;
+use multibeam_coordinator::plan::{scene, target_hints, target_plan, target_spread};
+use multibeam_forecast::Conditions;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
+use multibeam_model::TargetId;
+use multibeam_model::load::Load;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::files::write_file;
 use multibeam_runner::history::recall;
+use multibeam_runner::look_at_auto;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::origin::Origin;
 use multibeam_runner::suites::discovery::{SEED, catalogs};
@@ -53,7 +56,13 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         let plan = target_plan(target, catalog, durations, &run.limits);
         (plan, target_spread(catalog, durations))
     });
-    let forecast = forecast(&scene).or_fail(Exit::INPUT)?;
+    let loads =
+        block_on(look_at_auto(run, Load::ASSUMED.room, &notices)).or_fail(Exit::ENVIRONMENT)?;
+    let hints = catalogs.iter().map(|(index, catalog)| {
+        (TargetId(*index as u32), target_hints(catalog, &durations[index]))
+    });
+    let forecast =
+        Conditions { loads, hints: hints.collect() }.forecast(&scene).or_fail(Exit::INPUT)?;
     let planned = PlanView {
         run,
         scene: &scene,

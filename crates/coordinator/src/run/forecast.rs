@@ -7,20 +7,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Scene, planned, planned_course, planned_groups, rest};
+use multibeam_forecast::{Bar, Conditions, Scene, planned_groups, rest};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
+use multibeam_model::load::Load;
 use multibeam_model::plan::{Planned, TargetPlan};
 use multibeam_model::timeline::{PlannedSpan, Timeline};
-use multibeam_model::{Moment, TargetId};
+use multibeam_model::{ClusterId, Moment, TargetId};
 use multibeam_rt::leisure::Leisure;
 use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
 use super::events::specs_of;
 use crate::committer::Effect;
-use crate::plan::target_spread;
+use crate::plan::{target_hints, target_spread};
 
 /// How often the rest of a run is forecast.
 const EVERY: Duration = Duration::from_secs(5);
@@ -36,9 +37,9 @@ const MANY: usize = 50_000;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// When each group should run. This is one simulation, so that short runs have it too.
-    Course(Arc<Scene>),
+    Course(Arc<Scene>, Conditions),
     /// How long the whole run should take, with a range. This is many simulations.
-    Plan(Arc<Scene>),
+    Plan(Arc<Scene>, Conditions),
     /// For the rest of the run.
     Rest {
         /// Its current state.
@@ -65,6 +66,7 @@ pub(crate) enum Forecast {
 #[derive(Debug)]
 pub(super) struct Forecasts {
     scene: Arc<Scene>,
+    conditions: Conditions,
     /// The next of the forecasts that are made once, for the run from its beginning.
     once: Option<Once>,
     /// When each group should run.
@@ -88,8 +90,8 @@ impl Request {
     /// How much CPU time it leaves to the work that people and workers wait for.
     pub(crate) fn leisure(&self) -> Leisure {
         let groups = match self {
-            Self::Plan(scene) => planned_groups(scene),
-            Self::Course(scene) | Self::Rest { scene, .. } => scene.groups(),
+            Self::Plan(scene, _) => planned_groups(scene),
+            Self::Course(scene, _) | Self::Rest { scene, .. } => scene.groups(),
         };
         match groups {
             0..MANY => Leisure::SmallShare,
@@ -100,10 +102,12 @@ impl Request {
     /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
     pub(crate) fn play(self) -> Forecast {
         match self {
-            Self::Course(scene) => {
-                Forecast::Course(planned_course(&scene).unwrap_or_default().bars)
+            Self::Course(scene, conditions) => {
+                Forecast::Course(conditions.planned_course(&scene).unwrap_or_default().bars)
             }
-            Self::Plan(scene) => Forecast::Plan(planned(&scene).unwrap_or_default()),
+            Self::Plan(scene, conditions) => {
+                Forecast::Plan(conditions.planned(&scene).unwrap_or_default())
+            }
             Self::Rest { scheduler, scene, now } => {
                 Forecast::Rest(rest(&scheduler, &scene, now).unwrap_or_default())
             }
@@ -116,10 +120,10 @@ impl Request {
 impl Forecasts {
     /// For a run whose targets have no plan yet. If an earlier coordinator began the run, there is no first forecast:
     /// only a part of the run is left.
-    pub(super) fn new(scene: Scene, recovered: bool) -> Self {
+    pub(super) fn new(scene: Scene, conditions: Conditions, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
         let once = (!recovered).then_some(Once::Course);
-        Self { scene, once, bars: Vec::new(), under_way: false, next, changed: false }
+        Self { scene, conditions, once, bars: Vec::new(), under_way: false, next, changed: false }
     }
 
     /// Takes the next of the forecasts that are made once.
@@ -128,10 +132,16 @@ impl Forecasts {
         Some(match self.once.take()? {
             Once::Course => {
                 self.once = Some(Once::Plan);
-                Request::Course(scene)
+                Request::Course(scene, self.conditions.clone())
             }
-            Once::Plan => Request::Plan(scene),
+            Once::Plan => Request::Plan(scene, self.conditions.clone()),
         })
+    }
+
+    /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
+    pub(super) fn measured(&mut self, cluster: ClusterId, load: Load) {
+        let Load { processes, room, .. } = load;
+        self.conditions.loads.insert(cluster, Load { processes, room, ..Load::default() });
     }
 
     /// Adds the plan of a target.
@@ -154,8 +164,11 @@ impl Forecasts {
 impl ActiveRun {
     /// Takes the plan of a target into account.
     pub(super) fn expect_target(&mut self, catalog: &Catalog, plan: &TargetPlan) {
-        let spread = target_spread(catalog, self.expected.in_target(plan.target));
-        self.forecasts.prepared(plan, spread);
+        let durations = self.expected.in_target(plan.target);
+        self.forecasts.prepared(plan, target_spread(catalog, durations));
+        let hints = target_hints(catalog, durations);
+        self.scheduler.set_hints(plan.target, hints.clone());
+        self.forecasts.conditions.hints.insert(plan.target, hints);
     }
 
     /// The first forecast, and when things went wrong.
@@ -234,9 +247,9 @@ impl ActiveRun {
 #[cfg(test)]
 mod tests {
     use multibeam_forecast::{ClusterScene, Costs, TargetScene};
+    use multibeam_model::GroupId;
     use multibeam_model::plan::GroupPlan;
     use multibeam_model::run::Concurrency;
-    use multibeam_model::{ClusterId, GroupId};
 
     use super::*;
 
@@ -260,19 +273,22 @@ mod tests {
 
     #[test]
     fn the_timeline_does_not_wait_for_the_range() {
-        let mut forecasts = Forecasts::new(scene_of(3), false);
+        let mut forecasts = Forecasts::new(scene_of(3), Conditions::default(), false);
         let made: Vec<_> =
             std::iter::from_fn(|| forecasts.next_once()).map(Request::play).collect();
         let [Forecast::Course(bars), Forecast::Plan(targets)] = &made[..] else {
             panic!("{made:?}")
         };
         assert_eq!((bars.len(), targets.len()), (3, 1));
-        assert!(Forecasts::new(scene_of(3), true).next_once().is_none(), "only a part is left");
+        assert!(
+            Forecasts::new(scene_of(3), Conditions::default(), true).next_once().is_none(),
+            "only a part is left"
+        );
     }
 
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
-        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)));
+        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Conditions::default());
         assert_eq!(plan_of(446).leisure(), Leisure::SmallShare);
         assert_eq!(plan_of(7_000).leisure(), Leisure::Leftovers);
     }

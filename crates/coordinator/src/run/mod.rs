@@ -46,7 +46,7 @@ use unconfirmed::Unconfirmed;
 use crate::committer::{Effect, Effects};
 use crate::expected::Expected;
 use crate::messages::{SentCatalog, Watched};
-use crate::plan::scene;
+use crate::plan::{conditions, scene};
 
 pub(crate) use forecast::Forecast;
 
@@ -180,7 +180,8 @@ impl ActiveRun {
         } = begin;
         let warning = expected.warning.clone();
         let unknown = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
-        let forecasts = Forecasts::new(scene(&spec, unknown), recovered.is_some());
+        let forecasts =
+            Forecasts::new(scene(&spec, unknown), conditions(&spec), recovered.is_some());
         let shape = RunShape {
             targets: spec
                 .targets

@@ -6,6 +6,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{What, Work};
 use multibeam_model::link::{ClusterIdentity, CoordinatorMessage, Prepare, PrepareError, Prepared};
+use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{ClusterId, Moment, TargetId, Timestamp, WorkerId};
@@ -15,6 +16,9 @@ use super::suite::Found;
 use crate::clock::wall;
 use crate::committer::Effect;
 use crate::messages::SentCatalog;
+
+/// About how many processes `auto` keeps busy, for the first estimate.
+const AUTO_PROCESSES: u32 = 20;
 
 impl ActiveRun {
     /// Asks a worker to discover the targets that its cluster serves.
@@ -243,7 +247,10 @@ impl ActiveRun {
         let clusters = &self.spec.targets[target.0 as usize].clusters;
         let slots = clusters.iter().map(|cluster| {
             let cluster = &self.spec.clusters[*cluster as usize];
-            cluster.workers.saturating_mul(cluster.processes)
+            match cluster.processes {
+                AUTO => AUTO_PROCESSES,
+                processes => cluster.workers.saturating_mul(processes),
+            }
         });
         let slots = slots.fold(0u32, u32::saturating_add);
         let longest = plan.groups.iter().map(|group| group.expected).max().unwrap_or_default();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use multibeam_model::event::What;
 use multibeam_model::link::Hello;
+use multibeam_model::load::Load;
 use multibeam_model::status::waiting_for;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 use multibeam_sched::Input;
@@ -31,6 +32,15 @@ impl ActiveRun {
             Input::WorkerJoined { worker: hello.worker.clone(), cluster, slots: hello.slots };
         self.schedule(joined, now);
         self.ask_to_prepare(&hello.worker, cluster);
+    }
+
+    /// A worker with `processes: auto` has sent a reading.
+    pub(crate) fn measured(&mut self, worker: &WorkerId, load: Load, now: Moment) {
+        let Some(cluster) = self.workers.get(worker).copied() else { return };
+        self.forecasts.measured(cluster, load);
+        let mut out = Vec::new();
+        self.scheduler.observe(now, worker.clone(), load, &mut out);
+        out.into_iter().for_each(|output| self.perform(output));
     }
 
     /// Warns of clusters without a worker. A run may have to wait for them for a long time.

@@ -12,7 +12,9 @@ use super::scope::Writer;
 use crate::bounds::MAX_CLUSTERS;
 use crate::mention::Mentioned;
 use crate::name::{PLAIN_RULE, is_plain};
-use crate::settings::cluster::{Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, RawCluster};
+use crate::settings::cluster::{
+    AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, RawCluster,
+};
 use crate::settings::run::RawRun;
 use crate::settings::target::RawTarget;
 use crate::template::{Row, Template};
@@ -202,6 +204,10 @@ impl Bindings {
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |number: u32, one| multibeam_text::count(number as usize, one);
-        write!(f, "{} with {}", count(self.workers, "worker"), count(self.processes, "process"))
+        let processes = match self.processes {
+            AUTO_PROCESSES => "processes: auto".to_owned(),
+            number => count(number, "process"),
+        };
+        write!(f, "{} with {processes}", count(self.workers, "worker"))
     }
 }

@@ -1,7 +1,7 @@
 //! `clusters`: the clusters that a target runs on.
 
 use multibeam_document::diagnostic::Sink;
-use multibeam_document::table::{Object, Ty, optional, required};
+use multibeam_document::table::{AUTO, Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +13,9 @@ use crate::template::{Scope, Template};
 /// 1.4 GB of memory, about 340 MB each.
 pub const DEFAULT_PROCESSES: u32 = 4;
 
+/// Stands for `processes: auto`.
+pub const AUTO_PROCESSES: u32 = 0;
+
 /// Most processes of one worker. So many copies of `e2e.test` need more than 64 GB of memory.
 pub const MAX_PROCESSES: u32 = 256;
 
@@ -22,7 +25,7 @@ pub const DEFAULT_WORKERS: u32 = 1;
 /// Most workers that `multibeam run` itself can start for one cluster.
 pub const MAX_WORKERS: u32 = 64;
 
-pub(crate) const PROCESSES: Ty = Ty::Int { min: 1, max: MAX_PROCESSES as i64 };
+pub(crate) const PROCESSES: Ty = Ty::IntOrAuto { min: 1, max: MAX_PROCESSES as i64 };
 pub(crate) const WORKERS: Ty = Ty::Int { min: 1, max: MAX_WORKERS as i64 };
 
 pub(crate) static CLUSTER: Object = Object {
@@ -45,7 +48,11 @@ pub(crate) static CLUSTER: Object = Object {
             Ty::Int { min: 1, max: MAX_CLUSTERS as i64 },
             "How many clusters this entry stands for. Their names must contain ${cluster.index}, which counts them from 1. Default 1.",
         ),
-        optional("processes", PROCESSES, "Suite processes per worker. Default: the target's."),
+        optional(
+            "processes",
+            PROCESSES,
+            "Suite processes per worker, or auto. Default: the target's.",
+        ),
         optional("workers", WORKERS, "Workers that this machine starts. Default: the target's."),
     ],
     extra: None,
@@ -64,7 +71,7 @@ pub struct Cluster {
     pub context: Option<String>,
     /// Workers that `multibeam run` itself starts.
     pub workers: u32,
-    /// Suite processes per worker.
+    /// Suite processes per worker, or [`AUTO_PROCESSES`].
     pub processes: u32,
 }
 
@@ -90,6 +97,12 @@ impl RawCluster {
     }
 }
 
+/// Reads the `processes` of a mapping.
+pub(crate) fn processes(node: &Node) -> Option<u32> {
+    let is_auto = node.get("processes")?.string() == Some(AUTO);
+    if is_auto { Some(AUTO_PROCESSES) } else { number(node, "processes") }
+}
+
 /// Reads one entry of `clusters`.
 pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawCluster {
     RawCluster {
@@ -97,7 +110,7 @@ pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawCluster {
         kubeconfig: text(node, "kubeconfig", Scope::Cluster, sink),
         context: text(node, "context", Scope::Cluster, sink),
         count: number(node, "count").unwrap_or(1).clamp(1, MAX_CLUSTERS as u32),
-        processes: number(node, "processes"),
+        processes: processes(node),
         workers: number(node, "workers"),
         names_kubeconfig: node.get("kubeconfig").is_some(),
     }

@@ -6,7 +6,7 @@ use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Span, Spanned};
 use serde::{Deserialize, Serialize};
 
-use super::cluster::{PROCESSES, WORKERS};
+use super::cluster::{PROCESSES, WORKERS, processes};
 use super::concurrency::{self, CONCURRENCY, Concurrency};
 use super::coverage::{COVERAGE, Coverage};
 use super::images::{self, IMAGES, Images};
@@ -39,7 +39,11 @@ static DEFAULTS: Object = Object {
     name: "defaults",
     doc: "Values for targets that do not set their own.",
     fields: &[
-        optional("processes", PROCESSES, "Suite processes per worker. Default 4."),
+        optional(
+            "processes",
+            PROCESSES,
+            "Suite processes per worker, or auto for as many as the cluster and the host can bear. Default 4.",
+        ),
         optional(
             "workers",
             WORKERS,
@@ -226,7 +230,7 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         targets: Vec::new(),
     };
     if let Some(defaults) = node.get("defaults") {
-        raw.processes = number(defaults, "processes");
+        raw.processes = processes(defaults);
         raw.workers = number(defaults, "workers");
         raw.labels = pairs(defaults, "labels", sink);
     }

@@ -51,7 +51,7 @@ pub(crate) static TARGET: Object = Object {
         optional(
             "processes",
             PROCESSES,
-            "Suite processes per worker. Default: the value in defaults.",
+            "Suite processes per worker, or auto. Default: the value in defaults.",
         ),
         optional(
             "workers",
@@ -109,7 +109,7 @@ pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawTarget {
         labels: pairs(node, "labels", sink),
         matrix: matrix::read(node, sink),
         suite: suite::read(node, sink),
-        processes: number(node, "processes"),
+        processes: cluster::processes(node),
         workers: number(node, "workers"),
         clusters: clusters.iter().map(|node| cluster::read(node, sink)).collect(),
         mentions: mentions(node),

@@ -115,7 +115,7 @@ fn a_matrix_gives_all_combinations_except_the_excluded_ones() {
     assert_eq!(first.clusters.len(), 2);
     assert_eq!(first.clusters[1].name, "v1.35-cilium-iptables-2");
     assert_eq!(first.clusters[1].context.as_deref(), Some("iptables-2"));
-    assert_eq!(first.clusters[1].processes, 8);
+    assert_eq!(first.clusters[1].processes, multibeam_runfile::AUTO_PROCESSES);
     assert_eq!(run.targets.last().unwrap().matrix["cni"], "flannel");
 }
 

@@ -15,6 +15,7 @@ use multibeam_results::RunJson;
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
+use super::auto::look_at_auto;
 use super::certifiable::{note_gaps, note_uncertified};
 use crate::error::Error;
 use crate::notice::{Notice, Notices};
@@ -41,6 +42,7 @@ pub(super) async fn for_this_process(
     }
     fit_into_pods(spec)?;
     look_at_clusters(spec, notices).await;
+    look_at_auto(spec, None, notices).await;
     let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
     if spec.pods.is_some() {
         // This host needs no suite. The coordinator compares those of the pods.

@@ -1,6 +1,7 @@
 //! Running a suite. `steps.rs` has the way of a run from top to bottom.
 
 mod adapt;
+mod auto;
 mod certifiable;
 mod checks;
 mod control;
@@ -12,6 +13,7 @@ mod outcome;
 mod steps;
 mod submit;
 
+pub use auto::look_at_auto;
 pub use control::Control;
 pub use describe::{InCluster, Run};
 pub use follow::watch;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use multibeam_runfile::{MAX_PLAIN_NAME, Mode, is_target_name};
+use multibeam_runfile::{AUTO_PROCESSES, MAX_PLAIN_NAME, Mode, is_target_name};
 
 /// What the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -98,8 +98,10 @@ impl Described {
         out.extend(name.iter().map(|name| format!("name: {}\n", scalar(name))));
         out.extend(seed.map(|seed| format!("seed: {seed}\n")));
         out.extend(fail_fast.then_some("failFast: true\n"));
-        if let Some(processes) = self.processes {
-            let _ = writeln!(out, "defaults: {{processes: {processes}}}");
+        match self.processes {
+            Some(AUTO_PROCESSES) => out += "defaults: {processes: auto}\n",
+            Some(processes) => _ = writeln!(out, "defaults: {{processes: {processes}}}"),
+            None => {}
         }
         let (focus, skip) = match self.mode {
             Some(mode) => (mode.focus(), mode.skip()),

@@ -279,7 +279,10 @@ fn arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
     vec![
         "worker".to_owned(),
         format!("--cluster={}", cluster.name),
-        format!("--processes={}", cluster.processes),
+        match cluster.processes {
+            multibeam_model::load::AUTO => "--processes=auto".to_owned(),
+            processes => format!("--processes={processes}"),
+        },
         format!("--suite={}", settings.suite),
         format!("--data={DIRECTORY}/data"),
         format!("--service-account={CREDENTIALS}"),

@@ -8,7 +8,7 @@ use futures::future::join_all;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_images::{SuiteSource, release_of};
 use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
-use multibeam_runfile::Mode;
+use multibeam_runfile::{AUTO_PROCESSES, Mode};
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
@@ -58,7 +58,7 @@ pub struct Selection {
     /// Arguments of the suite, as people give them to `e2e.test`. Those that stand for a setting above, for a cluster,
     /// or for the report directory are understood. Relative paths of files begin at the working directory.
     pub args: Vec<String>,
-    /// Suite processes per cluster.
+    /// Suite processes per cluster, or [`AUTO_PROCESSES`]. That is the default for Kubernetes' suite, and 4 for others.
     pub processes: Option<u32>,
     /// Where to save these settings as a run file.
     pub save: Option<PathBuf>,
@@ -158,7 +158,7 @@ async fn describe(
         focus,
         skip: args.skip.clone(),
         settings: settings.clone(),
-        processes: args.processes,
+        processes: args.processes.or((!foreign).then_some(AUTO_PROCESSES)),
         clusters,
     };
     for (target, clusters) in described.targets() {

@@ -2,6 +2,9 @@
 //!
 //! An idle process gets the longest group with which its cluster keeps within the horizon of the target, or
 //! the longest of all if no other cluster could finish it earlier. The suite's priorities come before that.
+//! A group whose duration is a guess may be long. It comes before all that take less than half of the time that is left.
+//! With `processes: auto`, groups that work overtake fairly short ones that wait while the cluster has little to do.
+//! Otherwise all the load would come at the end.
 //!
 //! A busy process has a group queued (*prefetched*), so that it need not wait for a commit between two
 //! groups, but only when
@@ -25,6 +28,9 @@ use super::horizon::Horizon;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
+
+/// How many groups are looked at to find one that works.
+const LOOKED_AT: usize = 256;
 
 /// What to do with a group that has to run alone.
 pub(crate) enum Alone {
@@ -57,6 +63,22 @@ impl Run {
         };
         let suits = |group: &GroupId| self.suits(session, process, &usage, *group);
         let group = target.waiting_up_to(longest).find(suits)?;
+        let expected = self.group(session.target, group)?.plan.expected;
+        let left = horizon.longest_group(session.id, load);
+        let is_short = expected < left / 2;
+        let group = match usage.is_light() && expected < left / 4 {
+            true => {
+                let mut shorter = target.waiting_up_to(expected).take(LOOKED_AT);
+                shorter.find(|it| target.hints.weight(*it) >= 1.0 && suits(it)).unwrap_or(group)
+            }
+            false => group,
+        };
+        let mut guessed = target.guessed.iter().filter(|(time, _)| is_short && time.0 <= longest);
+        let group = match guessed.find(|(_, group)| suits(group)) {
+            // It would wait behind what runs, and nothing else may overtake it.
+            Some((_, guessed)) if is_busy && *guessed != group => return None,
+            found => found.map_or(group, |(_, guessed)| *guessed),
+        };
         let group = target.turns.before(group, longest, suits).unwrap_or(group);
         // If the longest is too long to be queued, no other one is: a shorter one would overtake it, and long
         // groups are to begin early.
@@ -79,6 +101,7 @@ impl Run {
             && !session.is_lost()
             && !session.left_pool
             && !worker.is_exclusive()
+            && !self.is_too_many(session, process)
             && self.serves(session.target, session.cluster);
         is_open.then(|| self.usage(session)).filter(|usage| usage.admits_to(process))
     }
@@ -131,6 +154,9 @@ impl Run {
             return false;
         }
         let reserved = self.workers.get(&process.worker).and_then(|worker| worker.reserved);
+        if reserved.is_none() && self.is_spare(session, process) {
+            return false;
+        }
         let may_come = |group: GroupId| {
             let is_mine = reserved == Some((target, group));
             self.can_ever_run(session, process, group)

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::event::Phase;
 use multibeam_model::link::StartProcess;
+use multibeam_model::load::MOST_PROCESSES;
 use multibeam_model::{ClusterId, GroupId, ProcessNumber, SessionId, TargetId, WorkerId};
 
 use crate::state::cluster::Worker;
@@ -32,7 +33,7 @@ impl Run {
             return None;
         }
         let worker = self.worker_with_room(session.target, session.cluster)?;
-        if self.unclaimed(session.target, session.cluster) == 0 {
+        if self.demand(session) == Some(0) || self.unclaimed(session.target, session.cluster) == 0 {
             return None;
         }
         let is_reusable = |(number, entry): (&ProcessNumber, &Number)| {
@@ -54,8 +55,11 @@ impl Run {
         let Some((target, cluster)) = self.target(target).zip(self.clusters.get(&id)) else {
             return 0;
         };
-        let workers = cluster.workers.iter().filter_map(|id| self.workers.get(id));
-        let slots = workers.map(|worker| worker.slots).fold(0, u32::saturating_add);
+        let slots = cluster.workers.iter().filter_map(|id| match self.loads.contains_key(id) {
+            true => Some(MOST_PROCESSES),
+            false => Some(self.workers.get(id)?.slots),
+        });
+        let slots = slots.fold(0, u32::saturating_add);
         let groups = u32::try_from(target.groups.len() - target.serial.len()).unwrap_or(u32::MAX);
         let allowed = self.limits.concurrency.per_cluster.unwrap_or(u32::MAX);
         slots.max(cluster.expected_slots).min(groups).min(allowed)

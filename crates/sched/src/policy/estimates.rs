@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use multibeam_model::{Moment, TargetId};
+use multibeam_model::TargetId;
 
 use crate::state::process::{Process, Running};
 use crate::state::run::Run;
@@ -28,12 +28,7 @@ impl Run {
     /// How long an attempt should still take. One that is late is assumed to need as long again as it is
     /// late, but no longer than until it counts as hung.
     pub(crate) fn remaining(&self, running: &Running) -> Duration {
-        self.remaining_at(running, self.now)
-    }
-
-    /// The same as of a later moment, if nothing is heard until then.
-    pub(crate) fn remaining_at(&self, running: &Running, now: Moment) -> Duration {
-        let elapsed = now.since(running.since);
+        let elapsed = self.now.since(running.since);
         let pace = self.pace(running.attempt.target);
         let left = elapsed.div_f64(pace).abs_diff(running.expected);
         let until_hung = running.limit.map(|limit| limit.saturating_sub(elapsed).div_f64(pace));

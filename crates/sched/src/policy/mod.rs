@@ -4,9 +4,11 @@
 pub(crate) mod assignment;
 pub(crate) mod capacity;
 pub(crate) mod concurrency;
+pub(crate) mod demand;
 pub(crate) mod division;
 pub(crate) mod estimates;
 pub(crate) mod horizon;
+pub(crate) mod limit;
 pub(crate) mod recall;
 pub(crate) mod shares;
 pub(crate) mod take_back;

@@ -6,7 +6,7 @@ use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
 
-use crate::policy::concurrency::AdaptiveLimit;
+use crate::policy::limit::{Bounds, Limit};
 
 /// One cluster.
 #[derive(Clone, Debug)]
@@ -25,8 +25,10 @@ pub(crate) struct Cluster {
     pub(crate) served: BTreeMap<TargetId, SessionId>,
     /// Clean-ups to do, by the process that left something behind.
     pub(crate) cleaning: BTreeMap<ProcessId, Cleaning>,
-    /// How many of its processes get groups.
-    pub(crate) limit: AdaptiveLimit,
+    /// How many groups it gets at once.
+    pub(crate) limit: Limit,
+    /// The bounds of that, once a worker with `processes: auto` has sent a reading.
+    pub(crate) auto: Option<Bounds>,
 }
 
 /// A clean-up to do.
@@ -65,7 +67,8 @@ impl Cluster {
             session: None,
             served: BTreeMap::new(),
             cleaning: BTreeMap::new(),
-            limit: AdaptiveLimit::default(),
+            limit: Limit::default(),
+            auto: None,
         }
     }
 

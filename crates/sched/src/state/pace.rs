@@ -19,6 +19,21 @@ struct Sums {
     expected: f64,
 }
 
+/// Groups up to this many classes of length apart, a factor of four to eight, say something about each other.
+const NEAR: u32 = 2;
+
+/// The most that an assumption counts against what groups of some length really took.
+const ASSUMED: Duration = Duration::from_secs(60);
+
+/// A record for each class of expected length. Each class covers lengths up to twice its lowest one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Lengths(BTreeMap<u32, Record>);
+
+/// How long groups take, by their expected length. Long specs mostly wait for a fixed time, so that short ones are
+/// quick or slow says nothing about them.
+#[derive(Clone, Debug, Default)]
+pub struct Paces(BTreeMap<u32, f64>);
+
 /// The records of one session.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pace {
@@ -77,6 +92,44 @@ impl Sums {
     }
 }
 
+// === impl Lengths ===
+
+impl Lengths {
+    /// A group has finished.
+    pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
+        self.0.entry(length(expected)).or_default().add_group(took, expected);
+    }
+
+    /// The pace of each class. While little is known of one, it is like the next longer one, which began earlier.
+    pub(crate) fn paces(&self) -> Paces {
+        let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR);
+        let mut pace = 1.0;
+        let paces = (0..=longest).rev().map(|class| {
+            let mut near = Record::default();
+            let records = self.0.range(class.saturating_sub(NEAR)..=class + NEAR);
+            records.flat_map(|(_, record)| record.0.values()).for_each(|sums| near.add(*sums));
+            let few = Duration::from_millis(2_u64.saturating_pow(class + 2));
+            pace = near.ratio(few.min(ASSUMED), pace).clamp(0.0001, 100.0);
+            (class, pace)
+        });
+        Paces(paces.collect())
+    }
+}
+
+fn length(expected: Duration) -> u32 {
+    expected.as_millis().max(1).ilog2()
+}
+
+// === impl Paces ===
+
+impl Paces {
+    /// How long a group takes that was expected to take this long.
+    #[must_use]
+    pub fn of(&self, expected: Duration) -> Duration {
+        expected.mul_f64(self.0.get(&length(expected)).copied().unwrap_or(1.0))
+    }
+}
+
 // === impl Pace ===
 
 impl Pace {
@@ -125,6 +178,17 @@ mod tests {
         }
         let ratio = record.ratio(s(60), 1.0);
         assert!((1.3..1.6).contains(&ratio), "{ratio}");
+    }
+
+    #[test]
+    fn short_groups_say_nothing_about_long_ones_but_long_ones_about_short_ones() {
+        let after = |took, expected| {
+            let mut lengths = Lengths::default();
+            (0..40).for_each(|_| lengths.add_group(s(took), s(expected)));
+            [10, 300].map(|secs| lengths.paces().of(s(secs)).as_secs_f64().round() as u32)
+        };
+        assert_eq!(after(1, 10), [1, 300]);
+        assert_eq!(after(30, 300), [1, 30]);
     }
 
     #[test]

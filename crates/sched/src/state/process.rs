@@ -28,6 +28,8 @@ pub(crate) struct Process {
     pub(crate) worker: WorkerId,
     /// When it was ordered to start, or when this coordinator took over.
     pub(crate) since: Moment,
+    /// When it first asked for a group, or last had one.
+    pub(crate) idle_since: Moment,
     stage: Stage,
     mode: Mode,
     progress: Progress,
@@ -135,7 +137,7 @@ impl Process {
     pub(crate) fn new(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
         let stage = Stage::Parallel { next: Next::NotAsked, running: Vec::new() };
         let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
-        Self { id, worker, since, stage, mode, progress, asked_back: None }
+        Self { id, worker, since, idle_since: since, stage, mode, progress, asked_back: None }
     }
 
     /// One that an earlier coordinator has started.
@@ -241,6 +243,7 @@ impl Process {
     /// It no longer has an attempt, which came to its end there if it is `done`.
     pub(crate) fn drop_attempt(&mut self, attempt: AttemptId, done: bool, now: Moment) {
         self.forget(attempt);
+        self.idle_since = now;
         // The inventory says how far it has come.
         if done && !self.awaits_inventory() {
             self.progress = Progress::Productive;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use multibeam_model::command::Decision;
 use multibeam_model::event::What;
 use multibeam_model::link::ProcessOrder;
+use multibeam_model::load::Load;
 use multibeam_model::run::Limits;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
@@ -29,6 +30,8 @@ pub(crate) struct Run {
     pub(crate) targets: BTreeMap<TargetId, Target>,
     pub(crate) clusters: BTreeMap<ClusterId, Cluster>,
     pub(crate) workers: BTreeMap<WorkerId, Worker>,
+    /// The last reading of each worker with `processes: auto`.
+    pub(crate) loads: BTreeMap<WorkerId, Load>,
     /// The open sessions.
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) next_session: u32,
@@ -82,6 +85,7 @@ impl Run {
                 .collect(),
             clusters: clusters.map(|(id, name)| (id, Cluster::new(name))).collect(),
             workers: BTreeMap::new(),
+            loads: BTreeMap::new(),
             sessions: BTreeMap::new(),
             next_session: past.next_session.max(1),
             cancelled: None,

@@ -10,11 +10,11 @@ use multibeam_model::plan::TargetPlan;
 use multibeam_model::{Cause, ClusterId, GroupId, Moment, SessionId};
 
 use super::group::{Group, GroupState};
-use super::pace::Record;
+use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
 use super::turns::Turns;
-use crate::TargetShape;
 use crate::policy::horizon::Horizon;
+use crate::{Hints, TargetShape};
 
 /// The estimates count as much as finished groups with this much expected time that took exactly that.
 const TRUSTED: Duration = Duration::from_secs(60);
@@ -55,6 +55,9 @@ pub(crate) struct Target {
     pub(crate) pool: BTreeSet<(Reverse<Duration>, GroupId)>,
     /// The same by the priorities of the suite.
     pub(crate) turns: Turns,
+    pub(crate) hints: Hints,
+    /// Those of the pool whose duration is a guess.
+    pub(crate) guessed: BTreeSet<(Reverse<Duration>, GroupId)>,
     /// Those of the pool that were lost before.
     pub(crate) retries: BTreeSet<GroupId>,
     /// How long all of the pool should take.
@@ -65,6 +68,8 @@ pub(crate) struct Target {
     pub(crate) awaits_return: bool,
     /// How long its groups took compared with what was expected.
     record: Record,
+    /// The same by their length.
+    pub(crate) lengths: Lengths,
     /// See [`Target::pace`]. It is asked for far more often than it changes.
     pace: f64,
     /// How many groups are neither sealed nor given up.
@@ -97,11 +102,14 @@ impl Target {
             serial: Vec::new(),
             pool: BTreeSet::new(),
             turns: Turns::default(),
+            hints: Hints::default(),
+            guessed: BTreeSet::new(),
             retries: BTreeSet::new(),
             pool_time: Duration::ZERO,
             horizon: Arc::default(),
             awaits_return: false,
             record: Record::default(),
+            lengths: Lengths::default(),
             pace: 1.0,
             open_groups: 0,
             halt: None,
@@ -142,6 +150,9 @@ impl Target {
         {
             self.turns.enqueue(id, group.plan.expected);
             self.pool_time += group.plan.expected;
+            if self.hints.guessed.contains(&id) {
+                self.guessed.insert((Reverse(group.plan.expected), id));
+            }
             if group.was_lost() {
                 self.retries.insert(id);
             }
@@ -155,6 +166,7 @@ impl Target {
             && self.pool.remove(&(Reverse(group.plan.expected), id))
         {
             self.turns.dequeue(id, group.plan.expected);
+            self.guessed.remove(&(Reverse(group.plan.expected), id));
             self.pool_time = self.pool_time.saturating_sub(group.plan.expected);
         }
     }
@@ -185,6 +197,7 @@ impl Target {
     /// A group has finished.
     pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
         self.record.add_group(took, expected);
+        self.lengths.add_group(took, expected);
         self.pace = self.record.ratio(TRUSTED, 1.0).clamp(0.01, 100.0);
     }
 

@@ -9,6 +9,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId, TargetId};
 
 use crate::Output;
+use crate::policy::limit::State;
 use crate::state::group::{Group, GroupState};
 use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
@@ -265,6 +266,13 @@ impl Run {
     fn adapt_concurrency(&mut self, session: SessionId, finished: &Running) {
         let Some(session) = self.sessions.get(&session) else { return };
         let (now, processes) = (self.now, session.serving());
+        if self.clusters.get(&session.cluster).is_some_and(|cluster| cluster.auto.is_some()) {
+            // Late specs say less than the readings: a cluster that is far away is always late.
+            if finished.timed_out {
+                self.follow_state(session.cluster, &State::after_timeout());
+            }
+            return;
+        }
         if !self.limits.concurrency.adaptive || self.fixed_concurrency || processes == 0 {
             return;
         }

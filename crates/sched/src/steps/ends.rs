@@ -171,6 +171,7 @@ impl Run {
     /// A worker is gone, and its processes have ended in this way.
     pub(super) fn worker_gone(&mut self, id: &WorkerId, end: ProcessEnd) {
         self.workers.remove(id);
+        self.loads.remove(id);
         for cluster in self.clusters.values_mut() {
             cluster.workers.remove(id);
             for cleaning in cluster.cleaning.values_mut() {

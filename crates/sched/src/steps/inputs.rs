@@ -48,8 +48,9 @@ impl Run {
                     let known = entry.or_insert_with(|| Worker::new(cluster, slots, now));
                     known.slots = slots;
                     if let Some(cluster) = self.clusters.get_mut(&known.cluster) {
-                        cluster.workers.insert(worker);
+                        cluster.workers.insert(worker.clone());
                     }
+                    self.follow_reading(&worker);
                 }
             }
             Input::WorkerPrepared { worker, target } => {

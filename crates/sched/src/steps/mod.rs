@@ -16,6 +16,7 @@ mod assign;
 mod attempts;
 mod ends;
 mod inputs;
+mod loads;
 mod news;
 mod openings;
 pub(crate) mod passes;

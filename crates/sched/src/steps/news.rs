@@ -8,7 +8,7 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::{Cause, ProcessId, SessionId, WorkerId};
 
 use crate::Output;
-use crate::policy::concurrency::is_timeout;
+use crate::policy::limit::is_timeout;
 use crate::state::run::Run;
 use crate::state::session::BeforeSuite;
 use crate::state::target::{Exclusion, Halt};
@@ -33,6 +33,9 @@ impl Run {
             }
             ProcessNews::Fact(fact) => self.learn(id.session, fact),
             ProcessNews::WantsGroup => {
+                if !process.has_asked() {
+                    process.idle_since = now;
+                }
                 process.ask();
                 if id.number.is_first() {
                     self.before_suite_done(id.session);

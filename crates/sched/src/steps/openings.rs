@@ -73,13 +73,14 @@ impl Run {
             state.session = Some(id);
             state.served.insert(target, id);
         }
-        let most = groups.min(self.processes_allowed(cluster) as usize).max(1);
+        let session = Session::new(id, target, cluster, share);
+        let wanted = groups.min(self.demand(&session).unwrap_or(usize::MAX));
+        let most = wanted.min(self.processes_allowed(cluster) as usize).max(1);
         let workers = spread(free, most);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number. So those that come later are included.
         let announced = self.most_processes(target, cluster).max(processes);
-        let session = Session { announced, ..Session::new(id, target, cluster, share) };
-        self.sessions.insert(id, session);
+        self.sessions.insert(id, Session { announced, ..session });
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
         let mut then = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {

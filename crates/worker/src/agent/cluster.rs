@@ -158,6 +158,10 @@ impl ClusterLink {
         self.cluster.name()
     }
 
+    pub(super) fn api(&self) -> &Cluster {
+        &self.cluster
+    }
+
     pub(super) fn kubeconfig(&self) -> &Path {
         &self.kubeconfig
     }

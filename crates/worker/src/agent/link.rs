@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::AgentError;
 use multibeam_model::link::{CoordinatorMessage, Hello, WorkerMessage};
+use multibeam_model::load::Load;
 use multibeam_model::relay::{Inbox, Outbox};
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
@@ -56,6 +57,8 @@ pub(super) struct Link {
     inbox: Inbox,
     epoch: Option<u64>,
     metrics: WorkerMetrics,
+    /// With `processes: auto`.
+    readings: Option<watch::Receiver<Load>>,
 }
 
 /// Why one stream ended.
@@ -94,7 +97,16 @@ impl Link {
             inbox,
             epoch,
             metrics,
+            readings: None,
         }
+    }
+
+    pub(super) fn with_readings(self, readings: Option<watch::Receiver<Load>>) -> Self {
+        Self { readings, ..self }
+    }
+
+    fn reading(&self) -> Option<wire::Load> {
+        self.readings.as_ref().map(|readings| (*readings.borrow()).into())
     }
 
     /// Runs until the agent is gone or the coordinator refuses the worker.
@@ -142,7 +154,8 @@ impl Link {
     {
         let (sender, stream) = mpsc::channel(STREAM_QUEUE);
         let hello = WorkerMessage::Hello(self.hello.borrow().clone());
-        sender.send(hello.into()).await.expect("the receiver is in this function");
+        let hello = wire::WorkerMessage { load: self.reading(), ..hello.into() };
+        sender.send(hello).await.expect("the receiver is in this function");
         let patience = *self.silence.borrow();
         let stream = self.client.work(ReceiverStream::new(stream));
         match tokio::time::timeout(patience, stream).await {
@@ -243,7 +256,10 @@ impl Link {
             WorkerMessage::Heartbeat { .. } => 0,
             _ => self.outbox.push(message.clone()),
         };
-        numbered(message, number, self.inbox.last())
+        let has_reading =
+            matches!(message, WorkerMessage::Heartbeat { .. } | WorkerMessage::Prepared { .. });
+        let load = self.reading().filter(|_| has_reading);
+        wire::WorkerMessage { load, ..numbered(message, number, self.inbox.last()) }
     }
 
     /// Waits, and meanwhile stores what the agent wants to send.

@@ -13,6 +13,7 @@ mod end_reports;
 mod ended;
 mod executions;
 mod files;
+mod gauge;
 mod holds;
 pub mod host;
 mod lease;
@@ -37,6 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_model::link::{CoordinatorMessage, Hello, ORDER_FORMAT, WorkerMessage};
+use multibeam_model::load::AUTO;
 use multibeam_model::{Epoch, WorkerId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
@@ -53,6 +55,7 @@ pub use rejoin::serve_and_rejoin;
 use runs::Runs;
 use starts::Starts;
 
+use crate::host_load::{Host, USUAL_PROCESSES};
 use crate::memory::MemoryWatch;
 use crate::metrics::WorkerMetrics;
 use crate::retention::Keep;
@@ -70,6 +73,7 @@ pub struct HostLimits {
     starts: Starts,
     memory: MemoryWatch,
     ahead: ahead::Turn,
+    host: Arc<Host>,
 }
 
 /// The configuration of a worker.
@@ -83,7 +87,7 @@ pub struct AgentConfig {
     pub kubeconfig: Option<PathBuf>,
     /// The kubeconfig's context.
     pub context: Option<String>,
-    /// How many suite processes it offers.
+    /// How many suite processes it offers, or [`AUTO`].
     pub slots: u32,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub suite: Option<PathBuf>,
@@ -132,9 +136,11 @@ impl HostLimits {
     /// The limits for this host.
     #[must_use]
     pub fn of_this_host() -> Self {
+        let memory = MemoryWatch::of_this_program();
         Self {
             starts: Starts::of_this_host(),
-            memory: MemoryWatch::of_this_program(),
+            host: Arc::new(Host::new(memory.clone())),
+            memory,
             ahead: ahead::Turn::default(),
         }
     }
@@ -182,7 +188,8 @@ impl Agent {
         let (silence_tx, silence) = watch::channel(self.runs.silence());
         let metrics = self.config.metrics.clone();
         let link =
-            Link::new(self.coordinators.clone(), hello, silence, outgoing_rx, received_tx, metrics);
+            Link::new(self.coordinators.clone(), hello, silence, outgoing_rx, received_tx, metrics)
+                .with_readings(self.runs.readings());
         let tasks = TaskGroup::new();
         let link = tasks.spawner().spawn("link", link.run());
         let memory = self.config.limits.memory.clone();
@@ -265,7 +272,8 @@ impl Agent {
         Hello {
             worker: self.config.worker.clone(),
             cluster: self.config.cluster.clone(),
-            slots: self.config.slots,
+            // A coordinator that knows `auto` takes the number from the readings.
+            slots: if self.config.slots == AUTO { USUAL_PROCESSES } else { self.config.slots },
             epoch: self.runs.epoch().unwrap_or(Epoch(0)),
             host: self.config.host.clone(),
             processes: self.runs.processes(),

@@ -13,6 +13,7 @@ use multibeam_model::link::{
     CoordinatorMessage, Prepare, PrepareError, ProcessNews, ProcessOrder, SessionFact,
     WorkerMessage,
 };
+use multibeam_model::load::{AUTO, Load};
 use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -27,6 +28,7 @@ use tracing::{Instrument as _, debug_span};
 use self::pace::Pace;
 use super::ahead::Ahead;
 use super::files::Uploader;
+use super::gauge::Gauge;
 use super::holds::{Holds, directories_of_processes};
 use super::prepare::Workshop;
 use super::process::ToProcess;
@@ -77,6 +79,7 @@ impl Runs {
             suite: config.suite.clone(),
         };
         let shared = Shared {
+            gauge: (config.slots == AUTO).then(|| Gauge::new(Arc::clone(&config.limits.host))),
             config,
             workshop,
             coordinator,
@@ -115,6 +118,11 @@ impl Runs {
 
     pub(super) fn processes(&self) -> Vec<(RunId, ProcessId)> {
         self.processes.keys().cloned().collect()
+    }
+
+    /// With `processes: auto`, what the worker has measured last.
+    pub(super) fn readings(&self) -> Option<watch::Receiver<Load>> {
+        self.shared.gauge.as_ref().map(|gauge| gauge.last.subscribe())
     }
 
     /// How many processes there are.
@@ -269,8 +277,12 @@ impl Runs {
             let _ = shared.news.send(news).await;
         };
         self.tasks.spawn(task.instrument(span));
-        if self.shared.config.kubeconfig.is_some() && !std::mem::replace(&mut self.monitored, true)
-        {
+        if std::mem::replace(&mut self.monitored, true) {
+            return;
+        }
+        let shared = Arc::clone(&self.shared);
+        self.tasks.spawn(async move { shared.measure().await });
+        if self.shared.config.kubeconfig.is_some() {
             let shared = Arc::clone(&self.shared);
             let epoch = self.epoch.subscribe();
             self.tasks.spawn(async move { shared.monitor(epoch).await });

@@ -21,6 +21,7 @@ use super::AgentConfig;
 use super::cluster::{CLEAN_UP_AGAIN, Cleaned, ClusterLink};
 use super::end_reports::EndReports;
 use super::files::Uploader;
+use super::gauge::{self, Gauge};
 use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
 use super::prepare::{Workshop, prepare};
 use super::target::Target;
@@ -46,6 +47,8 @@ pub(super) struct Shared {
     /// Dead processes of other workers whose clean-up has not begun.
     pub(super) orphans: Mutex<BTreeMap<RunId, BTreeSet<ProcessId>>>,
     pub(super) holds: Holds,
+    /// With `processes: auto`.
+    pub(super) gauge: Option<Gauge>,
     pub(super) reports: Arc<EndReports>,
 }
 
@@ -66,10 +69,27 @@ impl Shared {
     ) -> Result<(Target, multibeam_model::link::Prepared), PrepareError> {
         let cluster = self.cluster(order.limits.cluster_unready).await?;
         let found = prepare(&self.workshop, order, cluster.as_deref()).await?;
-        if let Some(cluster) = cluster {
-            self.hold(&cluster, order).await?;
+        if let Some(cluster) = &cluster {
+            self.hold(cluster, order).await?;
+        }
+        // Once a target runs, its own pods would count as taken.
+        if let Some(gauge) = self.gauge.as_ref().filter(|_| self.targets().is_empty()) {
+            gauge.begin(cluster.as_deref().map(ClusterLink::api)).await;
         }
         Ok(found)
+    }
+
+    /// With `processes: auto`, takes readings while there is a run.
+    pub(super) async fn measure(&self) {
+        let Some(gauge) = &self.gauge else { return };
+        loop {
+            tokio::time::sleep(gauge::INTERVAL).await;
+            if !self.targets().is_empty() {
+                gauge
+                    .read(self.cluster.get().and_then(Option::as_deref).map(ClusterLink::api))
+                    .await;
+            }
+        }
     }
 
     /// Connects once, and waits for this long until the cluster answers. After a failure, the next target tries

@@ -34,16 +34,8 @@ impl WholeGroup {
     /// Finds the group of a program, from its `/proc/self/cgroup` and the cgroup file system. `None` if the
     /// kernel would kill single processes, or if there is no limit.
     fn find(own: &Path, mount: &Path) -> Option<Self> {
-        let own = fs::read_to_string(own).ok()?;
-        let path = own.lines().find_map(|line| line.strip_prefix("0::/"))?;
-        // It is `/../...` if it is outside of what the container sees. Then the container's own group is the
-        // root.
-        let below = Path::new(path);
-        let plain = below.components().all(|part| matches!(part, Component::Normal(_)));
-        let own = mount.join(if plain { below } else { Path::new("") });
-        let groups = own.ancestors().take_while(|group| group.starts_with(mount));
         let mut whole = false;
-        for group in groups {
+        for group in &groups(&fs::read_to_string(own).ok()?, "", mount) {
             whole |= read(group, "memory.oom.group") == Some(1);
             if read(group, "memory.max").is_some() {
                 return whole.then(|| Self::at(group));
@@ -61,18 +53,35 @@ impl WholeGroup {
         let limit = read(&self.directory, "memory.max")?;
         let current = read(&self.directory, "memory.current")?;
         let stat = fs::read_to_string(self.directory.join("memory.stat")).ok()?;
-        let of = |name: &str| {
-            let value = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok();
-            stat.lines().find_map(value).unwrap_or(0_u64)
-        };
+        let of = |name| entry(&stat, name).unwrap_or(0);
         // Files in memory (`shmem`) count as files, but cannot be written to a disk.
         let free = of("file").saturating_sub(of("shmem")) + of("slab_reclaimable");
         Some(Memory { limit, used: current.saturating_sub(free) })
     }
 }
 
+/// The group of a program and those above it, from its `/proc/self/cgroup`. Version 2 has an empty `controller`.
+pub(super) fn groups(own: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
+    let mut lines = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
+    let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|it| it == controller))
+    else {
+        return Vec::new();
+    };
+    // It is `/../...` if it is outside of what the container sees. Then the container's own group is the root.
+    let below = Path::new(path);
+    let plain = below.components().all(|part| matches!(part, Component::Normal(_)));
+    let own = mount.join(if plain { below } else { Path::new("") });
+    own.ancestors().take_while(|group| group.starts_with(mount)).map(Path::to_owned).collect()
+}
+
+/// The number after a name in a table of the kernel.
+pub(super) fn entry(table: &str, name: &str) -> Option<u64> {
+    let rest = table.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+    rest.split_whitespace().next()?.parse().ok()
+}
+
 /// A number in a file of a group; `None` for "max".
-fn read(group: &Path, name: &str) -> Option<u64> {
+pub(super) fn read(group: &Path, name: &str) -> Option<u64> {
     fs::read_to_string(group.join(name)).ok()?.trim().parse().ok()
 }
 

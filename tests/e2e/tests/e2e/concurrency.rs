@@ -33,3 +33,19 @@ fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
     assert!(tagged.clone().count() > 20);
     assert_eq!(trace::most_at_once(tagged), 1);
 }
+
+#[test]
+fn auto_says_what_it_begins_with_and_runs_everything() {
+    let scratch = Scratch::new();
+    let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
+        .set(&["suite", "focus"], json!([r"\[sig-(apps|scheduling)\]"]))
+        .set(&["defaults", "processes"], "auto")
+        .env("SHAPED_SCALE", "5000")
+        .target("t", &["a"]);
+    let (ended, results) = scratch.run_to_end(file);
+    let ended = ended.expect(0);
+    assert!(ended.stderr.contains("a: processes: auto begins with 4 specs"), "{}", ended.stderr);
+    assert!(results.report("t").suite_succeeded);
+    let executions = trace::executions(&scratch.trace("a"));
+    trace::assert_serial_alone("a", &executions);
+}

@@ -332,7 +332,13 @@ pub(crate) fn cluster_line(
         (Some(session), silent) => {
             let (running, processes) = (session.running.len(), session.processes);
             line.push(Role::Plain, phase(session.phase));
-            line.push(Role::Dim, &format!(", {running} of {processes} running"));
+            // More processes may have started since the session began.
+            let of = if running > processes as usize {
+                String::new()
+            } else {
+                format!(" of {processes}")
+            };
+            line.push(Role::Dim, &format!(", {running}{of} running"));
             if let Some((_, text)) = silent {
                 line.push(Role::Warn, &format!(", {text}"));
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::load::Load;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{
     AttemptId, Cause, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, WorkerId,
@@ -70,6 +71,8 @@ pub(crate) struct World {
     pub(crate) sched: Scheduler,
     /// How much routine news comes between two full passes, if that does not depend on the size.
     pub(crate) deferred_news: Option<usize>,
+    /// Whether workers have `processes: auto`, and send random readings.
+    is_auto: bool,
     pub(crate) ledger: Ledger,
     pub(crate) workers: BTreeMap<WorkerId, SimWorker>,
     pub(crate) processes: BTreeMap<ProcessId, SimProcess>,
@@ -106,6 +109,7 @@ impl World {
         let mut world = Self::with(setting, rng);
         // Half of the worlds defer full passes, like runs with many processes.
         world.deferred_news = (seed % 2 == 1).then_some(seed as usize / 2 % 12);
+        world.is_auto = seed % 5 == 4;
         world.begin_scheduler(None);
         world
     }
@@ -125,6 +129,7 @@ impl World {
             now: Moment(1),
             sched,
             deferred_news: None,
+            is_auto: false,
             ledger: Ledger::default(),
             workers: BTreeMap::new(),
             processes: BTreeMap::new(),
@@ -368,7 +373,11 @@ impl World {
         }
         self.adopting = matches!(input, Input::Adopt { .. });
         let mut out = Vec::new();
+        let reading = self.reading();
         self.sched.handle(self.now, input, &mut out);
+        if let Some((worker, load)) = reading {
+            self.sched.observe(self.now, worker, load, &mut out);
+        }
         if self.sched.has_deferred_pass() {
             self.saw("a full pass deferred");
         }
@@ -379,6 +388,16 @@ impl World {
             self.trace.push(format!("{} {output:?}", self.now.0));
             self.perform(output);
         }
+    }
+
+    /// Now and then, a reading of some worker.
+    fn reading(&mut self) -> Option<(WorkerId, Load)> {
+        if !self.is_auto || !self.rng.chance(30) {
+            return None;
+        }
+        let (id, worker) = self.workers.iter().nth(self.rng.range(0, 5) as usize)?;
+        let pod_wait = Duration::from_secs(self.rng.range(0, 14));
+        Some((id.clone(), Load { processes: worker.slots, pod_wait, ..Load::default() }))
     }
 
     fn order(&mut self, order: Order) {

@@ -1,0 +1,49 @@
+//! What workers with `processes: auto` measure of their host and their cluster.
+
+use std::time::Duration;
+
+/// Stands for `auto` wherever a number of processes is set.
+pub const AUTO: u32 = 0;
+
+/// The most processes of a worker with `auto`.
+pub const MOST_PROCESSES: u32 = 64;
+
+/// One reading of a worker. What it cannot measure is zero.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// How many suite processes it has memory for, including those that run.
+    pub processes: u32,
+    /// What its cluster has free for specs, if that is known.
+    pub room: Option<Room>,
+    /// How much later than at its best the API server answers.
+    pub api_delay: Duration,
+    /// How long the pods that are starting have been at it.
+    pub pod_wait: Duration,
+    /// How long work on its host takes, in percent of the processor time that it needs.
+    pub host_slowdown: u32,
+}
+
+/// What the nodes that can run specs have, without what other pods have requested.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Room {
+    /// How many nodes these are.
+    pub nodes: u32,
+    /// Thousandths of a processor.
+    pub millicores: u32,
+    /// Bytes of memory.
+    pub memory: u64,
+    /// Places for pods.
+    pub pods: u32,
+}
+
+impl Load {
+    /// What plans assume of a host and a cluster that they cannot ask: enough memory, and two idle nodes with 4
+    /// processors and 8 GB each.
+    pub const ASSUMED: Self = Self {
+        processes: MOST_PROCESSES,
+        room: Some(Room { nodes: 2, millicores: 8000, memory: 16_000_000_000, pods: 220 }),
+        api_delay: Duration::ZERO,
+        pod_wait: Duration::ZERO,
+        host_slowdown: 0,
+    };
+}

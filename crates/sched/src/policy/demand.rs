@@ -1,0 +1,95 @@
+//! With `processes: auto`: when a process starts, and when it ends although there is work.
+//!
+//! A process starts if the cluster's limit leaves room for a group that no other process takes, and if the target
+//! would otherwise be late. No target ends before its longest group, so there is no use in hurrying the others. Processes
+//! start in waves, so that the memory and the load of one wave are known before the next.
+
+use std::time::Duration;
+
+use multibeam_model::TargetId;
+
+use crate::state::process::Process;
+use crate::state::run::Run;
+use crate::state::session::Session;
+
+/// The other groups should be done after this part of the time that the longest one still takes. The rest is for
+/// estimates that are too low.
+const PART: f64 = 0.6;
+
+/// No process is started to save less than this.
+const WORTH: Duration = Duration::from_secs(5);
+
+/// How many processes start at once while a cluster is overloaded.
+const SMALL_WAVE: u32 = 2;
+
+/// A process that has had nothing to do for this long gives its memory back.
+const IDLE: Duration = Duration::from_secs(30);
+
+impl Run {
+    /// How many more processes a session should start now; `None` if its number of processes is fixed.
+    pub(crate) fn demand(&self, session: &Session) -> Option<usize> {
+        let (cluster, target) =
+            (self.clusters.get(&session.cluster)?, self.target(session.target)?);
+        let limit = cluster.limit.of(cluster.auto?);
+        let wave = if cluster.limit.has_fallen() { SMALL_WAVE } else { limit } as usize;
+        let serving = || session.processes.values().filter(|process| process.serves());
+        let starting = serving().filter(|process| !process.has_asked()).count();
+        let free = serving().filter(|process| process.is_empty()).count();
+        let most = wave.saturating_sub(starting).min(self.lacking(session.target));
+        if most == 0 {
+            return Some(0);
+        }
+        let (mut usage, mut admitted) = (self.usage(session), 0);
+        for (_, group) in &target.pool {
+            if usage.is_full() || admitted == free + most {
+                break;
+            }
+            if let Some(group) = target.groups.get(group).filter(|it| usage.admits(&it.plan, false))
+            {
+                usage.add([&group.plan].into_iter());
+                admitted += 1;
+            }
+        }
+        Some(admitted.saturating_sub(free))
+    }
+
+    /// How many more processes a target needs to be done with its other groups before the longest one.
+    fn lacking(&self, id: TargetId) -> usize {
+        let Some(target) = self.target(id) else { return 0 };
+        let serving = self.processes_of(id).filter(|(_, process)| process.serves());
+        let loads: Vec<Duration> = serving.map(|(_, process)| self.load(process)).collect();
+        let longest = loads.iter().copied().fold(target.longest_waiting(), Duration::max);
+        // Only one cluster has to wait for the longest. The others can begin their serial groups.
+        let clusters = if target.serial.is_empty() { 1 } else { target.clusters.len().max(1) };
+        let goal = longest.mul_f64(PART / clusters as f64).max(WORTH);
+        // A group needs one process, however long it is. So may each of unknown length.
+        let long = target.pool.iter().map(|(time, _)| time.0).take_while(|time| *time > goal);
+        let waiting = target.pool_time.saturating_sub(long.map(|time| time - goal).sum());
+        let work = waiting + loads.iter().map(|load| goal.min(*load)).sum::<Duration>();
+        let needed = (work.div_duration_f64(goal).ceil() as usize).max(1);
+        (needed + target.guessed.len()).saturating_sub(loads.len())
+    }
+
+    /// Whether a process should end as soon as it has nothing to do, because its worker is short of memory.
+    pub(crate) fn is_too_many(&self, session: &Session, process: &Process) -> bool {
+        let Some(load) = self.loads.get(&process.worker) else { return false };
+        let here =
+            session.processes.values().filter(|it| it.worker == process.worker && it.serves());
+        // One more is put up with, or each swing of the reading would end a process and start another.
+        !process.id.number.is_first() && here.count() > load.processes as usize + 1
+    }
+
+    /// Whether a process with nothing to do should end although groups wait.
+    pub(crate) fn is_spare(&self, session: &Session, process: &Process) -> bool {
+        // The number of a process that has ended is not used again, and some must be left to grow with.
+        let has_numbers = || {
+            let gone = session.numbers.len().saturating_sub(session.serving() as usize);
+            2 * gone < session.announced as usize
+        };
+        self.is_too_many(session, process)
+            || self.loads.contains_key(&process.worker)
+                && !process.id.number.is_first()
+                && self.now.since(process.idle_since) >= IDLE
+                && has_numbers()
+    }
+}

@@ -1,0 +1,61 @@
+//! What the readings of workers with `processes: auto` change.
+
+use multibeam_model::event::What;
+use multibeam_model::load::Load;
+use multibeam_model::{ClusterId, Moment, WorkerId};
+
+use crate::policy::limit::{Bounds, State};
+use crate::state::run::Run;
+use crate::{Input, Output};
+
+impl Run {
+    pub(crate) fn observe(
+        &mut self,
+        now: Moment,
+        worker: WorkerId,
+        load: Load,
+        out: &mut Vec<Output>,
+    ) {
+        self.now = self.now.max(now);
+        self.loads.insert(worker.clone(), load);
+        // Most readings change nothing, and need no pass.
+        if !self.over && !self.fenced && self.follow_reading(&worker) {
+            self.handle(now, Input::Tick, out);
+        }
+    }
+
+    /// Follows the last reading of a worker that has joined. Returns whether that changes anything.
+    pub(super) fn follow_reading(&mut self, id: &WorkerId) -> bool {
+        let Some((worker, load)) = self.workers.get_mut(id).zip(self.loads.get(id)) else {
+            return false;
+        };
+        let slots = std::mem::replace(&mut worker.slots, load.processes);
+        let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
+        let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
+        let (state, bounds) = (State::of(loads()), Bounds::of(loads().find_map(|load| load.room)));
+        let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
+        let cluster = worker.cluster;
+        self.follow_state(cluster, &state) || has_changed
+    }
+
+    /// Moves the limit of a cluster with `processes: auto`. Returns whether it has moved.
+    pub(super) fn follow_state(&mut self, id: ClusterId, state: &State) -> bool {
+        let session = self.session_on(id);
+        // Serial groups run alone, whatever the limit is. So do the last parallel ones.
+        let has_pool = |target| self.target(target).is_some_and(|target| !target.pool.is_empty());
+        let goes_on =
+            session.is_none_or(|session| has_pool(session.target) && session.serving() > 0);
+        let used = session.map_or(0, |session| self.usage(session).weight());
+        let Some(cluster) = self.clusters.get_mut(&id) else { return false };
+        let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {
+            return false;
+        };
+        let before = cluster.limit.of(bounds);
+        let change = cluster.limit.follow(self.now, state, used, bounds);
+        let has_moved = cluster.limit.of(bounds) != before;
+        if let Some(message) = change.map(|change| format!("cluster {}: {change}", cluster.name)) {
+            self.emit(What::Warning { message });
+        }
+        has_moved
+    }
+}

@@ -1,0 +1,56 @@
+//! How much more memory this program may use: the least that its host and any of its control groups have left.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::cgroup::{WholeGroup, entry, groups, read};
+
+/// The bytes, by the files below `root`. `None` if these say nothing.
+pub(super) fn below(root: &Path) -> Option<u64> {
+    let text = |path| fs::read_to_string(root.join(path)).unwrap_or_default();
+    let (own, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));
+    let host = entry(&text("proc/meminfo"), "MemAvailable:").map(|kib| kib << 10);
+    let v1 = groups(&own, "memory", &mount.join("memory")).into_iter().filter_map(left_in_v1);
+    let v2 = groups(&own, "", &mount).into_iter().filter_map(|it| WholeGroup::at(&it).memory());
+    v2.map(|memory| memory.limit.saturating_sub(memory.used)).chain(v1).chain(host).min()
+}
+
+fn left_in_v1(group: PathBuf) -> Option<u64> {
+    let stat = fs::read_to_string(group.join("memory.stat")).ok()?;
+    let of = |name| entry(&stat, name).unwrap_or(0);
+    let files = of("total_cache").saturating_sub(of("total_shmem"));
+    let used = read(&group, "memory.usage_in_bytes")?.saturating_sub(files);
+    Some(read(&group, "memory.limit_in_bytes")?.saturating_sub(used))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tightest_limit_counts_in_both_versions_of_control_groups() {
+        let root = tempfile::tempdir().unwrap();
+        let with = |files: &[(&str, &str)]| {
+            for (path, text) in files {
+                let path = root.path().join(path.replace('~', "sys/fs/cgroup"));
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                fs::write(path, text).unwrap();
+            }
+            below(root.path())
+        };
+        assert_eq!(with(&[("proc/self/cgroup", "4:cpu,memory:/a/b\n0::/c/d\n")]), None);
+        assert_eq!(with(&[("proc/meminfo", "MemFree: 1 kB\nMemAvailable:   8 kB\n")]), Some(8192));
+        let v1 = [
+            ("~/memory/a/memory.limit_in_bytes", "5000\n"),
+            ("~/memory/a/memory.usage_in_bytes", "3000\n"),
+            ("~/memory/a/memory.stat", "total_cache 1500\ntotal_shmem 500\n"),
+        ];
+        assert_eq!(with(&v1), Some(3000));
+        let v2 = [
+            ("~/c/memory.max", "900"),
+            ("~/c/memory.current", "800"),
+            ("~/c/memory.stat", "file 50"),
+        ];
+        assert_eq!(with(&v2), Some(150));
+    }
+}

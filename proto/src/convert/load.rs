@@ -1,0 +1,44 @@
+//! Readings of workers.
+
+use std::time::Duration;
+
+use multibeam_model::load::{Load, MOST_PROCESSES, Room};
+
+use crate::coordinator::v1 as wire;
+
+impl From<Load> for wire::Load {
+    fn from(load: Load) -> Self {
+        let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        let room = |Room { nodes, millicores, memory, pods }| wire::Room {
+            nodes,
+            millicores,
+            memory,
+            pods,
+        };
+        Self {
+            processes: load.processes,
+            room: load.room.map(room),
+            api_delay_ms: millis(load.api_delay),
+            pod_wait_ms: millis(load.pod_wait),
+            host_slowdown: load.host_slowdown,
+        }
+    }
+}
+
+impl From<wire::Load> for Load {
+    fn from(load: wire::Load) -> Self {
+        let room = |wire::Room { nodes, millicores, memory, pods }| Room {
+            nodes,
+            millicores,
+            memory,
+            pods,
+        };
+        Self {
+            processes: load.processes.clamp(1, MOST_PROCESSES),
+            room: load.room.map(room),
+            api_delay: Duration::from_millis(load.api_delay_ms.into()),
+            pod_wait: Duration::from_millis(load.pod_wait_ms.into()),
+            host_slowdown: load.host_slowdown,
+        }
+    }
+}
