@@ -2,9 +2,11 @@
 //! Everything happens in virtual time, so the results are exact and the same on every machine. `cargo run
 //! --release -p multibeam-packing` prints the tables.
 
+pub mod auto;
 pub mod baseline;
 pub mod conformance;
 pub mod cost;
 pub mod optimum;
+pub mod overload;
 pub mod perturb;
 pub mod plot;

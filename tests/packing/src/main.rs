@@ -8,9 +8,11 @@ use std::time::{Duration, Instant};
 
 use multibeam_forecast::{Costs, Takes, limit, play};
 use multibeam_model::plan::TargetPlan;
+use multibeam_packing::auto::RealRun;
 use multibeam_packing::baseline::{Order, makespan};
 use multibeam_packing::conformance::{self, GOALS, exactly, scene};
 use multibeam_packing::optimum::Small;
+use multibeam_packing::overload::{WORLDS, World};
 use multibeam_packing::plot::{self, Line, Words};
 use multibeam_packing::{cost, perturb};
 
@@ -25,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let pictures = std::env::args_os().nth(1).map(PathBuf::from);
     let pictures = pictures.as_deref();
     let plan = conformance::plan();
+    auto();
     goals(&plan);
     optimum();
     robustness(&plan, pictures)?;
@@ -40,6 +43,31 @@ fn measure(believed: &TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32)
     let took = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
     let least = limit(truth, clusters, slots).map_or(f64::NAN, |least| least.as_secs_f64());
     (took, least)
+}
+
+/// A first run of v1.36: its plan, the time left in a replay, and clusters that slow down.
+fn auto() {
+    println!(
+        "| K × N | plan | limit with any number | time left, shown ÷ true |\n|---|---|---|---|"
+    );
+    for (clusters, processes) in [(1, None), (1, Some(4)), (1, Some(16)), (2, None), (2, Some(8))] {
+        let run = RealRun::new(clusters, processes);
+        let plan = run.conditions.planned_course(&run.scene).unwrap_or_default().end().as_secs();
+        let least = limit(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
+        let ratios = sorted(run.times_left());
+        let (low, high) = (at(&ratios, 0), at(&ratios, 100));
+        let processes = processes.map_or("auto".to_owned(), |it| it.to_string());
+        println!("| {clusters} × {processes} | {plan} s | {least} s | {low:.2} to {high:.2} |");
+    }
+    println!("\n| the cluster | auto | 4 processes | 25 processes |\n|---|---|---|---|");
+    for (name, world) in WORLDS {
+        let [auto, four, many] = [None, Some(4), Some(25)].map(|processes| {
+            let run = World { processes, ..world }.run(1);
+            format!("{} s, {} failed", run.seconds.len(), run.failed)
+        });
+        println!("| {name} | {auto} | {four} | {many} |");
+    }
+    println!();
 }
 
 fn goals(plan: &TargetPlan) {

@@ -1,5 +1,6 @@
 //! Checks how close the scheduler comes to the limit, in virtual time.
 
+mod auto;
 mod optimum;
 mod robustness;
 mod scale;

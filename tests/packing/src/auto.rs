@@ -1,0 +1,88 @@
+//! A real run of the conformance tests of v1.36, as a first run sees it: with the built-in table.
+//!
+//! `data/v1.36-run.csv` has the 444 specs that passed on two clusters with eight processes each, all on two busy cores.
+
+use std::time::Duration;
+
+use multibeam_forecast::{Conditions, Scene, Takes, rest};
+use multibeam_history::Durations;
+use multibeam_model::load::{Load, MOST_PROCESSES};
+use multibeam_model::plan::TargetPlan;
+use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
+use multibeam_sched::Hints;
+
+use crate::conformance::{group, scene};
+
+const RUN: &str = include_str!("../data/v1.36-run.csv");
+
+/// The only target.
+pub const TARGET: TargetId = TargetId(0);
+
+/// A spec that waits twice as long in the build of that run as in Kubernetes' own. It counts with the usual time.
+const OTHER_BUILD: &str = "conflict between pods with same hostPort";
+
+/// A run that is about to begin, and what will really happen.
+#[derive(Clone, Debug)]
+pub struct RealRun {
+    /// The run as it is planned.
+    pub scene: Scene,
+    /// Weights, and what workers measure.
+    pub conditions: Conditions,
+    /// How long its specs took.
+    pub takes: Takes,
+}
+
+impl RealRun {
+    /// On so many clusters with so many processes each, or `auto` on [`Load::ASSUMED`].
+    ///
+    /// # Panics
+    /// If the table of the run is damaged.
+    #[must_use]
+    pub fn new(clusters: u32, processes: Option<u32>) -> Self {
+        let durations = Durations::built_in();
+        let (mut groups, mut hints, mut takes) = (Vec::new(), Hints::default(), Takes::new());
+        for (id, line) in (0..).zip(RUN.lines().skip(1)) {
+            let [seconds, serial, text] = line.rsplitn(3, ',').collect::<Vec<_>>()[..] else {
+                panic!("expected three columns: {line}")
+            };
+            let quoted = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+            let text = quoted.unwrap_or(text).replace("\"\"", "\"");
+            let estimate = durations.estimate(&text);
+            let took = Duration::from_secs_f64(seconds.parse().expect("seconds"));
+            let took = if text.contains(OTHER_BUILD) { estimate.expected } else { took };
+            groups.push(group(id, serial == "1", estimate.expected));
+            takes.insert((TARGET, GroupId(id)), took);
+            hints.weights.insert(GroupId(id), durations.weight(&text));
+            hints.guessed.extend(estimate.basis.is_guess().then_some(GroupId(id)));
+        }
+        let auto = (0..clusters).filter(|_| processes.is_none());
+        let loads = auto.map(|id| (ClusterId(id), Load::ASSUMED)).collect();
+        let plan = TargetPlan { target: TARGET, groups };
+        let scene = scene(plan, clusters, processes.unwrap_or(MOST_PROCESSES));
+        Self { scene, conditions: Conditions { loads, hints: [(TARGET, hints)].into() }, takes }
+    }
+
+    /// What the scheduler expects.
+    #[must_use]
+    pub fn plan(&self) -> &TargetPlan {
+        &self.scene.targets[0].plan
+    }
+
+    /// The time left that is shown, divided by the true one, at each twentieth from 10 % to 90 % of the run. After
+    /// that, a few seconds of a single spec are a large part of it.
+    ///
+    /// # Panics
+    /// If the run never ends.
+    #[must_use]
+    pub fn times_left(&self) -> Vec<f64> {
+        let end = self.conditions.play(&self.scene, &self.takes).expect("it ends").end();
+        let start = Moment::default();
+        let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
+        let states = self.conditions.replay(&self.scene, &self.takes, &times);
+        let ratios = states.iter().zip(times).map(|(scheduler, now)| {
+            let said = rest(scheduler, &self.scene, now).expect("it is under way")[&TARGET];
+            said.div_duration_f64(end - now.since(start))
+        });
+        ratios.collect()
+    }
+}

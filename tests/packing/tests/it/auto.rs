@@ -1,0 +1,95 @@
+//! Checks `processes: auto` and the time left, with the specs of a real run.
+
+use std::time::Duration;
+
+use multibeam_forecast::limit;
+use multibeam_model::GroupId;
+use multibeam_packing::auto::{RealRun, TARGET};
+use multibeam_packing::overload::{WORLDS, World};
+
+#[test]
+fn the_plan_with_no_flag_is_close_to_the_limit_of_any_number_of_processes() {
+    let run = RealRun::new(1, None);
+    assert!(run.conditions.hints[&TARGET].guessed.is_empty(), "the table knows them all");
+    let course = run.conditions.planned_course(&run.scene).expect("it can run");
+    let least = limit(run.plan(), 1, 1000).expect("there are processes");
+    println!("{:?} of {least:?}, with {} processes", course.end(), course.lives.len());
+    assert!(course.end() <= least.mul_f64(1.02));
+    assert!(course.lives.len() <= 32, "more would gain nothing");
+    let mut sleepers = course.bars.iter().filter(|it| !it.serial && it.length().as_secs() > 100);
+    assert!(sleepers.all(|bar| bar.from.as_secs() < 15));
+}
+
+#[test]
+fn several_clusters_lose_nothing_against_a_fixed_number() {
+    for clusters in [2, 3] {
+        let [auto, fixed] = [None, Some(16)].map(|processes| {
+            let run = RealRun::new(clusters, processes);
+            run.conditions.planned_course(&run.scene).expect("it can run").end()
+        });
+        println!("{clusters}: {auto:?}, {fixed:?}");
+        assert!(auto <= fixed.mul_f64(1.05), "{clusters}: {auto:?} instead of {fixed:?}");
+    }
+}
+
+#[test]
+fn a_spec_that_nobody_knows_starts_early() {
+    for processes in [None, Some(16)] {
+        let mut run = RealRun::new(1, processes);
+        let groups = &mut run.scene.targets[0].plan.groups;
+        let long = groups.iter_mut().find(|it| it.expected.as_secs() == 261).expect("500 updates");
+        long.expected = Duration::from_secs(4);
+        let id: GroupId = long.id;
+        run.conditions.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
+        let course = run.conditions.play(&run.scene, &run.takes).expect("it ends");
+        let bar = course.bars.iter().find(|bar| bar.group == id).expect("it runs");
+        assert!(bar.from.as_secs() < 15, "{processes:?}: {bar:?}");
+    }
+}
+
+#[test]
+fn the_time_left_is_close_to_the_true_one_in_a_replay() {
+    // The first two meet the goal. docs/performance.md says why the others do not.
+    let cases = [
+        (1, None, 0.15),
+        (1, Some(16), 0.15),
+        (1, Some(4), 0.2),
+        (2, Some(8), 0.16),
+        (2, None, 0.21),
+    ];
+    for (clusters, processes, error) in cases {
+        let ratios = RealRun::new(clusters, processes).times_left();
+        assert_eq!(ratios.len(), 17);
+        let is_close = |ratio: &f64| (ratio - 1.0).abs() <= error;
+        assert!(ratios.iter().all(is_close), "{clusters} x {processes:?}: {ratios:.2?}");
+    }
+}
+
+#[test]
+fn nothing_fails_on_clusters_that_slow_down() {
+    for (name, world) in WORLDS {
+        let [auto, four, many] =
+            [None, Some(4), Some(25)].map(|processes| World { processes, ..world }.run(1));
+        let times = [&auto, &four, &many].map(|it| (it.seconds.len(), it.failed));
+        println!("{name}: {times:?}");
+        assert_eq!(auto.failed, 0, "{name}");
+        assert!(auto.seconds.len() < four.seconds.len(), "{name}");
+        assert!(name != "bears 2" || many.failed > 0, "the model can fail");
+    }
+}
+
+#[test]
+fn it_backs_off_and_comes_back() {
+    let seconds = WORLDS[3].1.run(2).seconds;
+    let weight = |from: usize| seconds[from..from + 20].iter().map(|it| it.1).sum::<f64>() / 20.0;
+    println!("{:.1?}", (0..14).map(|at| (seconds[at * 20].0, weight(at * 20))).collect::<Vec<_>>());
+    assert!(weight(100) < 6.0 && weight(220) > 1.5 * weight(100));
+}
+
+#[test]
+fn processes_end_when_memory_is_short() {
+    let seconds = WORLDS[4].1.run(3).seconds;
+    assert!(seconds[50].0 > 20);
+    // Those with long specs finish them first.
+    assert!(seconds[200..].iter().all(|(processes, _)| *processes <= 10));
+}
