@@ -54,7 +54,7 @@ fn fault(seen: &Observations, kind: Kind, second: Option<Family>, mut all: Failu
             Kind::LargePackets | Kind::Udp | Kind::Hairpin | Kind::DnsTcp | Kind::DnsDomain
         )
     };
-    all.following.retain(|kind, _| !is_implied(*kind));
+    all.following.retain(|it, _| !is_implied(*it) && (kind, *it) != (Kind::DnsResolver, Kind::Dns));
     let follow_kinds: Vec<Kind> = all.following.keys().copied().collect();
     let follows = all.following.iter().map(|(kind, all)| follower(*kind, &Place::of(seen, all)));
     let is_minor = second.is_some() || kind == Kind::Hairpin;
@@ -110,7 +110,7 @@ fn proof(seen: &Observations, kind: Kind, failures: &[&Observation]) -> String {
         }
         Kind::Dns if !silent.is_empty() => parts.push(&servers),
         Kind::Kubelet if it.outcome == Outcome::Open => {
-            parts.push("it does not answer the API server")
+            parts.push("it or its runtime does not answer the API server")
         }
         _ => {}
     }

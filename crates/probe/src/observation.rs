@@ -23,7 +23,7 @@ pub enum Check {
     Endpoints,
     /// The pods of a node start.
     Start,
-    /// The kubelet of a node answers the API server. Only helps to explain others.
+    /// The kubelet of a node and its runtime answer the API server. Only helps to explain others.
     Kubelet,
     /// The pods of a node pass their readiness probes.
     Ready,

@@ -29,7 +29,7 @@ use crate::terminal::{columns, count, note, print, say, style};
 use crate::view::doctor::{Examined, json, text};
 
 /// A probe waits for its namespace to go until this long after its beginning, and no longer than [`REMOVAL`].
-const WHOLE_PROBE: Duration = Duration::from_secs(55);
+const WHOLE_PROBE: Duration = Duration::from_secs(53);
 
 /// The controller of namespaces begins to remove one after 5 s.
 const REMOVAL: Duration = Duration::from_secs(12);

@@ -66,13 +66,14 @@ impl Checks<'_> {
         sleep(self.settings.poll).await;
     }
 
-    /// An object or a list; null if there is none, and `None` without an answer.
-    async fn read(&self, path: &str) -> Option<Value> {
-        let answer = self.cluster.connection.get(path, Patience::None).await.ok()?;
+    /// An object or a list; null if there is none. The error has the words of a refusal, if it is one.
+    async fn read(&self, path: &str) -> Result<Value, Option<String>> {
+        let answer = self.cluster.connection.get(path, Patience::None).await.or(Err(None))?;
         match answer.status {
-            200 => serde_json::from_slice(&answer.body).ok(),
-            404 => Some(Value::Null),
-            _ => None,
+            200 => serde_json::from_slice(&answer.body).or(Err(None)),
+            404 => Ok(Value::Null),
+            403 => Err(Some(redact(&message(&answer.body), []))),
+            _ => Err(None),
         }
     }
 
@@ -91,7 +92,7 @@ impl Checks<'_> {
             };
             let events = async {
                 let path = self.scratch.path("v1", "events");
-                if late(Check::Ready).is_empty() { None } else { self.read(&path).await }
+                if late(Check::Ready).is_empty() { None } else { self.read(&path).await.ok() }
             };
             let node = |name| async move { self.read(&format!("/api/v1/nodes/{name}")).await };
             let (pods, slices, events, nodes) = join4(
@@ -102,7 +103,13 @@ impl Checks<'_> {
             )
             .await;
             let since = std::mem::replace(&mut last, Instant::now()).elapsed();
-            let (Some(pods), Some(slices)) = (pods, slices) else { continue };
+            let (pods, slices) = match pods.and_then(|pods| Ok((pods, slices?))) {
+                Ok(both) => both,
+                Err(Some(refusal)) => {
+                    return self.board().skip(Path::at(Check::Setup, ""), &refusal);
+                }
+                Err(None) => continue,
+            };
             let nodes = Vec::from_iter(nodes.into_iter().flatten());
             let mut board = self.board();
             board.tick(since);
@@ -125,11 +132,12 @@ impl Checks<'_> {
         let object = format!("{}/{name}", self.scratch.path(version, plural));
         loop {
             match self.read(&object).await {
-                Some(it) if it.pointer(controller.sign).is_some_and(|it| !it.is_null()) => {
+                Ok(it) if it.pointer(controller.sign).is_some_and(|it| !it.is_null()) => {
                     return self.board().pass(path());
                 }
-                Some(_) => self.board().fail(path(), Some("nothing happens in a new namespace")),
-                None => self.board().wait(path(), "the API server does not show it"),
+                Ok(_) => self.board().fail(path(), Some("nothing happens in a new namespace")),
+                Err(Some(refusal)) => return self.board().skip(path(), &refusal),
+                Err(None) => self.board().wait(path(), "the API server does not show it"),
             }
             sleep(self.settings.poll * 2).await;
         }
@@ -146,7 +154,8 @@ impl Checks<'_> {
                 self.pause().await;
             }
         };
-        let health = format!("/api/v1/nodes/{name}/proxy/healthz");
+        // The kubelet has to ask its runtime for this.
+        let health = format!("/api/v1/nodes/{name}/proxy/runningpods/");
         let kubelet = async {
             sleep(self.settings.poll * USUAL_POLLS).await;
             self.request(Path::at(Check::Kubelet, name), &health, "").await;
@@ -205,6 +214,9 @@ impl Checks<'_> {
                 match answer.status {
                     200 if text.contains(expected) => return self.board().pass(path),
                     403 if is_own_refusal => return self.board().skip(path, &said),
+                    403..=405 if path.check == Check::Kubelet => {
+                        return self.board().skip(path, &said);
+                    }
                     429 => self.board().wait(path.clone(), &said),
                     _ => self.board().fail(path.clone(), Some(&said)),
                 }

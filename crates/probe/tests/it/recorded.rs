@@ -19,6 +19,24 @@ fn each_fault_is_named_with_its_node_and_nothing_else_is() {
         ("services", Kind::Services, ""),
         ("cni", Kind::PodSandbox, "east-2"),
         ("routes", Kind::AcrossNodes, ""),
+        ("mtu", Kind::LargePackets, ""),
+        ("udp", Kind::Udp, ""),
+        ("apiserver-pods", Kind::ApiServerToPod, "east-2"),
+        ("apiserver-kubelet", Kind::KubeletAccess, "east-2"),
+        ("nodeports", Kind::NodePorts, "east-2"),
+        ("scheduler", Kind::Scheduler, ""),
+        ("controllers", Kind::Controllers, ""),
+        ("proxy", Kind::Services, "east-2"),
+        ("kubelet", Kind::Kubelet, "east-2"),
+        ("image", Kind::Image, "east-2"),
+        ("cluster-dns", Kind::DnsResolver, "east-2"),
+        ("forward", Kind::SameNode, "east-2"),
+        ("kubelet-pods", Kind::Readiness, "east-2"),
+        // Here east-2 was not ready.
+        ("webhook", Kind::Admission, "east-1"),
+        ("dns-tcp", Kind::DnsTcp, "east-1"),
+        ("hairpin", Kind::Hairpin, "east-1"),
+        ("api-service", Kind::ApiService, "east-1"),
     ] {
         let fault = fault(name);
         assert_eq!((fault.kind, fault.nodes.join(" ").as_str()), (kind, node), "{name}");
