@@ -13,6 +13,7 @@ use multibeam_kubernetes::pods::{PodError, Program, RunPods, Site, WorkerPod};
 use multibeam_kubernetes::{Access, Cluster, PullSecret, Timeouts};
 use multibeam_model::ClusterId;
 use multibeam_model::event::Phase;
+use multibeam_model::load::AUTO;
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
@@ -276,13 +277,11 @@ fn refused(error: PodError) -> Error {
 
 /// The arguments of the program in a pod.
 fn arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
+    let number = (cluster.processes != AUTO).then(|| cluster.processes.to_string());
     vec![
         "worker".to_owned(),
         format!("--cluster={}", cluster.name),
-        match cluster.processes {
-            multibeam_model::load::AUTO => "--processes=auto".to_owned(),
-            processes => format!("--processes={processes}"),
-        },
+        format!("--processes={}", number.as_deref().unwrap_or("auto")),
         format!("--suite={}", settings.suite),
         format!("--data={DIRECTORY}/data"),
         format!("--service-account={CREDENTIALS}"),
