@@ -1,12 +1,21 @@
-//! Results of any tool, as `report`, `compare`, and `grid` read them: JUnit, Ginkgo's JSON, and `go test -json`.
+//! Results of any tool, as `report`, `compare`, and `grid` read them: JUnit, Ginkgo's JSON, and `go test -json`. And
+//! the files that `merge` reads beside them.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use multibeam_fuzz as _;
 use multibeam_model::Timestamp;
 use multibeam_reader::End;
+use multibeam_shards::merge::{Job, sort};
+use multibeam_shards::{Merged, Record};
 
 fuzz_target!(|data: &[u8]| {
+    let _ = Merged::read(data);
+    if let Ok(record) = Record::read(data) {
+        let job =
+            Job { record: Some(record), summary: Err(String::new()), timeline: Default::default() };
+        assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
+    }
     let home = tempfile::tempdir().unwrap();
     for name in ["junit.xml", "tests.json", "finished.json"] {
         let path = home.path().join(name);

@@ -12,6 +12,7 @@ use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::suites::required::known;
 use multibeam_text::clean;
 
+use super::evidence::only_a_shard;
 use super::lists::{named_list, of_one_release};
 use super::releases::latest;
 pub use super::submission::{Made, Settings};
@@ -33,6 +34,9 @@ pub fn bundle(
     };
     let (directories, runs): (Vec<_>, Vec<RunJson>) =
         results.into_iter().map(|results| (results.directory, results.summary)).unzip();
+    if let Some(why) = runs.iter().find_map(only_a_shard) {
+        return Err(Error::input(why));
+    }
     let file = product()?;
     let submissions = plan(&runs, &file, &args.target).or_fail(ErrorKind::Input)?;
     for name in unused(&runs, &file) {

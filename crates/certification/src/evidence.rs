@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use multibeam_conformance::{Evidence, Online, urls};
+use multibeam_results::RunJson;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
 use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::shards::Shard;
 use multibeam_text::clean;
 
 use super::online;
@@ -18,7 +20,16 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
     let mut places = Vec::new();
     let mut whole = true;
     for path in paths {
-        let Some(RunResults { summary, .. }) = RunResults::of(path) else {
+        let found = RunResults::of(path);
+        // It may be the directory of a target, or a file in it.
+        let real = path.canonicalize().unwrap_or_default();
+        let run =
+            found.clone().or_else(|| real.ancestors().skip(1).take(2).find_map(RunResults::of));
+        if let Some(why) = run.and_then(|run| only_a_shard(&run.summary)) {
+            whole = false;
+            notices.note(why);
+        }
+        let Some(RunResults { summary, .. }) = found else {
             places.push(path.clone());
             continue;
         };
@@ -37,6 +48,12 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
         }
     }
     (places, whole)
+}
+
+/// Says that a run is a shard, if it is one. Even if all required tests fell to it, the run is not over.
+pub(crate) fn only_a_shard(run: &RunJson) -> Option<String> {
+    let shard = run.targets.iter().find_map(|target| Shard::of(&target.labels))?;
+    Some(format!("run {} cannot be used for a certificate: {}", clean(&run.run), shard.warning()))
 }
 
 /// Skips results without conformance tests, unless there are no others.

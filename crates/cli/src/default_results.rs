@@ -32,6 +32,7 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
             settle_one(&mut args.location);
         }
         Command::Report(args) => settle_usual(&mut args.results),
+        Command::Merge(args) => settle_usual(&mut args.results),
         Command::Compare(args) => settle_usual(&mut args.results),
         Command::Coverage(args) => settle_usual(&mut args.results),
         Command::Grid(args) => settle_one(&mut args.location),

@@ -168,6 +168,9 @@ impl Task {
             ToHub::Remark { run, target, remark } => {
                 self.with_run(&run, |run| run.show_remark(target, remark));
             }
+            ToHub::ClusterVersion { run, target, reply } => {
+                let _ = reply.send(self.runs.get(&run).and_then(|run| run.cluster_version(target)));
+            }
             ToHub::Performed { run, performed } => self.performed(&run, performed, now),
             ToHub::Begin(begin, reply) => {
                 // The caller may be gone. The run begins anyway.

@@ -31,4 +31,5 @@ mod workers;
 
 pub use election::{Hub, HubError};
 pub use proxy::ResultsProxy;
+pub use service::narrow::Narrow;
 pub use service::{CoordinatorService, new_run_id, random_seed};

@@ -49,6 +49,8 @@ pub(crate) enum ToHub {
     ServedBy { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
     /// A worker of a target has something for the watchers.
     Remark { run: RunId, target: TargetId, remark: Remark },
+    /// Asks for the version of a target's clusters.
+    ClusterVersion { run: RunId, target: TargetId, reply: oneshot::Sender<Option<String>> },
     /// Effects of a run are in the ledger.
     Performed { run: RunId, performed: Performed },
     /// A run is in the ledger and begins.
@@ -85,13 +87,16 @@ pub(crate) struct SentCatalog {
 impl SentCatalog {
     /// Reads a catalog, which takes a while.
     pub(crate) fn read(digest: String, bytes: Vec<u8>) -> Self {
-        let catalog =
-            unpack(&bytes, CATALOG_BYTES).map_err(|error| error.to_string()).and_then(|plain| {
-                Admission::decode(&Bytes::from(plain)).map_err(|error| error.to_string())
-            });
+        let catalog = read_admission(&bytes);
         let turns = catalog.as_ref().map(priority::turns).unwrap_or_default();
         Self { digest, bytes, catalog: catalog.map(|admission| admission.catalog), turns }
     }
+}
+
+/// Unpacks and decodes what a worker has sent.
+pub(crate) fn read_admission(packed: &[u8]) -> Result<Admission, String> {
+    let plain = unpack(packed, CATALOG_BYTES).map_err(|error| error.to_string())?;
+    Admission::decode(&Bytes::from(plain)).map_err(|error| error.to_string())
 }
 
 /// The state of a run, and all events after that.

@@ -2,6 +2,7 @@
 
 mod cancel;
 mod fresh;
+pub(crate) mod narrow;
 mod resume;
 mod tell;
 mod watch;
@@ -31,7 +32,7 @@ pub use self::fresh::{new_run_id, random_seed};
 use crate::clock::wall;
 use crate::election::Hub;
 use crate::expected::Expected;
-use crate::messages::{PACKED_CATALOG_BYTES, SentCatalog, ToHub};
+use crate::messages::{PACKED_CATALOG_BYTES, ToHub};
 use crate::run::Begin;
 use crate::spec::read_spec;
 use crate::workers::STREAM_QUEUE;
@@ -54,6 +55,8 @@ pub struct CoordinatorService {
     known: Arc<History>,
     /// The suites of the targets of its only run, if the ledger has their secrets encrypted.
     suites: Arc<[SuiteSpec]>,
+    /// Leaves specs out of its only run, if that is a shard.
+    narrow: Option<Arc<dyn narrow::Narrow>>,
 }
 
 type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -63,7 +66,7 @@ impl CoordinatorService {
     #[must_use]
     pub fn new(hub: Hub, host: String) -> Self {
         let (streams, known, suites) = Default::default();
-        Self { hub, streams, host, has_predecessors: true, known, suites }
+        Self { hub, streams, host, has_predecessors: true, known, suites, narrow: None }
     }
 
     /// The same for a coordinator that need not wait for suite processes of an earlier one, because none can
@@ -236,8 +239,7 @@ impl Coordinator for CoordinatorService {
             }
             bytes.extend_from_slice(&chunk.data);
         }
-        let sent = tokio::task::spawn_blocking(move || SentCatalog::read(digest, bytes)).await;
-        let sent = sent.map_err(|error| Status::internal(error.to_string()))?;
+        let sent = self.read_catalog(&run, target, digest, bytes).await?;
         let catalog = ToHub::Catalog { run, target, sent: Box::new(sent) };
         self.hub.active()?.tell(catalog).await?;
         Ok(Response::new(wire::UploadCatalogResponse {}))

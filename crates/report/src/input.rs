@@ -22,7 +22,7 @@ pub struct Run {
     pub targets: Vec<Target>,
     /// The outcomes of earlier runs, which show since when something fails.
     pub earlier: Vec<Outcomes>,
-    /// The commands that belong to the run; `None` for results of other tools.
+    /// The commands that belong to the run; `None` for results of other tools. Those of a merged run are empty.
     pub commands: Option<Commands>,
 }
 

@@ -37,6 +37,7 @@
 //! | [`suites`] | fetching the suite of a release, and listing its specs and images |
 //! | [`runs`] | finding a run, whoever serves it, and fetching or exporting its results |
 //! | [`page`] | the page of a run |
+//! | [`shards`] | dividing a run among jobs, and merging their results |
 //! | [`history`] | how long specs took in earlier runs |
 //! | [`coverage`] | the API coverage of a run |
 //! | [`services`] | connecting to a coordinator, and what its servers have in common |
@@ -58,6 +59,7 @@ mod run;
 pub mod run_file;
 pub mod runs;
 pub mod services;
+pub mod shards;
 pub mod shown_path;
 pub mod suites;
 

@@ -16,6 +16,7 @@ use multibeam_results::run_json::{
     CleanedJson, LostAttemptJson, PlannedJson, RUN_JSON_FORMAT, RunJson, SessionJson,
     SpecStateJson, SpecsJson, SuiteJson, TargetJson,
 };
+use multibeam_shards::Shard;
 
 use super::incidents::{cluster_name, cut_output, over_limit, refused_workers};
 use super::processes::failed_processes;
@@ -50,6 +51,8 @@ pub(super) fn summary(
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
             not_certifiable.push(format!("{}: its suite focuses specs itself", target.name));
         }
+        let shard = Shard::of(&target.labels);
+        not_certifiable.extend(shard.map(|shard| format!("{}: {}", target.name, shard.warning())));
         let attempts = flake_attempts(&target.suite.args).max(target.suite.flake_attempts);
         if attempts > 1 {
             notes.push(format!(

@@ -28,7 +28,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Results",
         &[
             ("results, report", "Write the files of a run; write its page, with why specs failed"),
-            ("compare", "Show how the results of targets differ"),
+            ("merge, compare", "Make one run of shards; show how the results of targets differ"),
             ("grid", "Show the history of tests: new, steady, and flaky failures"),
             ("durations", "Show, export, or import how long specs took (also: history)"),
             ("coverage", "Show which operations of the Kubernetes API tests use"),
@@ -84,6 +84,7 @@ const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
     (Some("Probe of the clusters"), &["require_ready", "no_probe"]),
     (Some("Follow"), &["detach", "web", "json", "plain"]),
     (Some("Resume or repeat"), &["resume", "force", "rerun_failed", "spec"]),
+    (Some("Shards"), &["shard", "durations"]),
     (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),
     (Some("Services and TLS"), &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];

@@ -15,6 +15,7 @@ mod help;
 mod history;
 mod images;
 mod location;
+mod merge;
 mod mode;
 mod pki;
 mod pods;
@@ -53,6 +54,7 @@ pub use history::{
 };
 pub use images::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
 pub use location::{RunLocation, TlsArgs};
+pub use merge::{MergeArgs, ShardArgs};
 pub use mode::ModeArg;
 pub use pki::{PkiArgs, PkiCommand, RoleArg};
 pub use pods::PodArgs;
@@ -125,6 +127,8 @@ pub enum Command {
     ///
     /// Every run writes this page at its end. It works without other files, so it can be passed on.
     Report(ReportArgs),
+    /// Make one run of the results of several jobs, such as those of `run --shard`.
+    Merge(MergeArgs),
     /// Show how the results of targets differ, and which labels explain it.
     Compare(CompareArgs),
     /// Show the history of tests: what is new, what fails steadily, and what is flaky.

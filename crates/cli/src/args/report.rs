@@ -27,4 +27,8 @@ pub struct ReportArgs {
     /// Write the page to this file. Works for one run at a time.
     #[arg(short, long, visible_alias = "html", value_name = "FILE")]
     pub output: Option<PathBuf>,
+    /// Instead of the page, print annotations for GitHub Actions, and add a summary to $GITHUB_STEP_SUMMARY. Works
+    /// for runs of Multibeam.
+    #[arg(long, conflicts_with = "output")]
+    pub github: bool,
 }

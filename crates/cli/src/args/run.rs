@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use multibeam_runner::shards::MOST_SHARDS;
 
 use super::location::RunLocation;
+use super::merge::ShardArgs;
 use super::mode::ModeArg;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
@@ -32,6 +34,12 @@ pub struct PlanArgs {
     #[arg(long, value_name = "MIB", default_value_t = 256,
           value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
     pub process_memory: u64,
+    /// Also show how long each of N jobs would take with `run --shard I/N`.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST_SHARDS)))]
+    pub shards: Option<u32>,
+    /// Also use the durations in this file, and divide shards by them. Default: $MULTIBEAM_DURATIONS.
+    #[arg(long, value_name = "FILE")]
+    pub durations: Option<PathBuf>,
     /// What to run without a run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
@@ -61,6 +69,9 @@ pub struct ListArgs {
     /// What to run without a run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
+    /// The part to list.
+    #[command(flatten)]
+    pub shards: ShardArgs,
 }
 
 /// `multibeam run`
@@ -137,6 +148,10 @@ pub struct RunArgs {
     /// Where else its reports go.
     #[command(flatten)]
     pub reports: ReportDirArgs,
+
+    /// The part to run.
+    #[command(flatten)]
+    pub shards: ShardArgs,
 
     /// Where its workers run.
     #[command(flatten)]

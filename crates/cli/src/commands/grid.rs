@@ -1,14 +1,14 @@
 //! `multibeam grid`
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use multibeam_grid::{Column, Digest, Grid, Results, Rules, Verdict, Wanted, show};
 use multibeam_results::layout::PAGE;
 use multibeam_runner::blocking::block_on;
-use multibeam_runner::files::{unwritten, write_file};
+use multibeam_runner::files::write_file;
 use multibeam_runner::page::beside;
 use multibeam_runner::runs::past;
 use multibeam_runner::services::connect;
@@ -20,6 +20,7 @@ use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
 use crate::terminal::{columns, now, print, print_data, print_text, style};
 use crate::view::grid as view;
+use crate::view::job::add_summary;
 
 /// Shows the history of tests, and what is new.
 pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -125,15 +126,4 @@ impl Pages {
     fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
         Some(past::link(self.0.get(Self::place(column))?, test))
     }
-}
-
-/// Adds text to the summary of the job. Outside of GitHub there is none.
-fn add_summary(text: &str) -> Result<(), CliError> {
-    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()) else {
-        return Ok(());
-    };
-    let path = PathBuf::from(path);
-    let file = OpenOptions::new().append(true).create(true).open(&path);
-    let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-    Ok(written.map_err(|error| unwritten(&path, error))?)
 }

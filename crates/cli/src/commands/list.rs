@@ -4,6 +4,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::origin::Origin;
+use multibeam_runner::shards::Sharding;
 use multibeam_runner::suites::discovery::{SEED, discover_all, distinct};
 use multibeam_runner::suites::releases::fetch;
 use multibeam_runner::suites::selection;
@@ -19,6 +20,7 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
     // The suites of other targets may be missing on this host.
     let extent = if args.target.is_some() { Extent::NOTHING } else { Extent::SUITES };
     let mode = args.mode.map(Into::into);
+    let shards = Sharding::from(&args.shards).read(&notices())?;
     let loading = async {
         let file = args.file.as_deref();
         let mut loaded =
@@ -39,7 +41,7 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
     let suites = suites.map(|((suite, targets), found)| Listed {
         suite,
         targets: targets.into_iter().map(|index| &run.targets[index]).collect(),
-        catalog: found.catalog,
+        catalog: shards.narrow(found.catalog),
     });
     let suites: Vec<Listed<'_>> = suites.collect();
     print(|out| match args.json {

@@ -22,6 +22,7 @@ mod install;
 mod list;
 mod logs;
 mod man;
+mod merge;
 mod pki;
 mod plan;
 mod report;
@@ -75,6 +76,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
         Command::Report(args) => report::run(&args),
+        Command::Merge(args) => merge::run(args, color),
         Command::Compare(args) => compare::run(&args, color),
         Command::Grid(args) => grid::run(&args, color),
         Command::Export(args) => export::run(&args),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_coordinator::plan::{scene, target_hints, target_plan, target_spread};
-use multibeam_forecast::Conditions;
+use multibeam_forecast::{Conditions, Scene};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
@@ -14,6 +14,7 @@ use multibeam_runner::history::recall;
 use multibeam_runner::look_at_auto;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::origin::Origin;
+use multibeam_runner::shards::{Settings, Shard, Sharding};
 use multibeam_runner::suites::discovery::{SEED, catalogs};
 use multibeam_runner::suites::releases::fetch;
 use multibeam_runner::suites::selection;
@@ -22,11 +23,13 @@ use crate::args::{ColorChoice, PlanArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
 use crate::terminal::{columns, print, style};
+use crate::view::plan::shards::PlannedShard;
 use crate::view::plan::{PlanView, bases, html, json, text};
 
 /// Shows how long a run should take, without starting it.
 pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let mode = args.mode.map(Into::into);
+    let shared = Sharding { shard: None, durations: args.durations.clone() }.read(&notices())?;
     let loading = async {
         let file = args.file.as_deref();
         let mut loaded =
@@ -38,6 +41,7 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     let loaded = block_on(loading).or_fail(Exit::ENVIRONMENT)??;
     let history =
         recall(&(&args.location).into(), loaded.results_at(&(&args.location).into()), &notices())?;
+    let history = shared.add_to(history);
     let run = &loaded.run;
     let notices = notices();
     let suites = catalogs(run, run.seed.unwrap_or(SEED), Origin::RunFile(&loaded), &notices);
@@ -50,25 +54,32 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         .keys()
         .map(|target| (*target, Durations::of(&history, &run.targets[*target].labels)))
         .collect();
-    let scene = scene(run, |target| {
-        let index = target.0 as usize;
-        let (catalog, durations) = (catalogs[&index], &durations[&index]);
-        let plan = target_plan(target, catalog, durations, &run.limits);
-        (plan, target_spread(catalog, durations))
-    });
+    let scene_of = |catalogs: &BTreeMap<usize, &Catalog>| {
+        scene(run, |target| {
+            let index = target.0 as usize;
+            let (catalog, durations) = (catalogs[&index], &durations[&index]);
+            let plan = target_plan(target, catalog, durations, &run.limits);
+            (plan, target_spread(catalog, durations))
+        })
+    };
+    let scene = scene_of(&catalogs);
     let loads =
         block_on(look_at_auto(run, Load::ASSUMED.room, &notices)).or_fail(Exit::ENVIRONMENT)?;
     let hints = catalogs.iter().map(|(index, catalog)| {
         (TargetId(*index as u32), target_hints(catalog, &durations[index]))
     });
-    let forecast =
-        Conditions { loads, hints: hints.collect() }.forecast(&scene).or_fail(Exit::INPUT)?;
+    let conditions = Conditions { loads, hints: hints.collect() };
+    let forecast = conditions.forecast(&scene).or_fail(Exit::INPUT)?;
+    let shards =
+        args.shards.map(|count| each_shard(count, &shared, &catalogs, &conditions, scene_of));
+    let shards = shards.transpose()?.unwrap_or_default();
     let planned = PlanView {
         run,
         scene: &scene,
         forecast: &forecast,
         catalogs: &catalogs,
         bases: bases(&catalogs, &durations),
+        shards: &shards,
         process_memory: args.process_memory << 20,
     };
     if let Some(path) = &args.html {
@@ -79,4 +90,28 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         false => text::write(out, &planned, style(color), columns()),
     })?;
     Ok(Exit::SUCCESS)
+}
+
+/// The forecast for each of `count` jobs. Catalogs are given by the targets' indices.
+fn each_shard(
+    count: u32,
+    shared: &Settings,
+    catalogs: &BTreeMap<usize, &Catalog>,
+    conditions: &Conditions,
+    scene_of: impl Fn(&BTreeMap<usize, &Catalog>) -> Scene,
+) -> Result<Vec<PlannedShard>, CliError> {
+    let divisions = Vec::from_iter(catalogs.values().map(|whole| shared.divide(whole, count)));
+    let planned = Shard::all(count).map(|shard| {
+        let parts = catalogs.values().zip(&divisions).map(|(whole, it)| it.catalog(whole, shard));
+        let parts = Vec::from_iter(parts);
+        let scene = scene_of(&catalogs.keys().copied().zip(&parts).collect());
+        let expected = conditions.planned_course(&scene).or_fail(Exit::INPUT)?.end();
+        Ok(PlannedShard::new(
+            shard,
+            parts.iter().map(Catalog::selected_specs).sum(),
+            &scene,
+            expected,
+        ))
+    });
+    planned.collect()
 }

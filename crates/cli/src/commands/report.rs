@@ -1,11 +1,18 @@
 //! `multibeam report`
 
-use multibeam_runner::page::write;
+use std::io::Write as _;
+
+use multibeam_results::status::status_of;
+use multibeam_runner::page::{write, written};
+use multibeam_runner::runs::paste::RunAt;
+use multibeam_runner::runs::read::RunResults;
 
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::terminal::print_line;
+use crate::running::end::reported;
+use crate::terminal::{print_data, print_line};
+use crate::view::job::{JobView, add_summary};
 
 /// Writes the pages of runs, and prints where they are.
 pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {
@@ -20,8 +27,21 @@ pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {
         runs => runs.iter().map(|run| Some(run.as_str())).collect(),
     };
     for run in runs {
+        if args.github {
+            tell_github(&RunResults::open(&args.results, run)?)?;
+            continue;
+        }
         let path = write(&args.results, run, args.output.as_deref(), &notices())?;
         print_line(format_args!("{}", path.display()))?;
     }
     Ok(Exit::SUCCESS)
+}
+
+/// Writes the summary and the annotations of a job.
+fn tell_github(found: &RunResults) -> Result<(), CliError> {
+    let (run, directory) = (&found.summary, &found.directory);
+    let reported = reported(run, directory, &written(found), RunAt::Here(directory));
+    let view = JobView { run, status: &status_of(run), reported: &reported };
+    add_summary(&view.summary())?;
+    Ok(print_data(|out| out.write_all(view.annotations().as_bytes()))?)
 }

@@ -52,6 +52,7 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
                 .then_some(ProbeMode::Off)
                 .or(args.require_ready.then_some(ProbeMode::Require)),
         )
+        .shard((&args.shards).into())
         .in_cluster(pods.in_cluster.then_some(in_cluster))
         .report_dir(args.reports.wanted())
         .detached(args.detach)

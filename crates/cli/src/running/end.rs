@@ -9,6 +9,7 @@ use multibeam_results::status::end_status;
 use multibeam_runner::Outcome;
 use multibeam_runner::page::Written;
 use multibeam_runner::runs::paste::{RunAt, command};
+use multibeam_runner::shards::is_merged;
 
 use crate::error::{CliError, Exit};
 use crate::terminal::{Style, note, print_text, say, shown_path};
@@ -44,6 +45,22 @@ pub(crate) fn text(
     place: RunAt<'_>,
     style: Style,
 ) -> String {
+    let reported = reported(found, directory, written, place);
+    let directory = directory.to_string_lossy();
+    full_summary(status, &reported, Some(&shown_path(&directory)), style)
+}
+
+/// What the reports of a run say about its failures.
+pub(crate) fn reported(
+    found: &RunJson,
+    directory: &Path,
+    written: &Written,
+    place: RunAt<'_>,
+) -> Reported {
+    // These commands need the run's ledger.
+    let is_merged = is_merged(directory);
+    let command =
+        |words: &[&str], place| if is_merged { String::new() } else { command(words, place) };
     let rerun = ["run", "--rerun-failed", &found.run];
     let mut reported = Reported::default();
     for (index, target) in found.targets.iter().enumerate() {
@@ -62,6 +79,5 @@ pub(crate) fn text(
     }
     let page = written.page.as_ref().map(|page| shown_path(&page.to_string_lossy()).into_owned());
     reported.page = page.unwrap_or_default();
-    let directory = directory.to_string_lossy();
-    full_summary(status, &reported, Some(&shown_path(&directory)), style)
+    reported
 }

@@ -10,7 +10,7 @@ use super::failures::{Failing, by_spec, cut_short};
 use crate::terminal::{Line, Role, count, without_colours};
 
 /// More failures than this are left to the reports.
-const MOST_FAILURES: usize = 40;
+pub(super) const MOST_FAILURES: usize = 40;
 
 /// How many failures are shown in full. Of the others there is only the beginning.
 const IN_FULL: usize = 10;
@@ -19,7 +19,7 @@ const IN_FULL: usize = 10;
 const EACH_AGAIN: usize = 5;
 
 /// Lines of a failure's message. This is enough for an expectation with a few words before it.
-const MESSAGE_LINES: usize = 14;
+pub(super) const MESSAGE_LINES: usize = 14;
 
 /// Lines of the message of one more failure.
 const MORE_LINES: usize = 3;
@@ -55,7 +55,7 @@ pub(crate) struct Reason {
 
 impl Reported {
     /// Why a spec has failed in the first of its targets.
-    fn of(&self, failing: &Failing<'_>) -> Option<&Reason> {
+    pub(super) fn of(&self, failing: &Failing<'_>) -> Option<&Reason> {
         self.reasons.get(&(*failing.targets.first()?, failing.spec.to_owned()))
     }
 }
@@ -140,7 +140,7 @@ fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec
 
 /// The lines of a message that are not empty. If there are more than `most`, the middle is left out: an
 /// expectation begins with what was found, which may be long, and ends with what was expected.
-fn excerpt(message: &str, most: usize) -> Vec<String> {
+pub(super) fn excerpt(message: &str, most: usize) -> Vec<String> {
     let message = without_colours(message);
     let lines = message.lines().map(str::trim_end).filter(|line| !line.is_empty());
     let mut lines: Vec<String> = lines.map(str::to_owned).collect();
@@ -154,7 +154,7 @@ fn excerpt(message: &str, most: usize) -> Vec<String> {
 }
 
 /// How many specs, nodes of suites, and suite processes failed.
-fn title(status: &RunStatus, failing: &[Failing<'_>]) -> String {
+pub(super) fn title(status: &RunStatus, failing: &[Failing<'_>]) -> String {
     let nodes = failing.iter().filter(|one| is_suite_node(one.spec)).count();
     let all = status.targets.iter().flat_map(|target| &target.failures);
     let processes = all.filter(|failure| failure.spec == FailedProcess::NAME).count();

@@ -14,6 +14,7 @@ mod failed;
 mod failures;
 pub(crate) mod grid;
 pub(crate) mod history;
+pub(crate) mod job;
 mod json;
 pub(crate) mod layout;
 mod live;

@@ -95,7 +95,7 @@ fn state(target: &TargetStatus, state: SpecState) -> u32 {
     target.states.get(&state).copied().unwrap_or(0)
 }
 
-fn table(status: &RunStatus) -> Vec<Line> {
+pub(super) fn table(status: &RunStatus) -> Vec<Line> {
     let shown = COLUMNS
         .iter()
         .filter(|(_, always, of)| *always || status.targets.iter().any(|t| of(t) > 0));

@@ -103,6 +103,11 @@ impl ActiveRun {
         ))
     }
 
+    /// The version of a target's clusters, once a worker has said it.
+    pub(crate) fn cluster_version(&self, target: TargetId) -> Option<String> {
+        self.targets.get(target.0 as usize)?.git_version.clone().map(|(_, version)| version)
+    }
+
     /// Takes the catalog that a worker has sent.
     pub(crate) fn catalog(&mut self, target: TargetId, sent: SentCatalog, now: Moment) {
         let SentCatalog { digest, bytes, catalog, turns } = sent;

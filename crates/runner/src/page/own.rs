@@ -35,7 +35,9 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
     // Earlier runs only add to what the run itself says, so a target that cannot be read just has no results.
     let earlier = if has_failed { comparable(found.earlier(results)) } else { Vec::new() };
     let run = &found.summary.run;
-    let of = |words: &[&str]| command(words, place) + " --spec";
+    let is_merged = found.directory.join(multibeam_shards::MERGED_JSON).exists();
+    let of =
+        |words: &[&str]| if is_merged { String::new() } else { command(words, place) + " --spec" };
     let commands = Commands { again: of(&["run", "--rerun-failed", run]), log: of(&["logs", run]) };
     let timeline = timeline::read(&found.directory, run);
     Ok(Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) })

@@ -9,6 +9,7 @@ use multibeam_runfile::Mode;
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::report_dir::ReportDir;
+use crate::shards::Sharding;
 use crate::suites::selection::Selection;
 
 /// A run that has not started. Nothing is read before [`Run::start`] or [`Run::resolve`].
@@ -19,6 +20,7 @@ pub struct Run {
     pub(super) location: Location,
     pub(super) mode: Option<Mode>,
     pub(super) seed: Option<i64>,
+    pub(super) sharding: Sharding,
     pub(super) in_cluster: Option<InCluster>,
     pub(super) report_dir: Option<ReportDir>,
     pub(super) probe: Option<ProbeMode>,
@@ -83,6 +85,7 @@ impl Run {
             location,
             mode,
             seed,
+            sharding: Sharding::default(),
             in_cluster,
             probe: None,
             report_dir: None,
@@ -109,6 +112,12 @@ impl Run {
     /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
     pub fn probe(self, probe: Option<ProbeMode>) -> Self {
         Self { probe, ..self }
+    }
+
+    /// Runs only a part of the specs, and plans with the durations in a file. A run of earlier failures is never
+    /// divided.
+    pub fn shard(self, sharding: Sharding) -> Self {
+        Self { sharding, ..self }
     }
 
     /// Runs the workers as pods of the clusters.

@@ -41,6 +41,7 @@ use crate::runs::{files, find, rerun, scrub, timeline};
 use crate::services::directory::{self, Claim};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
+use crate::shards::{Job, Settings};
 use crate::suites::{releases, selection};
 
 /// How long to try to write the results of a run whose parts have failed.
@@ -59,6 +60,7 @@ pub struct Resolved {
     resumes: Option<String>,
     audit: Option<Sources>,
     report_dir: Option<ReportDir>,
+    shards: Settings,
     location: Location,
     is_detached: bool,
     notices: Notices,
@@ -142,15 +144,17 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
     let Run { source, mut location, mode, seed, in_cluster, probe, .. } = run;
-    let Run { mut report_dir, is_detached, notices, .. } = run;
+    let Run { mut report_dir, sharding, is_detached, notices, .. } = run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
+    let shards =
+        sharding.for_run(matches!(source, Source::Described(..) | Source::Spec(_)), &notices)?;
     let new = |mut spec: RunSpec| {
         spec.seed = seed.or(spec.seed);
         adapt::set_probe(&mut spec, probe);
         adapt::place_workers(&mut spec, in_cluster.as_ref());
         Start::New(Box::new(spec))
     };
-    let start = match source {
+    let mut start = match source {
         Source::Described(path, wanted) => {
             report_dir = report_dir.or_else(|| ReportDir::in_arguments(&wanted.args));
             let is_here = location.endpoint.is_none();
@@ -181,6 +185,9 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
             Start::Resume { force }
         }
     };
+    if let Start::New(spec) = &mut start {
+        shards.apply(spec, &location)?;
+    }
     scrub::scrub(location.results(), &notices);
     Ok(Resolved {
         start,
@@ -189,6 +196,7 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
         resumes,
         audit: None,
         report_dir,
+        shards,
         location,
         is_detached,
         notices,
@@ -226,11 +234,13 @@ async fn prepare(run: &Resolved) -> Result<Prepared, Error> {
         (Start::New(spec), None) => {
             let (directory, claim) = directory::create(location.results(), &spec.name)?;
             let saved = save_audit(run, directory.path()).and(save_report_dir(run, &directory));
+            let saved = saved.and(run.shards.save(spec, &directory));
             saved.inspect_err(|_| directory::remove(&directory))?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }
         (Start::Resume { .. }, None) => {
             let (directory, claim) = find::claim_open(location.results(), resumes).await?;
+            Job::expect(run.shards.shard, &directory)?;
             save_report_dir(run, &directory)?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }

@@ -82,6 +82,10 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
         Err(error) if is_refusal(&error) => {
             Err(Error::input(format!("only the owner of {path} can read its ledger")).hint(written))
         }
+        Err(_) if directory.path().join(multibeam_shards::MERGED_JSON).exists() => {
+            Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
+                .hint(written))
+        }
         Err(_) => Err(Error::input(format!("{path} has results, but no ledger"))
             .hint(format!("this run was done by services, so use --endpoint; {written}"))),
     }

@@ -40,7 +40,9 @@ impl ReportFile {
     }
 
     fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
-        let mut copy = BufWriter::new(tempfile::tempfile_in(path.parent().unwrap_or(path))?);
+        // The results may be read-only.
+        let beside = tempfile::tempfile_in(path.parent().unwrap_or(path));
+        let mut copy = BufWriter::new(beside.or_else(|_| tempfile::tempfile())?);
         let (mut specs, mut offset) = (Vec::new(), 0);
         let suites = read_reports(BufReader::new(File::open(path)?), |raw: Box<RawValue>| {
             let raw = raw.get().as_bytes();

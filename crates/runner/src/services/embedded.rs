@@ -28,6 +28,7 @@ use super::server::{host_name, spawn_server};
 use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::notice::Notices;
 use crate::run_file::kubeconfigs;
+use crate::shards::{Job, shared_durations};
 
 /// How long the parts may take to shut down.
 const GRACE: Duration = Duration::from_secs(20);
@@ -170,6 +171,8 @@ async fn begin(
             (spec, (!is_new).then(|| directory.name()), force && !is_new)
         }
     };
+    let shared = shared_durations(directory, notices)?;
+    let (known, shard) = (shared.add_to(known), Job::of(&spec, directory, shared)?);
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
 
@@ -189,7 +192,7 @@ async fn begin(
     let name = format!("embedded in {host} (pid {})", std::process::id());
     let hub = Hub::start(aggregator.clone().into(), &name, spawner).await;
     let hub = hub.or_fail(ErrorKind::Environment)?;
-    let service = CoordinatorService::new(hub, host.clone()).remembering(known);
+    let service = CoordinatorService::new(hub, host.clone()).remembering(known).narrowing(shard);
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
     let service = match spec.pods {
         // The lock on `alive` shows that no suite process of an earlier program is left on this host.

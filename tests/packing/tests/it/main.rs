@@ -4,4 +4,5 @@ mod auto;
 mod optimum;
 mod robustness;
 mod scale;
+mod shards;
 mod table;

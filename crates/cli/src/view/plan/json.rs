@@ -30,6 +30,7 @@ use multibeam_history::Basis;
 use serde::Serialize;
 
 use super::PlanView;
+use super::shards::PlannedShard;
 
 /// Version of the format.
 pub(crate) const FORMAT: u32 = 1;
@@ -45,6 +46,8 @@ struct Plan<'a> {
     targets: Vec<Target<'a>>,
     clusters: Vec<Cluster<'a>>,
     bars: Vec<Execution<'a>>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    shards: &'a [PlannedShard],
 }
 
 #[derive(Serialize)]
@@ -115,6 +118,7 @@ pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<
                 Cluster { name: &cluster.name, processes, memory_bytes }
             })
             .collect(),
+        shards: planned.shards,
         bars: forecast.course.bars.iter().map(|bar| execution(planned, bar)).collect(),
     };
     serde_json::to_writer_pretty(&mut *out, &plan)?;

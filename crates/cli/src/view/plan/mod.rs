@@ -2,6 +2,7 @@
 
 pub(crate) mod html;
 pub(crate) mod json;
+pub(crate) mod shards;
 pub(crate) mod text;
 
 use std::collections::BTreeMap;
@@ -28,6 +29,8 @@ pub(crate) struct PlanView<'a> {
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
     /// The number of selected specs by the source of their durations.
     pub(crate) bases: BTreeMap<Basis, usize>,
+    /// The forecast for each job, if the run is to be divided.
+    pub(crate) shards: &'a [shards::PlannedShard],
     /// The assumed memory of a suite process, in bytes.
     pub(crate) process_memory: u64,
 }

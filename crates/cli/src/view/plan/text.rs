@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_forecast::{Bar, MORE_PROCESSES, TargetForecast};
 use multibeam_model::ClusterId;
 
-use super::{PlanView, Row};
+use super::{PlanView, Row, shards};
 use crate::terminal::{Line, Role, Style, clean, count, fit_apart, short};
 
 /// How many groups of the critical path are named.
@@ -58,7 +58,8 @@ pub(crate) fn write(
         planned.assumptions()
     );
     writeln!(out, "{}", Line::of(Role::Dim, "").paint(style))?;
-    writeln!(out, "{note}")
+    writeln!(out, "{note}")?;
+    shards::write(out, planned.shards, planned.forecast.course.end())
 }
 
 fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec<Line> {

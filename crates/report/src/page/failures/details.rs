@@ -188,7 +188,9 @@ fn shown(log: &Log, directory: &str) -> String {
 }
 
 fn commands(run: &Run, target: &Target, name: &str) -> Markup {
-    let Some(commands) = &run.commands else { return html! {} };
+    let Some(commands) = run.commands.as_ref().filter(|it| !it.again.is_empty()) else {
+        return html! {};
+    };
     // Suite nodes cannot run by themselves, and no shell can take a zero byte.
     if target.reported.outcomes.suite_nodes.contains(name) || name.contains('\0') {
         return html! {};

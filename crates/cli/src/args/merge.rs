@@ -1,0 +1,57 @@
+//! `multibeam merge`, and the flags of a run that is one shard.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use multibeam_runfile::DEFAULT_RESULTS_DIR;
+use multibeam_runner::shards::{Shard, Sharding};
+
+/// Which part of a run this job is.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Shards")]
+pub struct ShardArgs {
+    /// Only part I of N of the specs, such as 2/4. `multibeam merge` makes one run of the results of all parts.
+    /// Default: $MULTIBEAM_SHARD.
+    #[arg(long, value_name = "I/N")]
+    pub shard: Option<Shard>,
+    /// Divide the specs by the durations in this file, which `merge` writes. Default: $MULTIBEAM_DURATIONS, or
+    /// else the built-in durations.
+    #[arg(long, value_name = "FILE")]
+    pub durations: Option<PathBuf>,
+}
+
+impl From<&ShardArgs> for Sharding {
+    fn from(args: &ShardArgs) -> Self {
+        Self { shard: args.shard, durations: args.durations.clone() }
+    }
+}
+
+/// `multibeam merge`
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Results are sorted into targets by their names and labels, so those of a whole matrix can be merged at
+once. If a shard was repeated, the newer result counts. If one is missing, cut, or from another run,
+the merged run is incomplete.
+
+Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 the input is wrong, 4 the environment failed.
+
+Examples:
+  multibeam merge shard-1 shard-2                      # what `run --shard 1/2` and `2/2` have written
+  multibeam merge artifacts --durations durations.csv  # and keep the durations for the next night")]
+pub struct MergeArgs {
+    /// Directories, and zip or tar archives, with the results of the jobs somewhere in them.
+    #[arg(value_name = "PATH", required = true)]
+    pub paths: Vec<PathBuf>,
+    /// Directory that gets the merged run.
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS_DIR, env = "MULTIBEAM_RESULTS")]
+    pub results: PathBuf,
+    /// Add the durations of the specs to this file, for `run --durations`.
+    #[arg(long, value_name = "FILE")]
+    pub durations: Option<PathBuf>,
+    /// The run is incomplete unless it has this many targets. Nothing else shows that all jobs of one are missing.
+    #[arg(long, value_name = "N")]
+    pub targets: Option<usize>,
+    /// Print run.json instead of the summary.
+    #[arg(long)]
+    pub json: bool,
+}

@@ -1,0 +1,22 @@
+//! `multibeam merge`
+
+use multibeam_runner::runs::paste::RunAt;
+use multibeam_runner::shards::{Merge, merge};
+
+use crate::args::{ColorChoice, MergeArgs};
+use crate::error::{CliError, Exit};
+use crate::notices::notices;
+use crate::running::end;
+use crate::terminal::print;
+use crate::view::Look;
+
+/// Makes one run of the results of several jobs, and prints its summary.
+pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError> {
+    let MergeArgs { paths, results, durations, targets, json } = args;
+    let wanted = Merge { paths, results, targets, durations };
+    let outcome = merge(&wanted, &notices())?;
+    if json {
+        print(|out| outcome.summary.write(out))?;
+    }
+    end::show(&outcome, RunAt::Here(&wanted.results), Look { json, plain: true, color })
+}

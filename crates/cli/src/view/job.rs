@@ -1,0 +1,147 @@
+//! The summary and the annotations of a job on GitHub. They say what the summary in a terminal says, but begin with
+//! why the run did not pass.
+
+use std::fmt::Write as _;
+use std::fs::OpenOptions;
+use std::io::Write as _;
+use std::path::PathBuf;
+
+use multibeam_model::github::{data, property};
+use multibeam_model::markdown::{block, code};
+use multibeam_model::outcome::Verdict;
+use multibeam_model::status::RunStatus;
+use multibeam_results::RunJson;
+use multibeam_runner::files::unwritten;
+use multibeam_runner::shards::Shard;
+use multibeam_text::{clean_lines, cut};
+
+use super::failed::{MESSAGE_LINES, MOST_FAILURES, Reported, excerpt, title};
+use super::failures::{Failing, by_spec};
+use super::summary::table;
+use crate::error::CliError;
+use crate::terminal::{Style, clean, fit};
+
+/// How many errors GitHub shows for a step.
+const MOST_ANNOTATIONS: usize = 10;
+
+/// Most columns of a name, or of a line of a message.
+const MOST_COLUMNS: usize = 400;
+
+/// Most bytes of a cause or a note.
+const MOST_TEXT: usize = 2000;
+
+/// GitHub drops a summary of more than 1 MiB. This leaves room for the lines that end it.
+const MOST_SUMMARY: usize = 900 << 10;
+
+/// A run, with what its reports say about failures.
+pub(crate) struct JobView<'a> {
+    pub(crate) run: &'a RunJson,
+    pub(crate) status: &'a RunStatus,
+    pub(crate) reported: &'a Reported,
+}
+
+impl JobView<'_> {
+    /// The summary, in Markdown.
+    pub(crate) fn summary(&self) -> String {
+        let mut parts = vec![format!("## {}\n", self.headline())];
+        for (target, cause) in self.incomplete() {
+            parts.push(format!("**Not everything ran in {}:** {}\n", code(&target), code(&cause)));
+        }
+        let failing = by_spec(self.status);
+        if !failing.is_empty() {
+            parts.push(format!("### {}\n", title(self.status, &failing)));
+        }
+        for one in failing.iter().take(MOST_FAILURES) {
+            parts.push(format!(
+                "**{}** {}\n\n{}",
+                one.state,
+                code(&line(one.spec)),
+                block("text", &self.reason(one))
+            ));
+        }
+        if failing.len() > MOST_FAILURES {
+            parts.push(format!(
+                "And {} more, all on the page of the run.\n",
+                failing.len() - MOST_FAILURES
+            ));
+        }
+        let targets =
+            Vec::from_iter(table(self.status).iter().map(|line| line.paint(Style::PLAIN)));
+        parts.push(block("text", &targets.join("\n")));
+        parts.extend(
+            self.run.notes.iter().map(|note| format!("- {}\n", code(&clean(cut(note, MOST_TEXT))))),
+        );
+        let mut out = String::new();
+        for part in parts {
+            if out.len() + part.len() <= MOST_SUMMARY {
+                let _ = writeln!(out, "{part}");
+            }
+        }
+        out + &format!("All details are in `index.html` of run {}.\n", code(&clean(&self.run.run)))
+    }
+
+    /// Commands that make GitHub show errors beside the run of the workflow.
+    pub(crate) fn annotations(&self) -> String {
+        let incomplete = self
+            .incomplete()
+            .map(|(target, cause)| (format!("Not everything ran in {target}"), cause));
+        let failing = by_spec(self.status);
+        let failures = failing.iter().map(|one| (line(one.spec), self.reason(one)));
+        let mut errors = Vec::from_iter(incomplete.chain(failures).take(MOST_ANNOTATIONS));
+        if errors.is_empty() && self.run.verdict != Some(Verdict::Passed) {
+            errors.push((
+                self.headline(),
+                clean_lines(cut(&self.run.not_certifiable.join("\n"), MOST_TEXT)),
+            ));
+        }
+        let error = |(title, text): &(String, String)| {
+            format!("::error title={}::{}\n", property(title), data(text))
+        };
+        errors.iter().map(error).collect()
+    }
+
+    fn headline(&self) -> String {
+        let shard = self.run.targets.first().and_then(|target| Shard::of(&target.labels));
+        let what = shard.map_or("The run".to_owned(), |shard| format!("Shard {shard}"));
+        match self.run.verdict {
+            Some(verdict @ (Verdict::Passed | Verdict::Failed)) => format!("{what} {verdict}"),
+            Some(verdict) => format!("{what} is {verdict}"),
+            None => format!("{what} has not ended"),
+        }
+    }
+
+    /// The targets in which specs were not run, and why.
+    fn incomplete(&self) -> impl Iterator<Item = (String, String)> {
+        let targets =
+            self.run.targets.iter().filter(|target| target.verdict != Some(Verdict::Passed));
+        targets.filter_map(|it| Some((line(&it.name), clean(cut(it.cause.as_ref()?, MOST_TEXT)))))
+    }
+
+    /// The message of a failure, its place in the source, and its targets.
+    fn reason(&self, one: &Failing<'_>) -> String {
+        let reason = self.reported.of(one);
+        let mut lines = excerpt(reason.map_or(one.message, |it| &it.message), MESSAGE_LINES);
+        lines.extend(reason.filter(|it| !it.place.is_empty()).map(|it| format!("at {}", it.place)));
+        if self.status.targets.len() > 1 {
+            let names =
+                Vec::from_iter(one.targets.iter().map(|at| self.status.targets[*at].name.as_str()));
+            lines.push(format!("in {}", names.join(", ")));
+        }
+        Vec::from_iter(lines.iter().map(|text| line(text))).join("\n")
+    }
+}
+
+fn line(text: &str) -> String {
+    fit(&clean(text), MOST_COLUMNS)
+}
+
+/// Adds text to the summary of the job. Outside of GitHub there is none.
+pub(crate) fn add_summary(text: &str) -> Result<(), CliError> {
+    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()) else {
+        return Ok(());
+    };
+    let path = PathBuf::from(path);
+    let file = OpenOptions::new().append(true).create(true).open(&path);
+    let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
+    Ok(written.map_err(|error| unwritten(&path, error))?)
+}

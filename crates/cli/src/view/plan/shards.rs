@@ -1,0 +1,70 @@
+//! What it would bring to divide a run among several jobs.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use multibeam_forecast::Scene;
+use multibeam_runner::shards::Shard;
+use multibeam_text::{Column, Table};
+use serde::Serialize;
+
+use crate::terminal::{count, short};
+
+/// The forecast for one job.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PlannedShard {
+    shard: Shard,
+    /// Of all targets.
+    specs: usize,
+    serial_seconds: f64,
+    expected_seconds: f64,
+}
+
+impl PlannedShard {
+    /// A shard with this many specs, which runs `scene` in the expected time.
+    pub(crate) fn new(shard: Shard, specs: usize, scene: &Scene, expected: Duration) -> Self {
+        let groups = scene.targets.iter().flat_map(|target| &target.plan.groups);
+        let serial: Duration =
+            groups.filter(|group| group.serial).map(|group| group.expected).sum();
+        Self {
+            shard,
+            specs,
+            serial_seconds: serial.as_secs_f64(),
+            expected_seconds: expected.as_secs_f64(),
+        }
+    }
+}
+
+/// Writes a line for each shard, if there are any. `whole` is the time of one job.
+pub(super) fn write(
+    out: &mut impl Write,
+    shards: &[PlannedShard],
+    whole: Duration,
+) -> io::Result<()> {
+    let Some(slowest) = shards.iter().map(|it| it.expected_seconds).reduce(f64::max) else {
+        return Ok(());
+    };
+    let time = |seconds| short(Duration::from_secs_f64(seconds));
+    let mut table = Table::new(
+        [Column::left("shard")]
+            .into_iter()
+            .chain(["specs", "serial", "expected"].map(Column::right)),
+    );
+    for it in shards {
+        table.row([
+            it.shard.to_string(),
+            it.specs.to_string(),
+            time(it.serial_seconds),
+            time(it.expected_seconds),
+        ]);
+    }
+    writeln!(out, "\n{}", table.lines().join("\n"))?;
+    let jobs = count(shards.len(), "job");
+    writeln!(
+        out,
+        "With {jobs}, each on clusters of its own: {} instead of {}.",
+        time(slowest),
+        short(whole)
+    )
+}

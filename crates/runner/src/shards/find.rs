@@ -1,0 +1,162 @@
+//! Finds the runs to merge, in directories and archives. It needs only their visible files.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_reader::RunResults;
+use multibeam_reader::limits::{DEPTH, SUMMARY};
+use multibeam_results::layout::{RUN_JSON, RunDirectory};
+use multibeam_shards::merge::Job;
+use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
+
+use super::archive::Unpacker;
+use crate::error::with_causes;
+use crate::files::read;
+use crate::notice::Notices;
+use crate::runs::timeline;
+
+/// Files in a directory are taken for archives if their names end like this.
+const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];
+
+/// How many archives may be inside one another.
+const MOST_NESTED: usize = 3;
+
+/// The runs that were found.
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    pub(super) jobs: Vec<Job>,
+    /// The directory of each job.
+    pub(super) directories: Vec<PathBuf>,
+    /// What cannot be read. It may have had the newest result of any shard.
+    pub(super) problems: Vec<String>,
+}
+
+/// A file or directory, and its name for the user: for a part of an archive, that begins with the archive's.
+#[derive(Clone)]
+struct Place {
+    path: PathBuf,
+    shown: PathBuf,
+    depth: usize,
+    nested: usize,
+}
+
+struct Search<'a> {
+    scratch: &'a Path,
+    unpacker: Unpacker,
+    archives: usize,
+    /// Each with its directory and, if it is merged itself, the ids of its runs.
+    runs: Vec<(Job, PathBuf, Vec<String>)>,
+    problems: Vec<String>,
+}
+
+/// Looks through paths. Archives are unpacked below `scratch`.
+pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Found {
+    let (unpacker, runs, problems) = Default::default();
+    let mut search = Search { scratch, unpacker, archives: 0, runs, problems };
+    for path in paths {
+        let before = search.runs.len() + search.problems.len();
+        search.visit(&Place { path: path.clone(), shown: path.clone(), depth: 0, nested: 0 });
+        if search.runs.len() + search.problems.len() == before {
+            notices.warn(format_args!("there is no run in {}", path.display()));
+        }
+    }
+    let Search { runs, mut problems, .. } = search;
+    problems.sort();
+    problems.dedup();
+    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| id(job).to_owned()));
+    let mut found = Found { problems, ..Found::default() };
+    for (job, directory, made_of) in runs {
+        let left_out = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
+            Some(first) => Some(format!("it only repeats the failures of run {first}")),
+            None => made_of
+                .iter()
+                .any(|run| ids.contains(run))
+                .then(|| "it is an earlier merge of these runs".to_owned()),
+        };
+        if let Some(why) = left_out {
+            notices.note(format_args!("run {} is left out: {why}", id(&job)));
+        } else {
+            found.jobs.push(job);
+            found.directories.push(directory);
+        }
+    }
+    found
+}
+
+fn id(job: &Job) -> &str {
+    let of_summary = || Some(job.summary.as_ref().ok()?.run.as_str());
+    job.record.as_ref().map(|record| record.run.as_str()).or_else(of_summary).unwrap_or_default()
+}
+
+impl Search<'_> {
+    fn visit(&mut self, place: &Place) {
+        if let Err(error) = self.look(place) {
+            self.problems.push(format!("cannot read {}: {error}", place.shown.display()));
+        }
+    }
+
+    fn look(&mut self, place: &Place) -> io::Result<()> {
+        let Place { path, shown, depth, nested } = place;
+        if *depth > DEPTH || *nested > MOST_NESTED {
+            return Err(io::Error::other("it lies too deep in directories or archives"));
+        }
+        if !fs::metadata(path)?.is_dir() {
+            self.archives += 1;
+            let to = self.scratch.join(self.archives.to_string());
+            fs::create_dir(&to)?;
+            self.unpacker.unpack(path, &to)?;
+            return self.look(&Place { path: to, nested: nested + 1, ..place.clone() });
+        }
+        let is_run = [RUN_JSON, SHARD_JSON].iter().any(|name| path.join(name).exists());
+        if is_run || RunDirectory::at(path).ledger().exists() {
+            return self.read(path);
+        }
+        for entry in fs::read_dir(path)? {
+            let entry = entry?;
+            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            let is_archive = ARCHIVES.iter().any(|end| name.to_lowercase().ends_with(end));
+            if !name.starts_with('.') && (path.is_dir() || is_archive && path.is_file()) {
+                self.visit(&Place {
+                    path,
+                    shown: shown.join(name),
+                    depth: depth + 1,
+                    nested: *nested,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn read(&mut self, directory: &Path) -> io::Result<()> {
+        let file = |name: &str| {
+            let path = directory.join(name);
+            path.exists().then(|| read(&path, SUMMARY as usize)).transpose()
+        };
+        let damaged =
+            |name: &str, error| io::Error::other(format!("its {name} is damaged: {error}"));
+        let record = file(SHARD_JSON)?.map(|bytes| Record::read(&bytes));
+        let record = record.transpose().map_err(|error| damaged(SHARD_JSON, error))?;
+        let merged = file(MERGED_JSON)?.map(|bytes| Merged::read(&bytes));
+        let merged = merged.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
+        let summary = match RunResults::in_directory(directory.to_owned()) {
+            Ok(found) => Ok(found.summary),
+            Err(_) if !directory.join(RUN_JSON).exists() => {
+                Err(format!("it has no {RUN_JSON} (hint: was its job killed?)"))
+            }
+            Err(error) => Err(without(directory, &with_causes(&error))),
+        };
+        if let (None, Err(why)) = (&record, &summary) {
+            return Err(io::Error::other(why.clone()));
+        }
+        let mut job = Job { record, summary, timeline: Default::default() };
+        job.timeline = timeline::read(directory, id(&job));
+        self.runs.push((job, directory.to_owned(), merged.map(|it| it.runs).unwrap_or_default()));
+        Ok(())
+    }
+}
+
+/// A message without the directory of the run in its paths, which may be a temporary one.
+pub(super) fn without(directory: &Path, message: &str) -> String {
+    message.replace(&*directory.join("").to_string_lossy(), "")
+}

@@ -1,0 +1,166 @@
+//! A run that is one shard. Its coordinator admits a catalog in which the specs of other shards are not selected. So
+//! workers, the ledger, and a resume need not know about shards.
+
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use multibeam_coordinator::Narrow;
+use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::report::GoTime;
+use multibeam_history::{History, file};
+use multibeam_model::TargetId;
+use multibeam_model::run::RunSpec;
+use multibeam_reader::limits::SUMMARY;
+use multibeam_results::layout::RunDirectory;
+use multibeam_shards::{Divided, FORMAT, LABEL, Record, SHARD_JSON, Shard, TargetRecord};
+use sha2::{Digest as _, Sha256};
+
+use super::settings::{Settings, read_durations};
+use crate::clock::now;
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{read, write_file, write_whole};
+use crate::location::Location;
+use crate::notice::Notices;
+use crate::suites::discovery::SEED;
+
+/// The variables in which GitHub, GitLab, and Buildkite name what all jobs belong to. A repeated job has the same.
+const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
+
+/// A shard that is under way.
+#[derive(Debug)]
+pub(crate) struct Job {
+    settings: Settings,
+    record: Mutex<Record>,
+    path: PathBuf,
+}
+
+impl Settings {
+    /// Makes a shard of a new run, if this is one.
+    pub(crate) fn apply(&self, spec: &mut RunSpec, location: &Location) -> Result<(), Error> {
+        keep_whole(spec);
+        let Some(shard) = self.shard else { return Ok(()) };
+        if spec.rerun_of.is_some() {
+            return Err(Error::input("a run of earlier failures cannot be divided")
+                .hint("leave out --shard"));
+        }
+        if location.endpoint.is_some() {
+            return Err(Error::input(format!("shard {shard} cannot run on a coordinator service"))
+                .hint("a coordinator divides a run among all its workers; leave out --shard or --endpoint"));
+        }
+        // A suite may look at the seed when it makes its specs.
+        spec.seed.get_or_insert(SEED);
+        for target in &mut spec.targets {
+            target.labels.insert(LABEL.to_owned(), shard.to_string());
+        }
+        Ok(())
+    }
+
+    /// Saves them in the directory of a new run.
+    pub(crate) fn save(&self, spec: &RunSpec, directory: &RunDirectory) -> Result<(), Error> {
+        let mut csv = Vec::new();
+        if !self.durations.is_empty() {
+            file::write(&mut csv, &self.durations).or_fail(ErrorKind::Environment)?;
+            write_file(&durations_in(directory), &csv)?;
+        }
+        let Some(shard) = self.shard else { return Ok(()) };
+        let mut whole = spec.clone();
+        keep_whole(&mut whole);
+        let targets = whole.targets.into_iter();
+        let record = Record {
+            format: FORMAT,
+            run: directory.name(),
+            name: whole.name,
+            started: GoTime::from_unix_nanos(now().0),
+            shard,
+            pipeline: PIPELINES
+                .iter()
+                .find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty())),
+            durations: (!csv.is_empty()).then(|| hex::encode(Sha256::digest(&csv))),
+            targets: targets
+                .map(|it| TargetRecord { name: it.name, labels: it.labels, divided: None })
+                .collect(),
+        };
+        write(&record, &directory.path().join(SHARD_JSON))
+    }
+}
+
+/// Takes the mark of a shard from a run, which may have been made from one.
+fn keep_whole(spec: &mut RunSpec) {
+    spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
+}
+
+/// The settings with the file of durations that a run began with.
+pub(crate) fn shared_durations(
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<Settings, Error> {
+    let path = durations_in(directory);
+    let durations =
+        if path.exists() { read_durations(&path, notices)? } else { History::default() };
+    Ok(Settings { shard: None, durations })
+}
+
+impl Job {
+    /// The shard that a run is, if it is one.
+    pub(crate) fn of(
+        spec: &RunSpec,
+        directory: &RunDirectory,
+        settings: Settings,
+    ) -> Result<Option<Arc<dyn Narrow>>, Error> {
+        if spec.targets.iter().all(|target| Shard::of(&target.labels).is_none()) {
+            return Ok(None);
+        }
+        let record = Mutex::new(Self::record(directory)?);
+        Ok(Some(Arc::new(Self { settings, record, path: directory.path().join(SHARD_JSON) })))
+    }
+
+    /// Checks that a run which is resumed as a shard is that shard.
+    pub(crate) fn expect(shard: Option<Shard>, directory: &RunDirectory) -> Result<(), Error> {
+        let Some(shard) = shard else { return Ok(()) };
+        match Self::record(directory) {
+            Ok(record) if record.shard == shard => Ok(()),
+            _ => Err(Error::input(format!("run {} is not shard {shard}", directory.name()))
+                .hint("a run is resumed as it began, so leave out --shard")),
+        }
+    }
+
+    fn record(directory: &RunDirectory) -> Result<Record, Error> {
+        let path = directory.path().join(SHARD_JSON);
+        let record = read(&path, SUMMARY as usize).or_fail(ErrorKind::Input);
+        let record = record.and_then(|bytes| Record::read(&bytes).or_fail(ErrorKind::Input));
+        record.map_err(|error| error.within(format!("in {}", path.display())))
+    }
+}
+
+impl Narrow for Job {
+    fn narrow(
+        &self,
+        target: TargetId,
+        cluster_version: Option<String>,
+        whole: &Admission,
+    ) -> Result<Vec<u8>, String> {
+        let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
+        let division = self.settings.divide(&whole.catalog, record.shard.count());
+        let admission =
+            division.admission(whole, record.shard).map_err(|error| error.to_string())?;
+        let own = record
+            .targets
+            .get_mut(target.0 as usize)
+            .ok_or(format!("{SHARD_JSON} lacks the target"))?;
+        own.divided =
+            Some(Divided { suite: whole.catalog.suite_digest.clone(), cluster_version, division });
+        // Before the ledger has the catalog: after that, nobody asks again.
+        write(&record, &self.path).map_err(|error| error.message().to_owned())?;
+        Ok(admission)
+    }
+}
+
+fn durations_in(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("durations.csv")
+}
+
+fn write(record: &Record, path: &std::path::Path) -> Result<(), Error> {
+    let json = serde_json::to_string_pretty(record).or_fail(ErrorKind::Environment)?;
+    write_whole(path, |out| Ok(writeln!(out, "{json}")?))
+}

@@ -1,0 +1,118 @@
+//! Makes one run of the results of several jobs.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use multibeam_history::{History, Labels, file};
+use multibeam_results::RunJson;
+use multibeam_results::layout::{RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::status::status_of;
+use multibeam_shards::merge::{Summary, sort};
+use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
+use serde::Serialize;
+
+use super::find::{Found, find};
+use super::settings::{Settings, read_durations};
+use super::write::{self, DURATIONS};
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{unwritten, write_file, write_whole};
+use crate::history::import;
+use crate::notice::Notices;
+use crate::runs::paste::RunAt;
+use crate::{Outcome, page};
+
+/// What to merge.
+#[derive(Clone, Debug, Default)]
+pub struct Merge {
+    /// Directories and archives with runs somewhere in them.
+    pub paths: Vec<PathBuf>,
+    /// The results directory that gets the merged run.
+    pub results: PathBuf,
+    /// How many targets there have to be.
+    pub targets: Option<usize>,
+    /// A file of durations to add those of the merged run to. It need not exist.
+    pub durations: Option<PathBuf>,
+}
+
+/// Whether the run in a directory was merged. Such a run has only files, and no ledger.
+#[must_use]
+pub fn is_merged(directory: &Path) -> bool {
+    directory.join(MERGED_JSON).exists()
+}
+
+/// Merges runs into a new one. Missing, damaged, and foreign shards are no error: they make it incomplete.
+///
+/// # Errors
+/// When there is no run at all, or the files cannot be written.
+pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
+    let Merge { paths, results, targets, durations } = merge;
+    let earlier = durations.as_deref().filter(|path| path.exists());
+    let earlier = earlier.map(|path| read_durations(path, notices)).transpose()?;
+    let failed = |error| unwritten(results, error);
+    fs::create_dir_all(results).map_err(failed)?;
+    // The run gets its place when it is whole.
+    let scratch = tempfile::Builder::new().prefix(".merge-").tempdir_in(results).map_err(failed)?;
+    let staged = scratch.path().join("run");
+    fs::create_dir(&staged).map_err(failed)?;
+    let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
+    let found = find(paths, scratch.path(), notices);
+    let (summary, warnings) = write_run(&found, &directory.name(), *targets, &staged)?;
+    let measured = import(std::slice::from_ref(&staged), &Labels::new()).history();
+    write_durations(&staged.join(DURATIONS), &measured)?;
+    fs::rename(&staged, directory.path()).map_err(failed)?;
+    if let Some(path) = durations {
+        let measured = Settings { shard: None, durations: measured };
+        write_durations(path, &measured.add_to(earlier.unwrap_or_default()))?;
+    }
+    let page = page::add(directory.path(), results, RunAt::Here(results), notices);
+    let mut status = status_of(&summary);
+    status.warnings = warnings;
+    Ok(Outcome { status, summary, directory, page })
+}
+
+/// Writes the files of the merged run, and gives its summary and warnings.
+fn write_run(
+    found: &Found,
+    id: &str,
+    expected: Option<usize>,
+    to: &Path,
+) -> Result<(RunJson, Vec<String>), Error> {
+    let mut targets = sort(&found.jobs);
+    let mut summary = Summary::new(id, &targets).ok_or_else(|| {
+        let none = Error::input("found no run to merge")
+            .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
+        found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
+    })?;
+    let mut used = BTreeSet::new();
+    for target in &mut targets {
+        target.problems.extend(found.problems.iter().cloned());
+        let joined = write::target(target, &found.directories, to)?;
+        used.extend(joined.used.iter().map(|at| (target.parts[*at].run, target.parts[*at].job)));
+        summary.add(target, &joined);
+    }
+    let repeats =
+        targets.iter().flat_map(|it| it.repeats.iter().map(|note| format!("{}: {note}", it.name)));
+    let warnings =
+        repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
+    for (_, job) in &used {
+        write::other_files(&found.jobs[*job], &found.directories[*job], to)?;
+    }
+    if summary.run.matrix_junit {
+        write::matrix(&summary.run, to)?;
+    }
+    let runs = targets.iter().flat_map(|target| &target.parts).map(|part| part.run.to_owned());
+    let runs = BTreeSet::from_iter(runs).into_iter().collect();
+    write_json(&to.join(MERGED_JSON), &Merged { format: FORMAT, runs })?;
+    write_json(&to.join(TIMELINE), &summary.timeline)?;
+    write_whole(&to.join(RUN_JSON), |out| Ok(summary.run.write(out)?))?;
+    Ok((summary.run, warnings))
+}
+
+fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+    write_file(path, &serde_json::to_vec(value).or_fail(ErrorKind::Environment)?)
+}
+
+fn write_durations(path: &Path, history: &History) -> Result<(), Error> {
+    write_whole(path, |out| Ok(file::write(out, history)?))
+}

@@ -1,0 +1,14 @@
+//! Runs that are divided among jobs which cannot reach each other: running one shard, and merging the results of all.
+//! The crate `multibeam-shards` makes the decisions.
+
+mod archive;
+mod find;
+mod job;
+mod merge;
+mod settings;
+mod write;
+
+pub(crate) use job::{Job, shared_durations};
+pub use merge::{Merge, is_merged, merge};
+pub use multibeam_shards::{Division, MOST_SHARDS, Shard};
+pub use settings::{Settings, Sharding};

@@ -1,0 +1,115 @@
+//! What all jobs of a sharded run share, and which shard this one is.
+
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_history::file::{self, Origin};
+use multibeam_history::{Durations, History, Labels};
+use multibeam_shards::{Division, Shard};
+
+use crate::error::{Error, ErrorKind};
+use crate::files::read;
+use crate::notice::Notices;
+
+const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
+const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
+
+/// The largest file of durations.
+const MOST_DURATIONS: usize = 256 << 20;
+
+/// How a run is divided. What is `None` comes from `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
+#[derive(Clone, Debug, Default)]
+pub struct Sharding {
+    /// The part to run.
+    pub shard: Option<Shard>,
+    /// A file with the durations of specs. Without one, shards are divided by the built-in durations.
+    pub durations: Option<PathBuf>,
+}
+
+/// The same, with the variables and the file read.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The part to run.
+    pub shard: Option<Shard>,
+    /// The durations in the file.
+    pub durations: History,
+}
+
+impl Sharding {
+    /// Reads the variables and the file.
+    ///
+    /// # Errors
+    /// When one of them is wrong. A job that went on without the file would get another division than the others.
+    pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
+        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+        let shard = match (self.shard, variable(SHARD_VARIABLE)) {
+            (None, Some(text)) => {
+                let shard = text.to_string_lossy().parse();
+                Some(shard.map_err(|error| Error::input(format!("{SHARD_VARIABLE}: {error}")))?)
+            }
+            (shard, _) => shard,
+        };
+        let file =
+            self.durations.clone().or_else(|| variable(DURATIONS_VARIABLE).map(PathBuf::from));
+        let durations = file.map(|file| read_durations(&file, notices)).transpose()?;
+        Ok(Settings { shard, durations: durations.unwrap_or_default() })
+    }
+
+    /// The same for a run. One that goes on from an earlier one reads nothing.
+    pub(crate) fn for_run(&self, is_fresh: bool, notices: &Notices) -> Result<Settings, Error> {
+        match is_fresh {
+            true => self.read(notices),
+            false => Ok(Settings { shard: self.shard, ..Settings::default() }),
+        }
+    }
+}
+
+impl Settings {
+    /// Divides the selected specs of a suite. This uses nothing of this machine, and not its history.
+    #[must_use]
+    pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
+        let durations = Durations::of(&self.durations, &Labels::new());
+        Division::of(catalog, count, |spec| durations.expect(spec))
+    }
+
+    /// The catalog in which only the specs of this job are selected.
+    #[must_use]
+    pub fn narrow(&self, whole: Catalog) -> Catalog {
+        match self.shard {
+            Some(shard) => self.divide(&whole, shard.count()).catalog(&whole, shard),
+            None => whole,
+        }
+    }
+
+    /// Adds the durations of the file to a history.
+    #[must_use]
+    pub fn add_to(&self, mut history: History) -> History {
+        for lesson in self.durations.lessons() {
+            history.learn(&lesson);
+        }
+        history
+    }
+}
+
+/// Reads a file of durations. An empty file has none, as in the first night.
+pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
+    let name = path.display();
+    let bytes = read(path, MOST_DURATIONS).map_err(|error| {
+        Error::input(format!("cannot read the durations in {name}: {error}"))
+            .hint("until `multibeam merge --durations` has written the file, an empty one will do")
+    })?;
+    let mut history = History::default();
+    if bytes.trim_ascii().is_empty() {
+        return Ok(history);
+    }
+    let learned = file::read(&bytes[..], &Origin::default())
+        .map_err(|error| Error::of(ErrorKind::Input, &error).within(format!("in {name}")))?;
+    if let Some(first) = learned.problems.told.first() {
+        let lines = multibeam_text::count(learned.problems.count, "line");
+        notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first}"));
+    }
+    for lesson in &learned.lessons {
+        history.learn(lesson);
+    }
+    Ok(history)
+}

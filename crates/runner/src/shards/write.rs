@@ -1,0 +1,166 @@
+//! Writes the files of a merged target.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::render::{
+    Dialect, MatrixTarget, ReportSource, console, json, junit, matrix_junit,
+};
+use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
+use multibeam_results::RunJson;
+use multibeam_results::layout::{
+    JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
+};
+use multibeam_shards::merge::{Entry, Job, Joined, Report, Target, join};
+use multibeam_shards::{MERGED_JSON, SHARD_JSON};
+
+use super::find::without;
+use crate::error::Error;
+use crate::files::{unwritten, write_beside};
+use crate::runs::report_file::ReportFile;
+
+/// The durations of a merged run's specs.
+pub(super) const DURATIONS: &str = "durations.csv";
+
+/// Where the other files of the jobs go. No target has such a name.
+const JOBS: &str = "_shards";
+
+/// The merged report of a target, read from the reports of its parts.
+struct Source<'a> {
+    suite: &'a SuiteHeader,
+    entries: &'a [Entry],
+    summaries: Vec<SpecSummary>,
+    files: &'a [Result<ReportFile, String>],
+}
+
+/// Merges a target into the directory of a run. `directories` are those of the jobs.
+pub(super) fn target(
+    target: &Target<'_>,
+    directories: &[PathBuf],
+    run: &Path,
+) -> Result<Joined, Error> {
+    let files = Vec::from_iter(target.parts.iter().map(|part| {
+        let from = &directories[part.job];
+        ReportFile::of(from, part.target().ok_or_else(String::new)?)
+            .map_err(|error| without(from, error.message()))
+    }));
+    let reports = files.iter().map(|file| {
+        let file = file.as_ref().map_err(String::clone)?;
+        let specs = (0..file.len()).map(|at| file.summary(at).clone()).collect();
+        Ok(Report { suite: file.suite.clone(), specs })
+    });
+    let joined = join(target, &Vec::from_iter(reports));
+    let to = run.join(&target.dir);
+    let first = joined.used.first().and_then(|at| files[*at].as_ref().ok());
+    if let Some((suite, first)) = joined.suite.as_ref().zip(first) {
+        let source =
+            Source { suite, entries: &joined.entries, summaries: Vec::new(), files: &files };
+        source.write(first.dialect, &to).map_err(|error| unwritten(&to, error))?;
+    }
+    for part in joined.used.iter().map(|at| &target.parts[*at]) {
+        let Some(own) = part.target() else { continue };
+        let from = directories[part.job].join(&own.dir);
+        let others =
+            part.shard.map_or(to.clone(), |shard| to.join(format!("shard-{}", shard.number())));
+        copy(&from, &to, &|name| name == REQUIRED_TESTS)
+            .and_then(|()| copy(&from, &others, &|name| !TARGET_FILES.contains(&name)))
+            .map_err(|error| unwritten(&others, error))?;
+    }
+    Ok(joined)
+}
+
+/// Copies what a job has beside its targets and the files that are merged.
+pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Error> {
+    let Ok(summary) = &job.summary else { return Ok(()) };
+    if !multibeam_results::layout::is_plain_name(&summary.run) {
+        return Ok(());
+    }
+    let merged = [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS];
+    let is_other =
+        |name: &str| !merged.contains(&name) && summary.targets.iter().all(|it| it.dir != name);
+    let to = run.join(JOBS).join(&summary.run);
+    copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
+}
+
+/// Writes the JUnit file with all targets of a run.
+pub(super) fn matrix(summary: &RunJson, run: &Path) -> Result<(), Error> {
+    let targets = || summary.targets.iter().filter(|target| target.suite.is_some());
+    let files =
+        targets().map(|target| ReportFile::of(run, target)).collect::<Result<Vec<_>, _>>()?;
+    let all = targets().zip(&files).map(|(target, source)| MatrixTarget {
+        name: &target.name,
+        source,
+        dialect: source.dialect,
+    });
+    let (all, path) = (Vec::from_iter(all), run.join(MATRIX_JUNIT));
+    write_beside(&path, |out| matrix_junit(&all, out).map_err(io::Error::other))
+        .map_err(|error| unwritten(&path, error))
+}
+
+/// Copies the wanted entries of a directory, with all below them. Hidden files and links are left out.
+fn copy(from: &Path, to: &Path, is_wanted: &dyn Fn(&str) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (name, kind) = (entry.file_name(), entry.file_type()?);
+        if name.as_encoded_bytes().starts_with(b".") || !is_wanted(&name.to_string_lossy()) {
+            continue;
+        }
+        if kind.is_dir() {
+            copy(&entry.path(), &to.join(name), &|_| true)?;
+        } else if kind.is_file() {
+            fs::create_dir_all(to)?;
+            io::copy(&mut fs::File::open(entry.path())?, &mut fs::File::create(to.join(name))?)?;
+        }
+    }
+    Ok(())
+}
+
+impl Source<'_> {
+    fn write(mut self, dialect: Dialect, to: &Path) -> io::Result<()> {
+        for (at, entry) in self.entries.iter().enumerate() {
+            let summary = match entry.substitute {
+                Some(_) => SpecSummary::parse(&self.load(at)?).map_err(io::Error::other)?,
+                None => self.file(entry)?.summary(entry.position).clone(),
+            };
+            self.summaries.push(summary);
+        }
+        fs::create_dir_all(to)?;
+        write_beside(&to.join(REPORT), |out| json::write(&self, out).map_err(io::Error::other))?;
+        write_beside(&to.join(JUNIT), |out| {
+            junit::write(&self, dialect, out).map_err(io::Error::other)
+        })?;
+        write_beside(&to.join(LOG), |out| {
+            console::write(&self, dialect, out).map_err(io::Error::other)
+        })
+    }
+
+    fn file(&self, entry: &Entry) -> io::Result<&ReportFile> {
+        self.files[entry.part].as_ref().map_err(|why| io::Error::other(why.clone()))
+    }
+}
+
+impl ReportSource for Source<'_> {
+    type Error = io::Error;
+
+    fn suite(&self) -> &SuiteHeader {
+        self.suite
+    }
+
+    fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    fn summary(&self, index: usize) -> &SpecSummary {
+        &self.summaries[index]
+    }
+
+    fn load(&self, index: usize) -> io::Result<Vec<u8>> {
+        let entry = &self.entries[index];
+        let report = self.file(entry)?.load(entry.position)?;
+        match &entry.substitute {
+            Some(substitute) => substitute.report(&report).map_err(io::Error::other),
+            None => Ok(report),
+        }
+    }
+}

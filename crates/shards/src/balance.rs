@@ -1,0 +1,107 @@
+//! Spreads work over shards, so that the slowest ends early.
+//!
+//! A shard takes as long as its busiest process, plus its serial specs. So long parallel specs belong together, away
+//! from long serial ones. But jobs with fewer processes than assumed do best if all shards have the same sum. So this
+//! looks for the earliest end that can be reached, and gives up only as much of the even sums as that end needs.
+//!
+//! All numbers are integers: every machine has to come to the same result.
+
+use std::cmp::Reverse;
+
+/// How many processes a job is assumed to have. Its real number may depend on its machine.
+pub const PROCESSES: usize = 8;
+
+/// How much it counts to keep long parallel specs together, against even sums. They are tried in this order.
+const WEIGHTS: [u64; 8] = [0, 1, 2, 4, 6, 8, 16, 64];
+
+/// Specs that stay in one shard. Times are in milliseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Work {
+    /// How long they keep one process busy.
+    pub parallel: u64,
+    /// How long they need the whole cluster.
+    pub serial: u64,
+}
+
+/// What a shard has got so far.
+#[derive(Clone, Copy, Default)]
+struct Load {
+    /// The time of each process, the least first.
+    processes: [u64; PROCESSES],
+    serial: u64,
+    sum: u64,
+}
+
+/// The index of a shard for each piece of work.
+#[must_use]
+pub fn balance(work: &[Work], shards: usize) -> Vec<usize> {
+    let shards = shards.max(1);
+    let mut order: Vec<usize> = (0..work.len()).collect();
+    order.sort_by_key(|&at| Reverse(work[at].sum()));
+    let parallel: u64 = work.iter().map(|it| it.parallel).sum();
+    let serial: u64 = work.iter().map(|it| it.serial).sum();
+    let longest = work.iter().map(|it| it.sum()).max().unwrap_or_default();
+    let limit = longest.max((parallel / PROCESSES as u64 + serial) / shards as u64);
+    let mut end = limit + limit / 50;
+    loop {
+        let found = WEIGHTS.into_iter().find_map(|weight| fill(work, &order, shards, end, weight));
+        if let Some(found) = found {
+            return found;
+        }
+        end += end / 50 + 1;
+    }
+}
+
+/// Places the work in this order; `None` if a shard would not be done by `end`.
+fn fill(
+    work: &[Work],
+    order: &[usize],
+    shards: usize,
+    end: u64,
+    weight: u64,
+) -> Option<Vec<usize>> {
+    let mut loads = vec![Load::default(); shards];
+    let mut places = vec![0; work.len()];
+    for &at in order {
+        let next = work[at];
+        let costs = loads.iter().enumerate().filter_map(|(shard, load)| {
+            let before = load.processes[PROCESSES - 1];
+            let after = before.max(load.processes[0] + next.parallel);
+            // Serial specs wait for the whole parallel phase, and parallel ones may make it longer.
+            let delay = if next.serial > 0 { after } else { after - before };
+            (after + load.serial + next.serial <= end).then_some((load.sum + weight * delay, shard))
+        });
+        let (_, shard) = costs.min()?;
+        let load = &mut loads[shard];
+        load.processes[0] += next.parallel;
+        load.processes.sort_unstable();
+        load.serial += next.serial;
+        load.sum += next.sum();
+        places[at] = shard;
+    }
+    Some(places)
+}
+
+impl Work {
+    fn sum(self) -> u64 {
+        self.parallel + self.serial
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_long_specs_are_spread_although_one_shard_has_processes_for_all() {
+        let work = [600, 500, 400, 300, 200, 100].map(|parallel| Work { parallel, serial: 0 });
+        assert_eq!(balance(&work, 3), [0, 1, 2, 2, 1, 0]);
+    }
+
+    #[test]
+    fn long_parallel_specs_keep_away_from_serial_ones() {
+        let (parallel, serial) =
+            (Work { parallel: 300, serial: 0 }, Work { parallel: 0, serial: 150 });
+        assert_eq!(balance(&[parallel, parallel, serial, serial], 2), [0, 0, 1, 1]);
+    }
+}

@@ -1,0 +1,151 @@
+//! Which specs each shard runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
+use multibeam_ginkgo::dryrun::Selection;
+use multibeam_ginkgo::report::{GoTime, Substitute};
+use multibeam_ginkgo::spec::SpecState;
+use serde::de::Error as _;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+
+use crate::Shard;
+use crate::balance::{Work, balance};
+
+/// The selected specs of each shard, by the text that Ginkgo's filters match, and sorted by it.
+///
+/// Specs with the same text are in the same shard, because no filter tells them apart. So are those of an Ordered
+/// container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Division(Vec<Vec<String>>);
+
+impl Division {
+    /// Divides the selected specs among `count` shards. `expect` gives the duration of a spec by its full text. The
+    /// order of the catalog makes no difference.
+    #[must_use]
+    pub fn of(catalog: &Catalog, count: u32, expect: impl Fn(&str) -> Duration) -> Self {
+        let units = units(catalog);
+        let work = units.iter().map(|specs| {
+            let mut work = Work::default();
+            for &spec in specs {
+                let millis = u32::try_from(expect(&catalog.full_text(spec)).as_millis());
+                let millis = u64::from(millis.unwrap_or(u32::MAX).max(1));
+                match catalog.spec(spec).is_serial() {
+                    true => work.serial += millis,
+                    false => work.parallel += millis,
+                }
+            }
+            work
+        });
+        let mut parts = vec![Vec::new(); count.max(1) as usize];
+        for (specs, shard) in units.iter().zip(balance(&Vec::from_iter(work), parts.len())) {
+            parts[shard].extend(specs.iter().map(|spec| catalog.spec(*spec).match_text()));
+        }
+        parts.iter_mut().for_each(|part| part.sort());
+        Self(parts)
+    }
+
+    /// The texts of the specs of a shard.
+    #[must_use]
+    pub fn part(&self, shard: Shard) -> &[String] {
+        self.0.get(shard.number() as usize - 1).map_or(&[], Vec::as_slice)
+    }
+
+    /// The texts of all selected specs, sorted.
+    pub(crate) fn selected(&self) -> Vec<&str> {
+        let mut all: Vec<&str> = self.0.iter().flatten().map(String::as_str).collect();
+        all.sort_unstable();
+        all
+    }
+
+    /// For each text, the number of its shard, and how many selected specs have it.
+    pub(crate) fn owners(&self) -> BTreeMap<&str, (u32, usize)> {
+        let mut owners = BTreeMap::new();
+        for (number, part) in (1..).zip(&self.0) {
+            for text in part {
+                owners.entry(text.as_str()).or_insert((number, 0)).1 += 1;
+            }
+        }
+        owners
+    }
+
+    /// The catalog in which only the specs of one shard are selected.
+    #[must_use]
+    pub fn catalog(&self, whole: &Catalog, shard: Shard) -> Catalog {
+        let own: BTreeSet<&String> = self.part(shard).iter().collect();
+        let mut catalog = whole.clone();
+        for spec in catalog.specs.iter_mut().filter(|spec| spec.is_selected()) {
+            if !own.contains(&spec.match_text()) {
+                spec.selection = Selection::Skipped;
+            }
+        }
+        catalog.pre_run_stats.specs_that_will_run =
+            u32::try_from(self.part(shard).len()).unwrap_or(u32::MAX);
+        catalog
+    }
+
+    /// The [encoded](Admission::encode) admission of one shard: as if a filter had left out the specs of the others.
+    ///
+    /// # Errors
+    /// If the report of the dry run is not as Ginkgo writes it.
+    pub fn admission(&self, whole: &Admission, shard: Shard) -> serde_json::Result<Vec<u8>> {
+        let catalog = self.catalog(&whole.catalog, shard);
+        let mut reports = Vec::new();
+        for (planned, spec) in whole.dry_run.specs.iter().zip(&catalog.specs) {
+            let report = match planned.selection() == spec.selection {
+                true => planned.raw.to_vec(),
+                false => skipped(String::new())
+                    .report(&planned.raw)
+                    .map_err(serde_json::Error::custom)?,
+            };
+            reports.push(serde_json::from_slice::<Box<RawValue>>(&report)?);
+        }
+        let (reports, stats) = (to_raw_value(&reports)?, to_raw_value(&catalog.pre_run_stats)?);
+        let [mut suite]: [BTreeMap<String, &RawValue>; 1] = serde_json::from_slice(&whole.report)?;
+        suite.insert("SpecReports".to_owned(), &reports);
+        suite.insert("PreRunStats".to_owned(), &stats);
+        Ok(Admission::encode(&catalog, &serde_json::to_vec(&[suite])?))
+    }
+}
+
+/// What makes the report of a spec that never began. Without a message, it looks as if a filter had left it out.
+pub(crate) fn skipped(message: String) -> Substitute {
+    let (start_time, end_time) = (GoTime::zero(), GoTime::zero());
+    Substitute {
+        state: SpecState::Skipped,
+        message,
+        start_time,
+        end_time,
+        parallel_process: 0,
+        output: String::new(),
+    }
+}
+
+/// The sets of selected specs that have to stay together, in the order of their first texts.
+fn units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
+    let mut by_text: BTreeMap<String, Vec<SpecIndex>> = BTreeMap::new();
+    for (index, spec) in (0..).map(SpecIndex).zip(&catalog.specs) {
+        if spec.is_selected() {
+            by_text.entry(spec.match_text()).or_default().push(index);
+        }
+    }
+    let groups = catalog.groups.iter().chain(&catalog.serial_groups);
+    let groups = groups.filter_map(|group| Some((catalog.spec(*group.first()?).placement, group)));
+    let mut groups = BTreeMap::from_iter(groups);
+    let mut units = Vec::new();
+    while let Some((_, mut unit)) = by_text.pop_first() {
+        let mut next = 0;
+        while let Some(spec) = unit.get(next) {
+            let mates = groups.remove(&catalog.spec(*spec).placement).into_iter().flatten();
+            for mate in mates.map(|mate| catalog.spec(*mate)).filter(|mate| mate.is_selected()) {
+                unit.extend(by_text.remove(&mate.match_text()).unwrap_or_default());
+            }
+            next += 1;
+        }
+        units.push(unit);
+    }
+    units
+}

@@ -1,0 +1,19 @@
+//! Divides a run among jobs that share nothing, and merges their results into one run.
+//!
+//! Every job computes the same [`Division`] from the suite's catalog and the expected durations, runs its own
+//! [`Shard`] of it, and leaves a [`Record`] beside its results. [`merge`] checks that the records agree and that each
+//! selected spec has exactly one result.
+//!
+//! The crate opens no file and reads no clock. The same jobs, in any order, give the same run.
+
+pub mod balance;
+mod division;
+pub mod merge;
+mod record;
+mod shard;
+
+pub use division::Division;
+pub use record::{
+    Divided, FORMAT, MERGED_JSON, Merged, Record, RecordError, SHARD_JSON, TargetRecord,
+};
+pub use shard::{LABEL, MOST_SHARDS, Shard, ShardError};

@@ -1,0 +1,21 @@
+//! Makes one run of the results of several jobs.
+//!
+//! 1. [`sort`] puts the [`Job`]s' results into targets, and decides which count. It only needs their small files.
+//! 2. [`join`] takes the reports of one target's shards, checks them against the division, and says which of them
+//!    make up the target's report.
+//! 3. [`Summary`] adds the targets up to `run.json` and `timeline.json`.
+//!
+//! Whatever is wrong with the results is a *problem*: a sentence that names it, and makes its target incomplete. It is
+//! never an error, because the results of the other jobs are still wanted.
+
+mod job;
+mod join;
+mod proof;
+mod sort;
+mod summary;
+
+pub use job::{Job, Part};
+pub use join::{Entry, Joined, join};
+pub use proof::Report;
+pub use sort::{Target, sort};
+pub use summary::Summary;

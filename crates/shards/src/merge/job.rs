@@ -1,0 +1,180 @@
+//! The results of one job, and what makes those of two jobs parts of the same run.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use multibeam_ginkgo::report::GoTime;
+use multibeam_model::timeline::Timeline;
+use multibeam_results::{RunJson, TargetJson};
+use multibeam_text::cut;
+
+use crate::{Divided, LABEL, Record, SHARD_JSON, Shard};
+
+/// How many digits of a digest are shown.
+const DIGEST: usize = 12;
+
+/// The arguments of a suite that select specs begin with these.
+const FILTERS: [&str; 4] =
+    ["--ginkgo.focus", "--ginkgo.skip", "--ginkgo.label-filter", "--ginkgo.sem-ver-filter"];
+
+/// The small files of a run that is to be merged. It has at least a record or a summary.
+#[derive(Clone, Debug)]
+pub struct Job {
+    /// Its `shard.json`; `None` if it is a whole run.
+    pub record: Option<Record>,
+    /// Its `run.json`, or why there is none.
+    pub summary: Result<RunJson, String>,
+    /// Its `timeline.json`.
+    pub timeline: Timeline,
+}
+
+/// What one job has for one target.
+#[derive(Clone, Debug)]
+pub struct Part<'a> {
+    /// The position of the job among those that are merged.
+    pub job: usize,
+    /// `None` if the job ran all specs.
+    pub shard: Option<Shard>,
+    /// The id of its run.
+    pub run: &'a str,
+    pub(super) files: &'a Job,
+    pub(super) run_name: &'a str,
+    pub(super) name: &'a str,
+    pub(super) labels: BTreeMap<String, String>,
+    pub(super) started: GoTime,
+    pub(super) divided: Option<&'a Divided>,
+    /// The summaries of its run and its target, or why they are missing.
+    pub(super) summary: Result<(&'a RunJson, &'a TargetJson), String>,
+}
+
+impl Job {
+    /// Its parts. `job` is its position.
+    pub(super) fn parts(&self, job: usize) -> Vec<Part<'_>> {
+        match (&self.record, &self.summary) {
+            (Some(record), _) => self.parts_of_shard(job, record),
+            (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
+                let (shard, mut labels) = (Shard::of(&target.labels), target.labels.clone());
+                let summary = match labels.remove(LABEL) {
+                    Some(_) => Err(format!("its {SHARD_JSON} is missing")),
+                    None => Ok((run, target)),
+                };
+                Part {
+                    job,
+                    shard,
+                    run: &run.run,
+                    files: self,
+                    run_name: &run.name,
+                    name: &target.name,
+                    labels,
+                    started: run.started,
+                    divided: None,
+                    summary,
+                }
+            })),
+            (None, Err(_)) => Vec::new(),
+        }
+    }
+
+    fn parts_of_shard<'a>(&'a self, job: usize, record: &'a Record) -> Vec<Part<'a>> {
+        let parts = record.targets.iter().map(|target| {
+            let summary = self.summary.as_ref().map_err(String::clone).and_then(|run| {
+                let own = run.targets.iter().find(|it| it.name == target.name);
+                let own = own.filter(|it| {
+                    run.run == record.run && Shard::of(&it.labels) == Some(record.shard)
+                });
+                Ok((run, own.ok_or(format!("its run.json does not belong to its {SHARD_JSON}"))?))
+            });
+            Part {
+                job,
+                shard: Some(record.shard),
+                run: &record.run,
+                files: self,
+                run_name: &record.name,
+                name: &target.name,
+                labels: target.labels.clone(),
+                started: record.started,
+                divided: target.divided.as_ref(),
+                summary,
+            }
+        });
+        parts.collect()
+    }
+}
+
+impl<'a> Part<'a> {
+    /// The summary of its target, if it has one.
+    #[must_use]
+    pub fn target(&self) -> Option<&'a TargetJson> {
+        self.summary.as_ref().ok().map(|(_, target)| *target)
+    }
+
+    /// The digest of its suite, if it got so far.
+    pub(super) fn suite(&self) -> Option<&'a str> {
+        let ran = self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
+        ran.or(self.divided.map(|divided| &divided.suite)).map(String::as_str)
+    }
+
+    /// How it differs from `other` in what it tested: the suite, the specs, or the version of the cluster.
+    pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
+        if let Some((own, theirs)) = self.suite().zip(other.suite()).filter(|(a, b)| a != b) {
+            let (own, theirs) = (cut(own, DIGEST), cut(theirs, DIGEST));
+            return Some(format!("its suite has the SHA-256 {own}, not {theirs}"));
+        }
+        let Some((own, theirs)) = self.divided.zip(other.divided) else {
+            let differ = self.filters().zip(other.filters()).is_some_and(|(a, b)| a != b);
+            return differ.then(|| "it selects other specs".to_owned());
+        };
+        if own.cluster_version != theirs.cluster_version {
+            let [own, theirs] =
+                [own, theirs].map(|it| it.cluster_version.as_deref().unwrap_or("none"));
+            return Some(format!("its cluster has the version {own}, not {theirs}"));
+        }
+        let (own, theirs) = (own.division.selected(), theirs.division.selected());
+        (own != theirs)
+            .then(|| format!("it selects other specs ({}, not {})", own.len(), theirs.len()))
+    }
+
+    /// Why it is not a shard of the same run as `other`.
+    pub(super) fn other_run(&self, other: &Self) -> Option<String> {
+        let [own, theirs] = [self, other].map(|it| it.shard.map(Shard::count));
+        if own != theirs {
+            return Some(match theirs {
+                Some(count) => format!("expected one of {count} shards"),
+                None => "expected a run without shards".to_owned(),
+            });
+        }
+        self.other_subject(other).or_else(|| {
+            let (own, theirs) = self.files.record.as_ref().zip(other.files.record.as_ref())?;
+            let pipelines = own.pipeline.as_ref().zip(theirs.pipeline.as_ref());
+            if let Some((own, theirs)) = pipelines.filter(|(a, b)| a != b) {
+                return Some(format!("it ran in pipeline {own}, not in {theirs}"));
+            }
+            if own.durations != theirs.durations {
+                let [own, theirs] = [own, theirs]
+                    .map(|it| cut(it.durations.as_deref().unwrap_or("built-in"), DIGEST));
+                return Some(format!("it was divided by other durations ({own}, not {theirs})"));
+            }
+            let (own, theirs) = self.divided.zip(other.divided)?;
+            let hint = "give all shards the same version of multibeam, and the same seed";
+            (own.division != theirs.division)
+                .then(|| format!("it divides the specs in another way (hint: {hint})"))
+        })
+    }
+
+    /// What selects its specs, if it is a whole run.
+    fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
+        let target = self.target().filter(|_| self.shard.is_none())?;
+        let is_filter = |argument: &&String| FILTERS.iter().any(|flag| argument.starts_with(flag));
+        let filters = target.suite.as_ref()?.arguments.iter().filter(is_filter).collect();
+        Some((filters, target.specs.as_ref()?.selected))
+    }
+}
+
+impl fmt::Display for Part<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.shard {
+            Some(shard) => write!(f, "shard {shard} (run {})", self.run),
+            None => write!(f, "run {}", self.run),
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Joins the reports of a target's shards.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_ginkgo::report::{GoTime, SpecSummary, Substitute, SuiteHeader};
+use multibeam_ginkgo::spec::SpecState;
+use multibeam_model::outcome::Verdict;
+use multibeam_results::TargetJson;
+use multibeam_text::list;
+
+use super::job::Part;
+use super::proof::{Report, check, text};
+use super::sort::Target;
+use crate::Shard;
+use crate::division::skipped;
+
+/// The merged report of a target.
+#[derive(Clone, Debug)]
+pub struct Joined {
+    /// The positions in [`Target::parts`] of those whose results are in it.
+    pub used: Vec<usize>,
+    /// What it says about the suite; `None` if no part has a report.
+    pub suite: Option<SuiteHeader>,
+    /// Its specs and suite nodes, in its order.
+    pub entries: Vec<Entry>,
+    /// How the target ended.
+    pub verdict: Verdict,
+    /// Why it is incomplete.
+    pub(super) causes: Vec<String>,
+}
+
+/// A spec or suite node of a merged report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The position in [`Target::parts`] of the part whose report has it.
+    pub part: usize,
+    /// Its position in that report.
+    pub position: usize,
+    /// What to make of it, if it only describes a spec of a shard without results.
+    pub substitute: Option<Substitute>,
+}
+
+/// A part whose report has passed the checks.
+struct Used<'a> {
+    at: usize,
+    part: &'a Part<'a>,
+    target: &'a TargetJson,
+    report: &'a Report,
+}
+
+/// Joins the reports of a target. `reports` has that of each of its parts, or why it cannot be read.
+#[must_use]
+pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
+    let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
+    let (mut used, mut verdict) = (Vec::new(), Verdict::Passed);
+    for (at, (part, report)) in target.parts.iter().zip(reports).enumerate() {
+        let own = part.target();
+        verdict = verdict.max(own.and_then(|it| it.verdict).unwrap_or(Verdict::Incomplete));
+        let cause = own.and_then(|it| {
+            it.cause.as_deref().or(it.verdict.is_none().then_some("it has not ended"))
+        });
+        if let Some(worse) = beside_the_suite(part) {
+            verdict = verdict.max(worse);
+            causes.push(format!("{part} ended as {worse} for another reason than its suite"));
+        }
+        let checked = part.summary.as_ref().map_err(String::clone).and_then(|(_, target)| {
+            if target.suite.is_none() {
+                return Err(cause.unwrap_or("its suite did not start").to_owned());
+            }
+            let report = report.as_ref().map_err(String::clone)?;
+            check(part, target, report).map(|()| Used { at, part, target, report })
+        });
+        match checked {
+            Ok(one) => {
+                causes.extend(cause.map(|cause| format!("{part}: {cause}")));
+                used.push(one);
+            }
+            Err(why) => problems.push(format!("{part} has no usable results: {why}")),
+        }
+    }
+    problems.extend(partly_skipped(&used));
+    let has_failed = |it: &Used<'_>| {
+        !it.report.suite.suite_succeeded
+            || it.report.specs.iter().any(|spec| spec.state.is_failure())
+    };
+    if used.iter().any(has_failed) {
+        verdict = verdict.max(Verdict::Failed);
+    }
+    if !problems.is_empty() {
+        verdict = verdict.max(Verdict::Incomplete);
+    }
+    let suite = header(&used, &problems, verdict);
+    problems.append(&mut causes);
+    Joined {
+        entries: entries(&used),
+        used: used.iter().map(|it| it.at).collect(),
+        suite,
+        verdict,
+        causes: problems,
+    }
+}
+
+/// The verdict of a job, if it is worse than those of all its targets. A job may run more than suites.
+fn beside_the_suite(part: &Part<'_>) -> Option<Verdict> {
+    let (run, _) = part.summary.as_ref().ok()?;
+    let whole = run.verdict.unwrap_or(Verdict::Incomplete);
+    run.targets.iter().all(|it| it.verdict.is_some_and(|it| it < whole)).then_some(whole)
+}
+
+/// A before-suite that skips everything passes. If it does so on some clusters only, a part of the run is missing.
+fn partly_skipped(used: &[Used<'_>]) -> Option<String> {
+    let with_specs =
+        used.iter().filter(|it| it.target.specs.as_ref().is_some_and(|it| it.selected > 0));
+    let (skipped, ran): (Vec<&Used<'_>>, Vec<&Used<'_>>) =
+        with_specs.partition(|it| it.report.has_skipped_itself());
+    let skipped = Vec::from_iter(skipped.iter().map(|it| it.part));
+    (!skipped.is_empty() && !ran.is_empty()).then(|| {
+        format!("the suite has skipped itself in {}, but not in the others", list(&skipped))
+    })
+}
+
+/// Adds the headers up, as Ginkgo does for the processes of a run.
+fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<SuiteHeader> {
+    let first = used.first()?;
+    let suites = || used.iter().map(|it| &it.report.suite);
+    let mut suite = first.report.suite.clone();
+    suite.suite_succeeded = verdict == Verdict::Passed;
+    suite.start_time = suites().map(|it| it.start_time).min_by(GoTime::cmp_instant)?;
+    suite.end_time = suites().map(|it| it.end_time).max_by(GoTime::cmp_instant)?;
+    suite.run_time =
+        if suite.end_time.is_zero() { 0 } else { suite.end_time.since(&suite.start_time).max(0) };
+    // An empty shard has started no process.
+    let processes = suites().filter(|it| it.pre_run_stats.specs_that_will_run > 0);
+    let processes = processes.map(|it| it.suite_config.parallel_total).fold(0, i64::saturating_add);
+    suite.suite_config.parallel_total = processes.max(1);
+    // Reviewers look at this number, so one shard must not hide that of another.
+    suite.suite_config.flake_attempts = suites().map(|it| it.suite_config.flake_attempts).max()?;
+    if let Some(divided) = first.part.divided {
+        suite.pre_run_stats.specs_that_will_run =
+            i64::try_from(divided.division.selected().len()).ok()?;
+    }
+    let mut told = BTreeSet::new();
+    let reasons = problems.iter().chain(suites().flat_map(|it| &it.special_suite_failure_reasons));
+    suite.special_suite_failure_reasons = reasons.filter(|it| told.insert(*it)).cloned().collect();
+    Some(suite)
+}
+
+/// The order is that of one run: what each session has reported, then the selected specs without a report, and then
+/// the others.
+fn entries(used: &[Used<'_>]) -> Vec<Entry> {
+    let Some(first) = used.first() else { return Vec::new() };
+    let mut owners = first.part.divided.map(|it| it.division.owners()).unwrap_or_default();
+    let present: BTreeSet<u32> =
+        used.iter().filter_map(|it| it.part.shard).map(Shard::number).collect();
+    let mut entries = Vec::new();
+    for one in used {
+        let reported =
+            one.target.sessions.iter().filter_map(|it| it.reports).fold(0, usize::saturating_add);
+        for (position, spec) in one.report.specs.iter().enumerate() {
+            let owner =
+                spec.is_spec().then(|| owners.get(text(spec).as_str()).map(|(number, _)| *number));
+            let own = one.part.shard.map(Shard::number);
+            let (rank, substitute) = match owner {
+                None => (0, None),
+                Some(owner) if owner == own => (usize::from(position >= reported), None),
+                Some(_) if one.at != first.at => continue,
+                Some(None) => (2, None),
+                Some(Some(owner)) if present.contains(&owner) => continue,
+                Some(Some(_)) => (1, not_run(spec, &mut owners)),
+            };
+            entries.push((rank, Entry { part: one.at, position, substitute }));
+        }
+    }
+    entries.sort_by_key(|(rank, _)| *rank);
+    entries.into_iter().map(|(_, entry)| entry).collect()
+}
+
+/// Says of a spec that its shard has no results, unless it only has the text of a selected spec.
+fn not_run(spec: &SpecSummary, owners: &mut BTreeMap<&str, (u32, usize)>) -> Option<Substitute> {
+    let (shard, left) =
+        owners.get_mut(text(spec).as_str()).filter(|_| spec.state != SpecState::Pending)?;
+    *left = left.checked_sub(1)?;
+    Some(skipped(format!("not run: there are no results of shard {shard}")))
+}

@@ -1,0 +1,108 @@
+//! One of N parts of a run.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// The most shards of a run: as many as a matrix of GitHub has jobs.
+pub const MOST_SHARDS: u32 = 256;
+
+/// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
+pub const LABEL: &str = "multibeam.dev/shard";
+
+/// A part of a run, written `2/4`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Shard {
+    count: u32,
+    number: u32,
+}
+
+/// A text is not a shard.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "expected a shard such as 2/4, got {0:?} (hint: shards are counted from 1, and there are at most {MOST_SHARDS})"
+)]
+pub struct ShardError(String);
+
+impl Shard {
+    /// All shards of a run that has this many.
+    pub fn all(count: u32) -> impl Iterator<Item = Self> {
+        (1..=count).map(move |number| Self { count, number })
+    }
+
+    /// The shard that a target with these labels is, if it is one.
+    #[must_use]
+    pub fn of(labels: &BTreeMap<String, String>) -> Option<Self> {
+        labels.get(LABEL)?.parse().ok()
+    }
+
+    /// Its number, from 1.
+    #[must_use]
+    pub fn number(self) -> u32 {
+        self.number
+    }
+
+    /// How many shards the run has.
+    #[must_use]
+    pub fn count(self) -> u32 {
+        self.count
+    }
+
+    /// Why its results alone cannot be used for a certificate.
+    #[must_use]
+    pub fn warning(self) -> String {
+        format!("it is only shard {self} (hint: `multibeam merge` makes one run of all shards)")
+    }
+}
+
+impl FromStr for Shard {
+    type Err = ShardError;
+
+    fn from_str(text: &str) -> Result<Self, ShardError> {
+        let numbers = text.trim().split_once('/');
+        match numbers.map(|(number, count)| (number.parse(), count.parse())) {
+            Some((Ok(number @ 1..), Ok(count @ ..=MOST_SHARDS))) if number <= count => {
+                Ok(Self { count, number })
+            }
+            _ => Err(ShardError(text.to_owned())),
+        }
+    }
+}
+
+impl TryFrom<String> for Shard {
+    type Error = ShardError;
+
+    fn try_from(text: String) -> Result<Self, ShardError> {
+        text.parse()
+    }
+}
+
+impl From<Shard> for String {
+    fn from(shard: Shard) -> Self {
+        shard.to_string()
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.number, self.count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_part_of_the_whole_is_a_shard() {
+        for good in ["1/1", "4/4", "256/256"] {
+            assert_eq!(good.parse::<Shard>().unwrap().to_string(), good);
+        }
+        for bad in ["", "1", "0/4", "5/4", "1/0", "1/257", "-1/4", "/4", "1/", "1/2/3", "a/b"] {
+            assert!(bad.parse::<Shard>().is_err(), "{bad}");
+        }
+    }
+}

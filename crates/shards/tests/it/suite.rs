@@ -1,0 +1,45 @@
+//! Made-up suites.
+
+use std::time::Duration;
+
+use multibeam_ginkgo::catalog::{Catalog, GroupIndex, Placement, SerialIndex, Spec, SpecIndex};
+use multibeam_ginkgo::dryrun::Selection;
+use multibeam_ginkgo::sample;
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+/// Specs that Ginkgo runs as a whole: whether they are serial, and the number in the text and the selection of each.
+pub(crate) type Group = (bool, Vec<(u32, Selection)>);
+
+/// Up to 30 groups. Some specs have the same text, also across groups.
+pub(crate) fn groups() -> impl Strategy<Value = Vec<Group>> {
+    let selection = prop_oneof![6 => Just(Selection::Selected), 2 => Just(Selection::Skipped), 1 => Just(Selection::Pending)];
+    vec((proptest::bool::weighted(0.2), vec((0..150_u32, selection), 1..4)), 1..30)
+}
+
+pub(crate) fn catalog(groups: &[Group]) -> Catalog {
+    let mut catalog = sample::catalog([]);
+    for (is_serial, specs) in groups {
+        let list = if *is_serial { &mut catalog.serial_groups } else { &mut catalog.groups };
+        let place = list.len() as u32;
+        let placement = match is_serial {
+            true => Placement::Serial(SerialIndex(place)),
+            false => Placement::Parallel(GroupIndex(place)),
+        };
+        list.push((catalog.specs.len() as u32..).take(specs.len()).map(SpecIndex).collect());
+        for (number, selection) in specs {
+            let mut spec = sample::catalog([format!("spec {number}").as_str()]).specs.remove(0);
+            spec.location.line = catalog.specs.len() as u32;
+            catalog.specs.push(Spec { selection: *selection, placement, ..spec });
+        }
+    }
+    catalog.pre_run_stats.total_specs = catalog.specs.len() as u32;
+    catalog.pre_run_stats.specs_that_will_run = catalog.selected_specs() as u32;
+    catalog
+}
+
+/// From nothing to minutes, and often the same.
+pub(crate) fn duration(text: &str) -> Duration {
+    let number: u64 = text.strip_prefix("spec ").unwrap().parse().unwrap();
+    Duration::from_secs((number % 7).pow(3))
+}
