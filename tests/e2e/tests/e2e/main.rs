@@ -7,6 +7,7 @@ mod support;
 
 mod aggregator_data;
 mod background;
+mod ci;
 mod clusters;
 mod commands;
 mod concurrency;
@@ -31,6 +32,7 @@ mod resume;
 mod same_as_ginkgo;
 mod secrets;
 mod services;
+mod shards;
 mod stopped;
 mod stored;
 mod surface;

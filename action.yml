@@ -1,0 +1,166 @@
+name: Multibeam
+description: Runs a Ginkgo suite or one shard of it, or merges the results of all jobs. See docs/ci.md.
+
+inputs:
+  command:
+    description: "`run`, `merge`, or `install`, which only puts the program on the PATH."
+    default: run
+  arguments:
+    description: Arguments of the command, one on each line. No shell reads them.
+    default: ""
+  shard:
+    description: The part of the specs that this job runs, such as 2/4.
+    default: ""
+  version:
+    description: The release to install. Default is that of this action.
+    default: ""
+  sha256:
+    description: The checksum of the program. Default is that in the release's SHA256SUMS.
+    default: ""
+  releases:
+    description: The URL that has a folder vVERSION for each release. Default is the releases of this action's repository.
+    default: ""
+
+outputs:
+  run:
+    description: The directory of the run.
+    value: ${{ steps.results.outputs.run }}
+  verdict:
+    description: passed, failed, incomplete, or environment. Empty if there is no result.
+    value: ${{ steps.results.outputs.verdict }}
+
+runs:
+  using: composite
+  steps:
+    - name: Install Multibeam
+      id: setup
+      shell: bash
+      env:
+        COMMAND: ${{ inputs.command }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        VERSION: ${{ inputs.version }}
+        SHA256: ${{ inputs.sha256 }}
+        RELEASES: ${{ inputs.releases }}
+        REPOSITORY: ${{ github.action_repository }}
+      run: |
+        case $COMMAND in
+          run | merge | install) ;;
+          *) echo "expected the command run, merge, or install" >&2; exit 1 ;;
+        esac
+        case $RUNNER_OS-$RUNNER_ARCH in
+          Linux-X64) arch=amd64 ;;
+          Linux-ARM64) arch=arm64 ;;
+          *) echo "Multibeam runs on Linux, on amd64 or arm64" >&2; exit 1 ;;
+        esac
+        version=${VERSION:-$(sed -n 's/^version = "\(.*\)"$/\1/p' "$GITHUB_ACTION_PATH/Cargo.toml")}
+        version=${version#v}
+        url=${RELEASES:-https://github.com/$REPOSITORY/releases/download}/v$version
+        file=multibeam-$version-linux-$arch
+        home=$(mktemp -d "$RUNNER_TEMP/multibeam-XXXXXXXX")
+        get() { curl --fail --silent --show-error --location --retry 3 "$url/$1"; }
+        get "$file" >"$home/$file"
+        sum=${SHA256:-$(get SHA256SUMS | awk -v file="$file" '$2 == file { print $1 }')}
+        echo "$sum  $home/$file" | sha256sum --check --strict
+        install -D "$home/$file" "$home/bin/multibeam"
+        echo "$home/bin" >>"$GITHUB_PATH"
+        digest() { printf '%s\n' "$@" | sha256sum | cut -c 1-16; }
+        {
+          echo "home=$home"
+          echo "artifact=multibeam-$COMMAND-${home##*-}"
+          echo "suite-key=multibeam-suite-$(digest "$file" "$ARGUMENTS")-"
+          echo "durations-key=multibeam-durations-$(digest "$GITHUB_WORKFLOW")-"
+        } >>"$GITHUB_OUTPUT"
+
+    # All shards must divide by the same durations, also one that is repeated after the merge has saved newer ones.
+    # So the first job keeps what it finds under the id of this workflow run.
+    - name: Restore the durations
+      id: durations
+      if: inputs.command != 'install'
+      uses: actions/cache/restore@v6
+      with:
+        path: ${{ runner.temp }}/multibeam-durations.csv
+        key: ${{ steps.setup.outputs.durations-key }}used-${{ github.run_id }}.
+        restore-keys: ${{ steps.setup.outputs.durations-key }}merged-
+    - name: Begin without durations if there are none
+      if: inputs.command != 'install'
+      shell: bash
+      run: touch "$RUNNER_TEMP/multibeam-durations.csv"
+    - name: Keep the durations for the other shards
+      if: inputs.command == 'run' && steps.durations.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v6
+      with:
+        path: ${{ runner.temp }}/multibeam-durations.csv
+        key: ${{ steps.setup.outputs.durations-key }}used-${{ github.run_id }}.
+
+    - name: Restore the suite
+      id: suite
+      if: inputs.command == 'run'
+      uses: actions/cache/restore@v6
+      with:
+        path: ${{ runner.temp }}/multibeam-cache
+        key: ${{ steps.setup.outputs.suite-key }}
+        restore-keys: ${{ steps.setup.outputs.suite-key }}
+
+    - name: Download the results of all jobs
+      if: inputs.command == 'merge'
+      uses: actions/download-artifact@v8
+      with:
+        pattern: multibeam-run-*
+        path: ${{ steps.setup.outputs.home }}/jobs
+
+    - name: Run Multibeam
+      if: inputs.command != 'install'
+      shell: bash
+      env:
+        COMMAND: ${{ inputs.command }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        SHARD: ${{ inputs.shard }}
+        WORK: ${{ steps.setup.outputs.home }}
+      run: |
+        arguments=(--results "$WORK/results" --durations "$RUNNER_TEMP/multibeam-durations.csv")
+        if [ "$COMMAND" = merge ]; then arguments+=("$WORK/jobs"); fi
+        if [ -n "$SHARD" ]; then arguments+=(--shard "$SHARD"); fi
+        while IFS= read -r line; do
+          if [ -n "$line" ]; then arguments+=("$line"); fi
+        done <<<"$ARGUMENTS"
+        XDG_CACHE_HOME=$RUNNER_TEMP/multibeam-cache exec multibeam "$COMMAND" "${arguments[@]}"
+
+    - name: Write the summary
+      id: results
+      if: always() && inputs.command != 'install' && steps.setup.outputs.home != ''
+      shell: bash
+      env:
+        WORK: ${{ steps.setup.outputs.home }}
+      run: |
+        for run in "$WORK"/results/*/; do
+          if [ -d "$run" ]; then echo "run=${run%/}" >>"$GITHUB_OUTPUT"; fi
+          if [ -f "$run/run.json" ]; then
+            echo "verdict=$(jq -r '.verdict // ""' "$run/run.json")" >>"$GITHUB_OUTPUT"
+            echo "suites=$(jq '[.targets[].suite.digest]' "$run/run.json" | sha256sum | cut -c 1-16)" >>"$GITHUB_OUTPUT"
+            multibeam report --github "$run"
+          fi
+        done
+
+    # Hidden files stay here: the ledger, and what suite processes print outside of specs.
+    - name: Upload the results
+      if: always() && steps.results.outputs.run != ''
+      uses: actions/upload-artifact@v7
+      with:
+        name: ${{ steps.setup.outputs.artifact }}
+        path: ${{ steps.results.outputs.run }}
+        include-hidden-files: false
+
+    - name: Save the suite
+      if: >-
+        always() && inputs.command == 'run' && steps.results.outputs.verdict != '' &&
+        !endsWith(steps.suite.outputs.cache-matched-key, steps.results.outputs.suites)
+      uses: actions/cache/save@v6
+      with:
+        path: ${{ runner.temp }}/multibeam-cache
+        key: ${{ steps.setup.outputs.suite-key }}${{ steps.results.outputs.suites }}
+    - name: Save the durations for the next night
+      if: always() && inputs.command == 'merge' && steps.results.outputs.verdict != ''
+      uses: actions/cache/save@v6
+      with:
+        path: ${{ runner.temp }}/multibeam-durations.csv
+        key: ${{ steps.setup.outputs.durations-key }}merged-${{ github.run_id }}-${{ github.run_attempt }}

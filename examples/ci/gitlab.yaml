@@ -1,0 +1,52 @@
+# Kubernetes' conformance tests on kind, in four jobs of GitLab. The runners need Docker, kind, and curl.
+variables:
+  RELEASE: https://github.com/OWNER/multibeam/releases/download/v0.3.0
+  PROGRAM: multibeam-0.3.0-linux-amd64
+  XDG_CACHE_HOME: $CI_PROJECT_DIR/cache
+
+default:
+  before_script:
+    - curl --fail --silent --show-error --location --remote-name-all "$RELEASE/$PROGRAM" "$RELEASE/SHA256SUMS"
+    - sha256sum --check --ignore-missing SHA256SUMS
+    - install "$PROGRAM" multibeam
+
+# Jobs get the durations as an artifact, so that all have the same, also one that is repeated later.
+durations:
+  stage: build
+  cache: {key: durations, paths: [durations.csv], policy: pull}
+  script:
+    - touch durations.csv
+  artifacts:
+    paths: [durations.csv]
+
+test:
+  stage: test
+  parallel: 4
+  cache: {key: suite, paths: [cache]}
+  script:
+    - |
+      kind create cluster --name "job-$CI_JOB_ID" --kubeconfig kubeconfig --wait 5m --config - <<EOF
+      kind: Cluster
+      apiVersion: kind.x-k8s.io/v1alpha4
+      nodes: [{role: control-plane}, {role: worker}, {role: worker}]
+      EOF
+    - ./multibeam run --kubeconfig kubeconfig --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --durations durations.csv --results shards
+  after_script:
+    - kind delete cluster --name "job-$CI_JOB_ID"
+  artifacts:
+    when: always
+    paths: [shards]
+    exclude: ["shards/**/.multibeam/**/*"]
+
+merge:
+  stage: deploy
+  when: always
+  cache: {key: durations, paths: [durations.csv], policy: push, when: always}
+  script:
+    - ./multibeam merge shards --durations durations.csv
+    - ./multibeam verify results/*/
+  artifacts:
+    when: always
+    paths: [results]
+    reports:
+      junit: results/*/*/junit_01.xml

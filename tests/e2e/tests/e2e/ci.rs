@@ -1,0 +1,196 @@
+//! The shell steps of action.yml and of the examples for CI systems, with a release in a directory, a stand-in for
+//! kind, and the suite that pretends to be Kubernetes'.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use multibeam_e2e::{Scratch, program_path, suites};
+use serde_json::Value;
+
+use crate::support::github::{GitHub, Names, names, prepare, yaml};
+use crate::support::lab::{Cluster, Lab};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+fn set_up<'a>(scratch: &'a Scratch, cluster: &Cluster<'_>) -> GitHub<'a> {
+    let (home, suite) = (scratch.path().display(), suites::shaped(suites::KUBERNETES));
+    let program = format!("releases/v{VERSION}/multibeam-{VERSION}-linux-amd64");
+    prepare(
+        scratch.path(),
+        &format!(
+            "mkdir -p bin official releases/v{VERSION}; ln -s {} official/e2e.test",
+            suite.display()
+        ),
+    );
+    for (name, script) in [
+        (&*program, format!("exec -a \"$0\" {} \"$@\"", program_path().display())),
+        (
+            "bin/kind",
+            format!("cp {0} kubeconfig; cp $(dirname {0})/ca.crt .", cluster.kubeconfig.display()),
+        ),
+        ("bin/helm", String::new()),
+        ("bin/kubectl", String::new()),
+        (
+            "bin/kubetest2",
+            "mkdir -p \"$MULTIBEAM_RESULTS/r/.multibeam\"; command -v ginkgo e2e.test".to_owned(),
+        ),
+        ("official/kubectl", String::new()),
+    ] {
+        let path = scratch.write(name, &format!("#!/bin/bash\n{script}\n"));
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    prepare(
+        &scratch.path().join(format!("releases/v{VERSION}")),
+        "sha256sum multibeam-* >SHA256SUMS",
+    );
+    let env = names([
+        ("PATH", &format!("{home}/bin:{}", std::env::var("PATH").unwrap())),
+        ("TEST_RELEASES", &format!("file://{home}/releases")),
+        ("RELEASE", &format!("file://{home}/releases/v{VERSION}")),
+        ("MULTIBEAM_REGISTRY", &format!("{home}/official")),
+        ("SHAPED_SCALE", "20000"),
+        ("GITHUB_RUN_ID", "100"),
+    ]);
+    GitHub { scratch, env, caches: Vec::new(), log: String::new() }
+}
+
+fn summary(github: &GitHub<'_>) -> String {
+    fs::read_to_string(github.workspace().join("summary.md")).unwrap()
+}
+
+#[test]
+fn conformance_in_four_jobs_is_merged_verified_and_bundled() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let (mut github, workflow) =
+        (set_up(&scratch, &cluster), yaml("examples/ci/github-conformance.yaml"));
+    let (test, merge) = (&workflow["jobs"]["test"], &workflow["jobs"]["merge"]);
+    for shard in ["1", "2", "3"] {
+        assert!(github.job(test, names([("matrix.shard", shard)])), "{}", github.log);
+        assert!(summary(&github).starts_with(&format!("## Shard {shard}/4 passed\n")));
+    }
+    assert!(!github.shell("multibeam verify ../artifacts/*", &Names::new()));
+    assert!(github.log.contains("it is only shard 3/4"), "{}", github.log);
+    assert!(!github.job(merge, Names::new()));
+    assert!(
+        github.log.contains("::error title=Not everything ran in v1.36.2::shard 4/4 is missing"),
+        "{}",
+        github.log
+    );
+
+    // The merge has saved new durations, but the job that comes late divides as the others did.
+    assert!(github.job(test, names([("matrix.shard", "4")])), "{}", github.log);
+    assert!(github.job(merge, Names::new()), "{}", github.log);
+    assert!(summary(&github).starts_with("## The run passed\n"));
+    let bundle = "multibeam init --example product >product.yaml; multibeam bundle --product product.yaml temp/multibeam-*/results/*/
+        grep -r 'it was sharded over 4 jobs' --include README.md .";
+    assert!(github.shell(bundle, &Names::new()), "{}", github.log);
+    assert!(github.shell(
+        "! grep -r sesame-open ../artifacts ../caches && ! find ../artifacts -name '.?*' | grep .",
+        &Names::new()
+    ));
+    assert_eq!(github.caches.iter().filter(|key| key.starts_with("multibeam-suite-")).count(), 1);
+
+    prepare(
+        scratch.path(),
+        "for program in releases/*/multibeam-*; do echo '# changed' >>$program; done",
+    );
+    assert!(!github.job(test, names([("matrix.shard", "1")])));
+    assert!(
+        github.log.contains("did NOT match") && !github.workspace().join("temp/path").exists(),
+        "{}",
+        github.log
+    );
+}
+
+#[test]
+fn a_night_passes_the_gate_only_with_all_its_targets() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let (mut github, mut workflow) =
+        (set_up(&scratch, &cluster), yaml("examples/ci/github-nightly.yaml"));
+    let matrix = workflow["jobs"]["test"]["strategy"]["matrix"].as_object().unwrap();
+    let cells = matrix
+        .iter()
+        .filter(|(key, _)| *key != "shard")
+        .map(|(_, it)| it.as_array().unwrap().len());
+    assert_eq!(workflow["env"]["TARGETS"], cells.product::<usize>());
+    let arguments = &mut workflow["jobs"]["test"]["steps"][3]["with"]["arguments"];
+    *arguments = format!("{}--focus=sig-auth", arguments.as_str().unwrap()).into();
+    for (cni, passes) in [("kindnet", false), ("cilium", true)] {
+        for shard in ["1", "2"] {
+            let cell = [
+                ("matrix.version", "v1.36.1"),
+                ("matrix.cni", cni),
+                ("matrix.proxy", "nftables"),
+                ("matrix.shard", shard),
+            ];
+            assert!(github.job(&workflow["jobs"]["test"], names(cell)), "{}", github.log);
+        }
+        assert_eq!(
+            github.job(&workflow["jobs"]["gate"], names([("env.TARGETS", "2")])),
+            passes,
+            "{}",
+            github.log
+        );
+        assert_eq!(github.log.contains("expected 2 targets"), !passes, "{}", github.log);
+    }
+    let compare = "multibeam compare history/100 | grep v1.36.1-cilium-nftables";
+    assert!(github.shell(compare, &Names::new()), "{}", github.log);
+}
+
+#[test]
+fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let (mut runner, pipeline) = (set_up(&scratch, &cluster), yaml("examples/ci/gitlab.yaml"));
+    let program = pipeline["variables"]["PROGRAM"].as_str().unwrap();
+    // Later jobs get the artifacts of earlier ones, so they can share a directory here.
+    runner.begin_job();
+    for (job, index) in [("durations", ""), ("test", "1"), ("test", "2"), ("merge", "")] {
+        let lines = [&pipeline["default"]["before_script"], &pipeline[job]["script"]];
+        let lines = Vec::from_iter(
+            lines.into_iter().flat_map(|it| it.as_array().unwrap()).filter_map(Value::as_str),
+        );
+        let env = names([("PROGRAM", program), ("CI_NODE_INDEX", index), ("CI_NODE_TOTAL", "2")]);
+        let script = lines.join("\n").replace("multibeam run", "multibeam run --focus FlowSchema");
+        assert_eq!(runner.shell(&script, &env), job != "merge", "{}", runner.log);
+    }
+    assert!(runner.log.contains("not verified"), "{}", runner.log);
+    let check = "grep FlowSchema durations.csv; jq -e '.verdict == \"passed\"' results/*/run.json";
+    assert!(runner.shell(check, &Names::new()), "{}", runner.log);
+}
+
+#[test]
+fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let (mut runner, jobs) = (set_up(&scratch, &cluster), yaml("examples/ci/prow.yaml"));
+    let container = &jobs["periodics"][0]["spec"]["containers"][0];
+    let variable =
+        |it: &Value| ["name", "value"].map(|key| it[key].as_str().unwrap().to_owned()).into();
+    let mut env: Names = container["env"].as_array().unwrap().iter().map(variable).collect();
+    env.remove("RELEASE");
+    env.extend(names([
+        ("KUBERNETES_RELEASES", &runner.env["TEST_RELEASES"]),
+        ("ARTIFACTS", "temp"),
+    ]));
+    let (release, suite) = (format!("releases/{}", env["KUBERNETES"]), "kubernetes/test/bin");
+    let pack = format!("tar -czf {release}/kubernetes-test-linux-amd64.tar.gz kubernetes");
+    prepare(
+        scratch.path(),
+        &format!("mkdir -p {release} {suite}; cp bin/helm {suite}/e2e.test; {pack}"),
+    );
+    runner.begin_job();
+    assert!(runner.shell(container["args"][0].as_str().unwrap(), &env), "{}", runner.log);
+    assert!(
+        runner.log.contains("job/bin/ginkgo\n") && runner.log.contains("job/bin/e2e.test\n"),
+        "{}",
+        runner.log
+    );
+    assert!(
+        runner.shell("test \"$(tar -tzf temp/shard.tar.gz | tail -n 1)\" = results/r/", &env),
+        "{}",
+        runner.log
+    );
+}

@@ -1,0 +1,248 @@
+//! Enough of GitHub's runner for action.yml and the example workflows. Shell steps run for real. Caches and artifacts
+//! are directories.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use multibeam_e2e::{Program, Scratch};
+use serde_json::Value;
+
+/// Values of expressions by their names, such as `matrix.shard`, or variables.
+pub(crate) type Names = BTreeMap<String, String>;
+
+/// What stays between jobs.
+pub(crate) struct GitHub<'a> {
+    pub(crate) scratch: &'a Scratch,
+    /// The variables of all steps.
+    pub(crate) env: Names,
+    /// The keys of the caches, the oldest first.
+    pub(crate) caches: Vec<String>,
+    /// All that the last job has printed.
+    pub(crate) log: String,
+}
+
+/// The root of the repository.
+pub(crate) fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+pub(crate) fn yaml(path: &str) -> Value {
+    serde_saphyr::from_str(&fs::read_to_string(root().join(path)).unwrap()).unwrap()
+}
+
+pub(crate) fn names<const N: usize>(pairs: [(&str, &str); N]) -> Names {
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+}
+
+fn evaluate(expression: &str, context: &Names) -> String {
+    let (expression, value) = (expression.trim(), |part| evaluate(part, context));
+    if let Some((left, right)) = expression.split_once("&&") {
+        (value(left) == "true" && value(right) == "true").to_string()
+    } else if let Some((left, right)) = expression.split_once("==") {
+        (value(left) == value(right)).to_string()
+    } else if let Some((left, right)) = expression.split_once("!=") {
+        (value(left) != value(right)).to_string()
+    } else if let Some((text, end)) =
+        expression.strip_prefix("!endsWith(").and_then(|it| it.split_once(','))
+    {
+        (!value(text).ends_with(&value(end.trim_end_matches(')')))).to_string()
+    } else if expression.starts_with('\'') {
+        expression.trim_matches('\'').to_owned()
+    } else {
+        let unset = expression.starts_with("steps.").then(String::new);
+        context
+            .get(expression)
+            .cloned()
+            .or(unset)
+            .unwrap_or_else(|| panic!("unknown: {expression}"))
+    }
+}
+
+/// The values of a map, with their expressions replaced.
+fn expand(map: &Value, context: &Names) -> Names {
+    let expand = |value: &Value| {
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let part = |part: &str| {
+            part.split_once("}}").map_or(part.to_owned(), |(it, rest)| evaluate(it, context) + rest)
+        };
+        text.split("${{").map(part).collect()
+    };
+    map.as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, value)| (name.clone(), expand(value)))
+        .collect()
+}
+
+/// Copies a file or a directory. Gives whether it exists.
+fn copy(from: &Path, to: &Path, hidden: bool) -> bool {
+    if from.is_dir() {
+        for name in fs::read_dir(from).unwrap().map(|entry| entry.unwrap().file_name()) {
+            if hidden || !name.to_string_lossy().starts_with('.') {
+                copy(&from.join(&name), &to.join(&name), hidden);
+            }
+        }
+    } else if from.exists() {
+        fs::create_dir_all(to.parent().unwrap()).unwrap();
+        fs::copy(from, to).unwrap();
+    }
+    from.exists()
+}
+
+impl GitHub<'_> {
+    /// The directory of the job under way, or of the last one.
+    pub(crate) fn workspace(&self) -> PathBuf {
+        self.scratch.path().join("job")
+    }
+
+    /// Empties the workspace, as for a new machine.
+    pub(crate) fn begin_job(&mut self) {
+        let _ = fs::remove_dir_all(self.workspace());
+        fs::create_dir_all(self.workspace().join("temp")).unwrap();
+        self.log.clear();
+    }
+
+    /// Runs a job of a workflow, and gives whether it has passed. `context` has its matrix.
+    pub(crate) fn job(&mut self, job: &Value, mut context: Names) -> bool {
+        self.begin_job();
+        let temp = self.workspace().join("temp").display().to_string();
+        context.extend(names([
+            ("always()", "true"),
+            ("runner.temp", &temp),
+            ("github.run_id", &self.env["GITHUB_RUN_ID"]),
+            ("github.run_attempt", "1"),
+            ("github.action_repository", "OWNER/multibeam"),
+        ]));
+        let action = root().display().to_string();
+        self.env.extend(names([
+            ("RUNNER_TEMP", &temp),
+            ("GITHUB_ACTION_PATH", &action),
+            ("GITHUB_WORKFLOW", "w"),
+        ]));
+        self.env.extend(names([
+            ("RUNNER_OS", "Linux"),
+            ("RUNNER_ARCH", "X64"),
+            ("GITHUB_STEP_SUMMARY", "summary.md"),
+        ]));
+        self.env.extend(names([("GITHUB_OUTPUT", "temp/output"), ("GITHUB_PATH", "temp/path")]));
+        self.steps(&job["steps"], &mut context)
+    }
+
+    /// Runs a script in the workspace, and gives whether it has passed.
+    pub(crate) fn shell(&mut self, script: &str, env: &Names) -> bool {
+        let added = fs::read_to_string(self.workspace().join("temp/path")).unwrap_or_default();
+        let mut bash =
+            self.scratch.multibeam_at(Path::new("bash"), ["-eo", "pipefail", "-c", script]);
+        bash.current_dir(self.workspace()).envs(&self.env).envs(env);
+        bash.env("PATH", added.replace('\n', ":") + &self.env["PATH"]);
+        let ended = Program::start(bash).wait();
+        self.log += &format!("{}{}", ended.stdout, ended.stderr);
+        ended.code() == 0
+    }
+
+    fn steps(&mut self, steps: &Value, context: &mut Names) -> bool {
+        let mut has_passed = true;
+        for step in steps.as_array().unwrap() {
+            let condition = step["if"].as_str().unwrap_or("'true'");
+            if !(has_passed || condition.contains("always()"))
+                || evaluate(condition, context) != "true"
+            {
+                continue;
+            }
+            let (passed, outputs) = self.step(step, context);
+            let id = step["id"].as_str().unwrap_or_default();
+            context.extend(
+                outputs
+                    .into_iter()
+                    .map(|(name, value)| (format!("steps.{id}.outputs.{name}"), value)),
+            );
+            has_passed &= passed || step["continue-on-error"] == true;
+        }
+        has_passed
+    }
+
+    fn step(&mut self, step: &Value, context: &Names) -> (bool, Names) {
+        if let Some(script) = step["run"].as_str() {
+            assert!(
+                !script.contains("${{"),
+                "a shell would read what the expression gives: {script}"
+            );
+            let output = self.workspace().join("temp/output");
+            fs::write(&output, "").unwrap();
+            let passed = self.shell(script, &expand(&step["env"], context));
+            let output = fs::read_to_string(output).unwrap();
+            let outputs = output.lines().map(|line| line.split_once('=').unwrap());
+            return (
+                passed,
+                outputs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            );
+        }
+        let with = expand(&step["with"], context);
+        let path = self.workspace().join(with.get("path").map_or("", String::as_str));
+        let (caches, artifacts) =
+            (self.scratch.path().join("caches"), self.scratch.path().join("artifacts"));
+        match step["uses"].as_str().unwrap().split('@').next().unwrap() {
+            "OWNER/multibeam" => return self.action(with, context.clone()),
+            "actions/cache/save" => {
+                if !self.caches.contains(&with["key"])
+                    && copy(&path, &caches.join(&with["key"]), true)
+                {
+                    self.caches.push(with["key"].clone());
+                }
+            }
+            "actions/cache/restore" => {
+                let newest =
+                    |name: &str| self.caches.iter().rfind(|key| key.starts_with(&with[name]));
+                if let Some(key) = newest("key").or_else(|| newest("restore-keys")) {
+                    copy(&caches.join(key), &path, true);
+                    let hit = (*key == with["key"]).to_string();
+                    return (true, names([("cache-hit", &hit), ("cache-matched-key", key)]));
+                }
+            }
+            "actions/upload-artifact" => {
+                let hidden = with.get("include-hidden-files").is_some_and(|it| it == "true");
+                copy(&path, &artifacts.join(&with["name"]), hidden);
+            }
+            "actions/download-artifact" => {
+                for name in
+                    fs::read_dir(&artifacts).unwrap().map(|entry| entry.unwrap().file_name())
+                {
+                    if name.to_string_lossy().starts_with(with["pattern"].trim_end_matches('*')) {
+                        copy(&artifacts.join(&name), &path.join(&name), true);
+                    }
+                }
+            }
+            other => panic!("unknown: {other}"),
+        }
+        (true, Names::new())
+    }
+
+    fn action(&mut self, mut with: Names, mut context: Names) -> (bool, Names) {
+        let action = yaml("action.yml");
+        with.insert("releases".to_owned(), self.env["TEST_RELEASES"].clone());
+        for (name, input) in action["inputs"].as_object().unwrap() {
+            let value =
+                with.remove(name).unwrap_or_else(|| input["default"].as_str().unwrap().to_owned());
+            context.insert(format!("inputs.{name}"), value);
+        }
+        assert_eq!(with, Names::new(), "unknown inputs");
+        let passed = self.steps(&action["runs"]["steps"], &mut context);
+        let outputs = action["outputs"].as_object().unwrap().iter();
+        (
+            passed,
+            outputs
+                .map(|(name, it)| (name.clone(), expand(it, &context)["value"].clone()))
+                .collect(),
+        )
+    }
+}
+
+/// Runs a command that prepares a test.
+pub(crate) fn prepare(directory: &Path, script: &str) {
+    assert!(
+        Command::new("sh").args(["-ec", script]).current_dir(directory).status().unwrap().success(),
+        "{script}"
+    );
+}
