@@ -1,11 +1,12 @@
-//! Results of any tool, as `report`, `compare`, and `grid` read them: JUnit, Ginkgo's JSON, and `go test -json`. And
-//! the files that `merge` reads beside them.
+//! Results of any tool, as `report`, `compare`, and `grid` read them: JUnit, Ginkgo's JSON, `go test -json`, and
+//! Sonobuoy's YAML. And the files that `merge` reads beside them.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use multibeam_fuzz as _;
 use multibeam_model::Timestamp;
 use multibeam_reader::End;
+use multibeam_results::plugins::{PluginJson, ResultFormat};
 use multibeam_shards::merge::{Job, sort};
 use multibeam_shards::{Merged, Record};
 
@@ -27,4 +28,6 @@ fuzz_target!(|data: &[u8]| {
             assert!(target.tests.is_sorted_by(|a, b| a.name < b.name));
         }
     }
+    let plugin = PluginJson { result_format: ResultFormat::Manual, ..PluginJson::default() };
+    let _ = multibeam_reader::plugins::file_tests(&plugin, &home.path().join("tests.json"));
 });

@@ -1,10 +1,11 @@
 //! Collecting what `verify` and `bundle` check: results on disk, and what web servers answer for their URLs.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use multibeam_conformance::{Evidence, Online, urls};
 use multibeam_results::RunJson;
+use multibeam_results::plugins::PLUGIN_JSON;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
@@ -35,7 +36,7 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
         };
         for target in &summary.targets {
             let directory = path.join(&target.dir);
-            if directory.is_dir() {
+            if target.suite.is_some() && directory.is_dir() {
                 places.push(directory);
             } else {
                 whole = false;
@@ -56,8 +57,13 @@ pub(crate) fn only_a_shard(run: &RunJson) -> Option<String> {
     Some(format!("run {} cannot be used for a certificate: {}", clean(&run.run), shard.warning()))
 }
 
-/// Skips results without conformance tests, unless there are no others.
-pub fn of_conformance(evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
+/// Skips results without conformance tests, and those of plugins, unless there are no others.
+pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
+    let is_of_plugin =
+        |it: &Evidence| Path::new(&it.place).ancestors().any(|it| it.join(PLUGIN_JSON).is_file());
+    if !evidence.iter().all(is_of_plugin) {
+        evidence.retain(|it| !is_of_plugin(it));
+    }
     let (others, evidence): (Vec<_>, Vec<_>) =
         evidence.into_iter().partition(Evidence::is_of_other_tests);
     if evidence.is_empty() {

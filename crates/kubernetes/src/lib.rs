@@ -35,6 +35,7 @@ pub mod inspect;
 pub mod kubeconfig;
 pub mod lock;
 mod mark;
+pub mod plugins;
 pub mod pods;
 pub mod probe;
 mod proxy;

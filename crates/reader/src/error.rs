@@ -65,6 +65,15 @@ pub enum FileError {
     /// A line of `go test -json` is damaged.
     #[error("line {line}: expected an event of `go test -json`")]
     Event { line: u64 },
+    /// It is not in Sonobuoy's own format of results.
+    #[error("expected results in Sonobuoy's YAML: {0}")]
+    Yaml(String),
+    /// It is not a `plugin.json` that this version can use.
+    #[error("expected format 1, the name of its directory, and plain names of nodes")]
+    Plugin,
+    /// The directory with a plugin's results has none that its definition asks for.
+    #[error("expected a file for the plugin's result-format and result-files")]
+    NoResultFile,
     /// One of the [`limits`](crate::limits) is exceeded.
     #[error("expected at most {most} {what}")]
     Limit { most: u64, what: &'static str },

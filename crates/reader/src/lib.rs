@@ -48,6 +48,7 @@ pub mod order;
 pub mod outcomes;
 pub mod own;
 mod place;
+pub mod plugins;
 mod search;
 mod time;
 pub mod trend;

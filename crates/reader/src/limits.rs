@@ -6,6 +6,12 @@ pub const SUMMARY: u64 = 64 << 20;
 /// Bytes of a `started.json` or `finished.json`.
 pub const BUILD_FILE: u64 = 4 << 20;
 
+/// Bytes of a plugin's file in Sonobuoy's own format.
+pub const MANUAL: u64 = 64 << 20;
+
+/// Its YAML nodes.
+pub const MANUAL_NODES: usize = 2_000_000;
+
 /// Test cases in all files of a run.
 pub const CASES: usize = 1_000_000;
 

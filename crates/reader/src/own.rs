@@ -9,6 +9,7 @@ use multibeam_conformance::text::decode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::plugins::PLUGINS;
 use multibeam_results::run_json::timestamp;
 use multibeam_results::{RunJson, TargetJson};
 
@@ -20,6 +21,7 @@ use crate::formats::{ginkgo, junit};
 use crate::limits::{EARLIER_BYTES, EARLIER_RUNS, SUMMARY};
 use crate::model::{Role, Run, TargetRun, Test};
 use crate::outcomes::set_cancelled_apart;
+use crate::plugins;
 
 /// How many digits of a digest are kept: enough to tell two suites apart.
 const DIGEST: usize = 12;
@@ -162,7 +164,35 @@ impl RunResults {
     /// Reads the tests of all targets.
     #[must_use]
     pub fn read(&self) -> Run {
-        run(&self.summary, self.summary.targets.iter().map(|target| self.tests(target)))
+        let mut stated = Vec::new();
+        let read = self.summary.targets.iter().map(|target| {
+            let more = plugins::of_target(&self.summary, &self.directory.join(&target.dir));
+            stated.push(more.as_ref().map(|(_, stated)| stated.clone()).unwrap_or_default());
+            let mut tests = self.tests(target)?;
+            tests.extend(more?.0);
+            tests.sort_by(|a, b| a.name.cmp(&b.name));
+            Ok(tests)
+        });
+        let mut run = run(&self.summary, read);
+        for (target, stated) in run.targets.iter_mut().zip(stated) {
+            if stated != Stated::Nothing
+                && !matches!(target.end, End::Incomplete(Reason::Unreadable))
+            {
+                target.end = End::of(stated, []);
+            }
+        }
+        run
+    }
+
+    /// The same run with a summary in which the targets also have the tests and verdicts of their plugins. That is
+    /// for showing it: a certificate depends on the suite alone.
+    #[must_use]
+    pub fn with_plugins(mut self) -> Self {
+        let add = |target: &TargetJson| {
+            plugins::added_to(&self.summary, target.clone(), &self.directory.join(&target.dir))
+        };
+        self.summary.targets = self.summary.targets.iter().map(add).collect();
+        self
     }
 
     /// The tests in a target's report, or in its JUnit file if only that was kept.
@@ -202,7 +232,10 @@ impl RunResults {
                 .iter()
                 .filter(is_own)
                 .filter_map(|it| other.file(it, REPORT).ok());
-            (reports.map(|(_, bytes)| bytes).sum::<u64>(), other)
+            let has_plugins =
+                |it: &TargetJson| other.directory.join(&it.dir).join(PLUGINS).is_dir();
+            let plugins = other.summary.targets.iter().filter(is_own).any(has_plugins);
+            (reports.map(|(_, bytes)| bytes).sum::<u64>() + u64::from(plugins), other)
         });
         let mut bytes = 0;
         let within = sized.filter(|(size, _)| *size > 0).take_while(|(size, _)| {

@@ -8,7 +8,7 @@ use multibeam_ginkgo::report::{GoTime, SpecSummary};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
-use multibeam_reader::{End, ReadError, Stated, TargetRun, Warning, read_observed};
+use multibeam_reader::{End, ReadError, Stated, TargetRun, Test, Warning, read_observed};
 use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson};
 use multibeam_results::{RunJson, TargetJson};
 use serde_json::value::RawValue;
@@ -84,6 +84,16 @@ fn with_tests(mut reported: Reported, mut target: TargetRun) -> Reported {
         outcomes: target.into_outcomes(),
         ..reported
     }
+}
+
+/// Adds tests that are in no report of Ginkgo, such as those of plugins.
+pub fn add_tests(reported: &mut Reported, tests: Vec<Test>) {
+    let mut target = TargetRun::default();
+    target.tests = tests;
+    let more = with_tests(Reported::default(), target);
+    reported.failures.extend(more.failures);
+    reported.outcomes.specs.extend(more.outcomes.specs);
+    reported.outcomes.suite_nodes.extend(more.outcomes.suite_nodes);
 }
 
 /// What outcomes alone tell about a target: names, states, and messages.

@@ -15,6 +15,7 @@ mod error;
 pub mod export;
 mod input;
 pub mod layout;
+pub mod plugins;
 pub mod required_tests;
 pub mod run_json;
 pub mod status;

@@ -45,6 +45,7 @@ pub use settings::limits::{
     DEFAULT_LEASE, DEFAULT_NO_WORKER_GIVE_UP, DEFAULT_SPOOL_LIMIT, Limits,
     MIN_HEARTBEATS_PER_LEASE,
 };
+pub use settings::plugins::{PluginEntry, PluginList};
 pub use settings::pods::Pods;
 pub use settings::results::{DEFAULT_RESULTS_DIR, Results};
 pub use settings::run::{API_VERSION, Cleanup, DEFAULT_RUN_NAME, KIND, MAX_SEED, RunFile};
@@ -130,12 +131,24 @@ pub fn parse_bytes_as(
 /// callers can check the files and directories that it names, and report all mistakes together.
 #[must_use]
 pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> Examined {
+    examine_with_plugins(file_name, bytes, mode).0
+}
+
+/// Does the same as [`examine`], and also returns what the file says about plugins.
+#[must_use]
+pub fn examine_with_plugins(
+    file_name: &str,
+    bytes: &[u8],
+    mode: Option<Mode>,
+) -> (Examined, PluginList) {
+    let mut plugins = PluginList::default();
     let (read, found) = multibeam_document::examine(&FORMAT, file_name, bytes, |root, sink| {
         let raw = settings::run::read(root, mode, sink);
-        let (mut run, mentions) = resolve::resolve(raw, sink);
+        let (mut run, mentions, listed) = resolve::resolve(raw, sink);
+        plugins = listed;
         run.coverage = settings::coverage::read(root, &run.targets, sink);
         (run, mentions.placed(|at| sink.place(at)))
     });
     let (run, mentions) = read.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
-    Examined { run: run.filter(|_| !found.has_errors()), found, mentions }
+    (Examined { run: run.filter(|_| !found.has_errors()), found, mentions }, plugins)
 }

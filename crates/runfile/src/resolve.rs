@@ -14,6 +14,7 @@ use multibeam_document::yaml::Span;
 use crate::bounds::MAX_TARGETS;
 use crate::mention::{Mentioned, Mentions};
 use crate::name::{self, TARGET_RULE};
+use crate::settings::plugins::PluginList;
 use crate::settings::run::{RawRun, RunFile};
 use crate::settings::suite::RawSuite;
 use crate::settings::target::{RawTarget, Target};
@@ -24,10 +25,10 @@ pub(crate) use scope::Writer;
 
 /// Resolves the targets, and collects the files and directories that they name. The run can be used only if
 /// the sink has no errors.
-pub(crate) fn resolve(raw: RawRun, sink: &mut Sink<'_>) -> (RunFile, Mentions) {
+pub(crate) fn resolve(raw: RawRun, sink: &mut Sink<'_>) -> (RunFile, Mentions, PluginList) {
     let mut out = Writer::new(sink);
     let mut seen = Seen::default();
-    let mut run = raw.run.clone();
+    let (mut run, mut plugins) = (raw.run.clone(), raw.plugins.clone());
     if let Some(at) = raw.results_dir {
         seen.mentions.add(Mentioned::Results { path: run.results.dir.clone() }, at);
     }
@@ -36,7 +37,7 @@ pub(crate) fn resolve(raw: RawRun, sink: &mut Sink<'_>) -> (RunFile, Mentions) {
     }
     for target in &raw.targets {
         let suite = target.suite.over(&raw.suite);
-        suite::check_once(&suite, target, &raw.run, &mut out);
+        suite::check_once(&suite, target, &raw, &mut out);
         let known = scope::check(&raw, target, &suite, &mut out);
         let Some(rows) = rows(target, &mut out).filter(|_| known) else {
             continue;
@@ -50,12 +51,17 @@ pub(crate) fn resolve(raw: RawRun, sink: &mut Sink<'_>) -> (RunFile, Mentions) {
         }
         for row in rows {
             run.targets.extend(one(&raw, target, &suite, &row, &mut seen, &mut out));
+            for (entry, env) in plugins.entries.iter_mut().zip(&raw.plugin_env) {
+                let env =
+                    env.iter().map(|(name, value)| (name.value.clone(), out.write(value, &row, 0)));
+                entry.env.push(env.collect());
+            }
             if out.is_full() {
-                return (run, seen.mentions);
+                return (run, seen.mentions, plugins);
             }
         }
     }
-    (run, seen.mentions)
+    (run, seen.mentions, plugins)
 }
 
 /// What earlier targets contain, to find duplicates.
@@ -92,7 +98,7 @@ fn one(
         labels.insert(key.value.clone(), out.write(value, row, 0));
     }
     let raw_suite = suite;
-    let mut suite = suite::resolve(suite, row, &raw.run, out);
+    let mut suite = suite::resolve(suite, row, raw, out);
     if let (Some(mode), Some(suite)) = (raw.run.mode, &mut suite) {
         mode.apply(raw_suite, suite, out);
     }

@@ -38,6 +38,7 @@
 //! | [`runs`] | finding a run, whoever serves it, and fetching or exporting its results |
 //! | [`page`] | the page of a run |
 //! | [`shards`] | dividing a run among jobs, and merging their results |
+//! | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
 //! | [`history`] | how long specs took in earlier runs |
 //! | [`coverage`] | the API coverage of a run |
 //! | [`services`] | connecting to a coordinator, and what its servers have in common |
@@ -54,6 +55,7 @@ pub mod history;
 pub mod location;
 pub mod notice;
 pub mod page;
+pub mod plugins;
 mod report_dir;
 mod run;
 pub mod run_file;

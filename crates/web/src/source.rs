@@ -105,7 +105,7 @@ impl Source {
                 Ok((status, is_under_way))
             }
             Found::Left(directory) => match RunResults::of(directory.path()) {
-                Some(found) => Ok((status_of(&found.summary), false)),
+                Some(found) => Ok((status_of(&found.with_plugins().summary), false)),
                 None => Ok((RunStatus { run: directory.name(), ..RunStatus::default() }, false)),
             },
         }
@@ -118,7 +118,9 @@ impl Source {
         mut status: RunStatus,
     ) -> Result<RunStatus, Error> {
         let Found::Left(directory) = self.find(run).await? else { return Ok(status) };
-        let Some(found) = RunResults::of(directory.path()) else { return Ok(status) };
+        let Some(found) = RunResults::of(directory.path()).map(RunResults::with_plugins) else {
+            return Ok(status);
+        };
         let written = tokio::task::block_in_place(|| page::written(&found));
         for (index, (target, summary)) in
             status.targets.iter_mut().zip(&found.summary.targets).enumerate()

@@ -346,7 +346,10 @@ async fn answer(
     {
         let (pod, cut) = {
             let state = state.lock().unwrap();
-            (state.kubelet.as_ref().and_then(|it| it.pod(&path)), state.cut.subscribe())
+            (
+                state.kubelet.as_ref().and_then(|it| it.pod(&path, &state.objects)),
+                state.cut.subscribe(),
+            )
         };
         return Ok(match pod {
             Some(pod) => streams::answer(request, pod, wanted, cut),

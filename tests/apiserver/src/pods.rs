@@ -1,16 +1,17 @@
-//! Pods of the stand-in: each is a directory and a process on this machine. The process finds the paths of its
-//! volumes there, because they are replaced in its command line and environment.
+//! Pods of the stand-in: each is a directory, and a process on this machine for each container. The processes find the
+//! paths of their volumes there, because they are replaced in their command lines and environments.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::net::SocketAddr;
-use std::os::unix::process::ExitStatusExt as _;
+use std::net::{SocketAddr, TcpListener};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use http::Method;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
@@ -23,6 +24,9 @@ const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// port.
 const PORT: &str = "waiting for connections port=";
 
+/// How the names of images begin that cannot be pulled.
+const UNPULLED: &str = "unpullable";
+
 /// Runs the pods of a stand-in.
 pub(crate) struct Kubelet {
     directory: PathBuf,
@@ -30,16 +34,21 @@ pub(crate) struct Kubelet {
     ca: String,
     pods: BTreeMap<String, Pod>,
     state: Weak<Mutex<State>>,
+    /// How many long outputs are still to be cut.
+    cuts: Arc<AtomicUsize>,
 }
 
 /// A pod that runs.
 #[derive(Clone)]
 pub(crate) struct Pod {
-    pid: Pid,
+    /// Those of its containers that run.
+    pids: Vec<Pid>,
     directory: PathBuf,
     /// The paths of its volumes.
     mounts: Vec<String>,
+    /// That of its last container, in which commands run.
     environment: Vec<(String, String)>,
+    cuts: Arc<AtomicUsize>,
 }
 
 impl StandIn {
@@ -66,6 +75,11 @@ impl StandIn {
         assert!(deleted.is_some_and(|reply| reply.status == 200), "{path} cannot be deleted");
     }
 
+    /// Drops the end of this many outputs of commands with more than a MiB, as some container runtimes do.
+    pub fn cut_long_outputs(&self, count: usize) {
+        self.state.lock().unwrap().kubelet.as_ref().unwrap().cuts.store(count, Ordering::SeqCst);
+    }
+
     /// Breaks all connections to pods.
     pub fn cut_streams(&self) {
         self.state.lock().unwrap().cut.send_modify(|cuts| *cuts += 1);
@@ -75,7 +89,7 @@ impl StandIn {
 impl Drop for Kubelet {
     fn drop(&mut self) {
         for pod in self.pods.values() {
-            let _ = kill(pod.pid, Signal::SIGKILL);
+            pod.signal(Signal::SIGKILL);
         }
     }
 }
@@ -88,12 +102,22 @@ impl Kubelet {
         state: &Arc<Mutex<State>>,
     ) -> Self {
         let directory = directory.join("pods");
-        Self { directory, server, ca, pods: BTreeMap::new(), state: Arc::downgrade(state) }
+        Self {
+            directory,
+            server,
+            ca,
+            pods: BTreeMap::new(),
+            state: Arc::downgrade(state),
+            cuts: Arc::default(),
+        }
     }
 
-    /// The pod at this path, if it runs.
-    pub(crate) fn pod(&self, path: &str) -> Option<Pod> {
-        self.pods.get(path).cloned()
+    /// The pod at this path, if it runs, and its node can be reached.
+    pub(crate) fn pod(&self, path: &str, objects: &Objects) -> Option<Pod> {
+        let node = objects.all.get(path)?["spec"]["nodeName"].as_str()?;
+        let node = objects.all.get(&format!("/api/v1/nodes/{node}"));
+        let is_lost = node.is_some_and(|it| it["status"]["conditions"][0]["status"] == "Unknown");
+        self.pods.get(path).cloned().filter(|_| !is_lost)
     }
 
     /// Answers requests that start or end pods.
@@ -108,19 +132,33 @@ impl Kubelet {
                 }
                 Some(reply)
             }
+            (Method::GET, rest) if rest.ends_with("/log") => {
+                let pod = self.pods.get(path.strip_suffix("/log")?)?;
+                let container =
+                    asked.query.split('&').find_map(|it| it.strip_prefix("container="))?;
+                Some(Reply::text(200, &fs::read_to_string(pod.log(container)).ok()?))
+            }
+            (Method::DELETE, rest)
+                if rest.contains("/pods/") && asked.body["gracePeriodSeconds"] == 0 =>
+            {
+                self.pods.remove(path).inspect(|pod| pod.signal(Signal::SIGKILL));
+                Some(Reply::json(200, &objects.all.remove(path)?))
+            }
             (Method::DELETE, rest) if rest.contains("/pods/") => {
-                let pod = self.pods.get(path)?;
+                let Some(pod) = self.pods.get(path) else {
+                    return Some(Reply::json(200, &objects.all.remove(path)?));
+                };
                 let mut leaving = objects.all.get(path)?.clone();
                 leaving["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
                 objects.put(path, leaving.clone());
-                let _ = kill(pod.pid, Signal::SIGTERM);
+                pod.signal(Signal::SIGTERM);
                 Some(Reply::json(200, &leaving))
             }
             (Method::DELETE, rest) if !rest.contains('/') => {
                 let reply = objects.answer(asked);
                 let inside = format!("{path}/");
                 for (_, pod) in self.pods.iter().filter(|(pod, _)| pod.starts_with(&inside)) {
-                    let _ = kill(pod.pid, Signal::SIGTERM);
+                    pod.signal(Signal::SIGTERM);
                 }
                 self.collect(objects);
                 Some(reply)
@@ -132,60 +170,116 @@ impl Kubelet {
     fn start(&mut self, path: String, objects: &mut Objects) {
         let mut object = objects.all[&path].clone();
         let name = object["metadata"]["name"].as_str().unwrap().to_owned();
-        let container = object["spec"]["containers"][0].clone();
-        let directory = self.directory.join(path.replace('/', "_"));
-        let mounts = container["volumeMounts"].as_array().into_iter().flatten();
-        let mounts = mounts.map(|mount| mount["mountPath"].as_str().unwrap().to_owned());
+        let containers = object["spec"]["containers"].as_array().unwrap().clone();
+        if object["spec"]["nodeName"].is_null() {
+            object["spec"]["nodeName"] = json!("this-machine");
+        }
+        if containers.iter().any(|it| text(&it["image"]).starts_with(UNPULLED)) {
+            let waiting = json!({"waiting": {"reason": "ErrImagePull", "message": "not found"}});
+            object["status"] = status("Pending", &containers, &waiting);
+            return objects.put(&path, object);
+        }
+        let directory =
+            self.directory.join(path.replace('/', "_") + &text(&object["metadata"]["uid"]));
+        let all_mounts = || containers.iter().flat_map(|it| items(&it["volumeMounts"]));
         // What a test keeps in the real directory has to be found there.
-        let mut mounts: Vec<String> = mounts.filter(|path| path != "/tmp").collect();
-        mounts.push(CREDENTIALS.to_owned());
-        let mut pod = Pod { pid: Pid::from_raw(0), directory, mounts, environment: Vec::new() };
+        let mounts =
+            all_mounts().map(|mount| text(&mount["mountPath"])).filter(|path| path != "/tmp");
+        let mounts = Vec::from_iter(BTreeSet::from_iter(mounts.chain([CREDENTIALS.to_owned()])));
+        let mut pod = Pod {
+            pids: Vec::new(),
+            directory,
+            mounts,
+            environment: Vec::new(),
+            cuts: Arc::clone(&self.cuts),
+        };
         for mount in &pod.mounts {
             fs::create_dir_all(pod.place(mount)).unwrap();
         }
         let credentials = pod.place(CREDENTIALS);
         fs::write(format!("{credentials}/ca.crt"), &self.ca).unwrap();
         fs::write(format!("{credentials}/token"), format!("token-of-{name}")).unwrap();
-        let set = container["env"].as_array().into_iter().flatten();
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        pod.environment =
-            set.map(|set| (text(&set["name"]), pod.place(&text(&set["value"])))).collect();
-        pod.environment.extend([
-            ("KUBERNETES_SERVICE_HOST".to_owned(), self.server.ip().to_string()),
-            ("KUBERNETES_SERVICE_PORT".to_owned(), self.server.port().to_string()),
-        ]);
-        let parts = [&container["command"], &container["args"]];
-        let line = parts.into_iter().filter_map(Value::as_array).flatten().map(text);
-        let log = File::create(pod.directory.join("log")).unwrap();
-        let mut command = pod.command(&line.collect::<Vec<_>>());
-        command.stdout(log.try_clone().unwrap()).stderr(log);
-        let mut child = command.spawn().unwrap();
-        pod.pid = Pid::from_raw(i32::try_from(child.id()).unwrap());
-        self.pods.insert(path.clone(), pod);
-        object["spec"]["nodeName"] = json!("this-machine");
-        object["status"] = status("Running", &json!({"running": {}}));
-        objects.put(&path, object);
-        let state = self.state.clone();
-        std::thread::spawn(move || {
-            let ended = child.wait().unwrap();
-            let Some(state) = state.upgrade() else { return };
-            let State { kubelet, objects, .. } = &mut *state.lock().unwrap();
-            if let Some(kubelet) = kubelet {
-                kubelet.ended(&path, ended, objects);
+        for volume in items(&object["spec"]["volumes"]).filter(|it| it["configMap"].is_object()) {
+            let namespace = path.split_once("/pods/").unwrap().0;
+            let map = &objects.all
+                [&format!("{namespace}/configmaps/{}", text(&volume["configMap"]["name"]))];
+            let mount = all_mounts().find(|mount| mount["name"] == volume["name"]).unwrap();
+            for (file, content) in map["data"].as_object().unwrap() {
+                fs::write(
+                    Path::new(&pod.place(&text(&mount["mountPath"]))).join(file),
+                    text(content),
+                )
+                .unwrap();
             }
-        });
+        }
+        let free_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        for (index, container) in containers.iter().enumerate() {
+            let value = |set: &Value| match (set["name"].as_str(), set["value"].as_str()) {
+                (Some("SONOBUOY_PROGRESS_PORT"), _) => free_port.to_string(),
+                (_, Some(value)) => pod.place(value),
+                // The only field that tests refer to.
+                (_, None) => text(&object["spec"]["nodeName"]),
+            };
+            pod.environment =
+                items(&container["env"]).map(|set| (text(&set["name"]), value(set))).collect();
+            pod.environment.extend([
+                ("KUBERNETES_SERVICE_HOST".to_owned(), self.server.ip().to_string()),
+                ("KUBERNETES_SERVICE_PORT".to_owned(), self.server.port().to_string()),
+            ]);
+            let line = items(&container["command"]).chain(items(&container["args"])).map(text);
+            let log = File::create(pod.log(&text(&container["name"]))).unwrap();
+            let mut command = pod.command(&line.collect::<Vec<_>>());
+            command.stdout(log.try_clone().unwrap()).stderr(log);
+            // A worker ends its own children.
+            if containers.len() > 1 {
+                command.process_group(0);
+            }
+            let mut child = command.spawn().unwrap();
+            let pid = Pid::from_raw(i32::try_from(child.id()).unwrap());
+            pod.pids.push(pid);
+            let (state, path) = (self.state.clone(), path.clone());
+            std::thread::spawn(move || {
+                let ended = child.wait().unwrap();
+                let Some(state) = state.upgrade() else { return };
+                let State { kubelet, objects, .. } = &mut *state.lock().unwrap();
+                if let Some(kubelet) = kubelet {
+                    kubelet.ended(&path, index, pid, ended, objects);
+                }
+            });
+        }
+        self.pods.insert(path.clone(), pod);
+        object["status"] = status("Running", &containers, &json!({"running": {}}));
+        objects.put(&path, object);
     }
 
-    /// Notes the end of a pod's process. A pod that was deleted is gone then.
-    fn ended(&mut self, path: &str, ended: ExitStatus, objects: &mut Objects) {
-        self.pods.remove(path);
+    /// Notes the end of a container. After the last one, a pod that was deleted is gone.
+    fn ended(
+        &mut self,
+        path: &str,
+        index: usize,
+        pid: Pid,
+        ended: ExitStatus,
+        objects: &mut Objects,
+    ) {
+        let Some(pod) = self.pods.get_mut(path).filter(|pod| pod.pids.contains(&pid)) else {
+            return;
+        };
+        pod.pids.retain(|it| *it != pid);
+        let is_last = pod.pids.is_empty();
+        if is_last {
+            self.pods.remove(path);
+        }
         let Some(mut object) = objects.all.get(path).cloned() else { return };
-        if !object["metadata"]["deletionTimestamp"].is_null() {
+        if is_last && !object["metadata"]["deletionTimestamp"].is_null() {
             objects.all.remove(path);
         } else {
             let code = ended.code().unwrap_or_else(|| 128 + ended.signal().unwrap_or(0));
-            let phase = if code == 0 { "Succeeded" } else { "Failed" };
-            object["status"] = status(phase, &json!({"terminated": {"exitCode": code}}));
+            let container = &mut object["status"]["containerStatuses"][index];
+            (container["state"], container["ready"]) =
+                (json!({"terminated": {"exitCode": code}}), json!(false));
+            if is_last {
+                object["status"]["phase"] = json!(if code == 0 { "Succeeded" } else { "Failed" });
+            }
             objects.put(path, object);
         }
         self.collect(objects);
@@ -210,6 +304,24 @@ impl Kubelet {
 }
 
 impl Pod {
+    /// Sends a signal to its containers: to all processes of those that have a group of their own.
+    fn signal(&self, signal: Signal) {
+        for pid in &self.pids {
+            let _ = killpg(*pid, signal).or_else(|_| kill(*pid, signal));
+        }
+    }
+
+    /// What arrives of the output of a command.
+    pub(crate) fn arriving<'a>(&self, output: &'a [u8]) -> &'a [u8] {
+        let take =
+            || self.cuts.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |it| it.checked_sub(1));
+        output.get(..1 << 20).filter(|_| take().is_ok()).unwrap_or(output)
+    }
+
+    fn log(&self, container: &str) -> PathBuf {
+        self.directory.join(format!("{container}.log"))
+    }
+
     /// A text with the real paths of the pod's volumes.
     fn place(&self, text: &str) -> String {
         let real = |text: String, mount: &String| {
@@ -233,14 +345,24 @@ impl Pod {
 
     /// The port on which its program listens.
     pub(crate) fn port(&self) -> Option<u16> {
-        let log = fs::read_to_string(self.directory.join("log")).ok()?;
+        let log = fs::read_to_string(self.log("worker")).ok()?;
         let digits = log.rsplit_once(PORT)?.1.split(|c: char| !c.is_ascii_digit()).next()?;
         digits.parse().ok()
     }
 }
 
-fn status(phase: &str, state: &Value) -> Value {
-    let container = json!({"name": "worker", "image": "", "imageID": "", "ready": phase == "Running",
-        "restartCount": 0, "state": state});
-    json!({"phase": phase, "containerStatuses": [container]})
+fn status(phase: &str, containers: &[Value], state: &Value) -> Value {
+    let status = |it: &Value| {
+        json!({"name": it["name"], "image": it["image"], "imageID": "", "ready": phase == "Running",
+            "restartCount": 0, "state": state})
+    };
+    json!({"phase": phase, "containerStatuses": Vec::from_iter(containers.iter().map(status))})
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
 }

@@ -31,8 +31,8 @@ type Sender = SplitSink<Socket, Message>;
 
 /// What a client wants of a pod.
 pub(crate) enum Wanted {
-    /// To run a command.
-    Exec(Vec<String>),
+    /// To run a command, and whether to get its standard output.
+    Exec(Vec<String>, bool),
     /// To connect to a port.
     Forward(u16),
 }
@@ -44,7 +44,10 @@ impl Wanted {
         let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         let all = |key| pairs.clone().filter(move |(name, _)| *name == key);
         let wanted = match what {
-            "exec" => Self::Exec(all("command").map(|(_, word)| decoded(word)).collect()),
+            "exec" => Self::Exec(
+                all("command").map(|(_, word)| decoded(word)).collect(),
+                all("stdout").any(|(_, is)| is == "true"),
+            ),
             "portforward" => Self::Forward(all("ports").next()?.1.parse().ok()?),
             _ => return None,
         };
@@ -82,7 +85,7 @@ pub(crate) fn answer(
 ) -> Response<Full<Bytes>> {
     // Kubelets forward ports with the older protocol.
     let protocol = match wanted {
-        Wanted::Exec(_) => "v5.channel.k8s.io",
+        Wanted::Exec(..) => "v5.channel.k8s.io",
         Wanted::Forward(_) => "v4.channel.k8s.io",
     };
     let header = |name: HeaderName| request.headers()[name].to_str().unwrap().to_owned();
@@ -101,7 +104,7 @@ pub(crate) fn answer(
         let socket = WebSocketStream::from_raw_socket(io, Role::Server, None).await;
         let work = async {
             match wanted {
-                Wanted::Exec(line) => exec(socket, &pod, &line).await,
+                Wanted::Exec(line, stdout) => exec(socket, &pod, &line, stdout).await,
                 Wanted::Forward(port) => forward(socket, &pod, port).await,
             }
         };
@@ -132,9 +135,12 @@ async fn send_all(
     }
 }
 
-async fn exec(socket: Socket, pod: &Pod, line: &[String]) -> Option<()> {
+async fn exec(socket: Socket, pod: &Pod, line: &[String], stdout: bool) -> Option<()> {
     let mut command = tokio::process::Command::from(pod.command(line));
-    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    command
+        .stdin(Stdio::piped())
+        .stdout(if stdout { Stdio::piped() } else { Stdio::null() })
+        .stderr(Stdio::piped());
     let mut child = command.kill_on_drop(true).spawn().unwrap();
     let (mut stdin, stderr) = (child.stdin.take(), child.stderr.take()?);
     let (mut sender, mut messages) = socket.split();
@@ -152,6 +158,11 @@ async fn exec(socket: Socket, pod: &Pod, line: &[String]) -> Option<()> {
         }
     };
     let run = async {
+        if let Some(mut stdout) = child.stdout.take() {
+            let mut output = Vec::new();
+            stdout.read_to_end(&mut output).await.ok()?;
+            send_all(&mut sender, 1, pod.arriving(&output)).await?;
+        }
         send_all(&mut sender, 2, stderr).await?;
         let code = child.wait().await.ok()?.code().unwrap_or(-1);
         let status = match code {

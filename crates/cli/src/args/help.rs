@@ -85,6 +85,7 @@ const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
     (Some("Follow"), &["detach", "web", "json", "plain"]),
     (Some("Resume or repeat"), &["resume", "force", "rerun_failed", "spec"]),
     (Some("Shards"), &["shard", "durations"]),
+    (Some("Plugins"), &["plugin", "plugin_env", "plugin_timeout"]),
     (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),
     (Some("Services and TLS"), &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];

@@ -8,6 +8,7 @@ use multibeam_runner::shards::MOST_SHARDS;
 use super::location::RunLocation;
 use super::merge::ShardArgs;
 use super::mode::ModeArg;
+use super::plugins::PluginArgs;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
 use super::web::ANY_PORT;
@@ -152,6 +153,10 @@ pub struct RunArgs {
     /// The part to run.
     #[command(flatten)]
     pub shards: ShardArgs,
+
+    /// Its plugins.
+    #[command(flatten)]
+    pub plugins: PluginArgs,
 
     /// Where its workers run.
     #[command(flatten)]

@@ -158,6 +158,7 @@ impl From<&SelectionArgs> for Selection {
             args: args.args,
             processes: args.processes,
             save: args.save,
+            ..Self::default()
         }
     }
 }

@@ -35,6 +35,9 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
         return print_json(&found, loaded.is_some());
     }
     let loaded = load_source(source, None, extent, &notices())?;
+    if !args.file_only {
+        multibeam_runner::plugins::check(&loaded, &notices())?;
+    }
     let targets = count(loaded.run.targets.len(), "target");
     let clusters = count(loaded.run.clusters.len(), "cluster");
     print_text(&format!("{}: good, {targets} on {clusters}\n", loaded.name))?;

@@ -61,6 +61,8 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
     let text = if args.json {
         serde_json::to_string_pretty(&found).or_fail(Exit::ENVIRONMENT)? + "\n"
     } else {
+        let found =
+            RunResults { directory: directory.clone(), summary: found }.with_plugins().summary;
         let mut status = status_of(&found);
         if served && found.ended.is_none() {
             status.updated = now();

@@ -55,6 +55,7 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
         .shard((&args.shards).into())
         .in_cluster(pods.in_cluster.then_some(in_cluster))
         .report_dir(args.reports.wanted())
+        .plugins((&args.plugins).into())
         .detached(args.detach)
         .notices(notices()))
 }

@@ -3,6 +3,7 @@
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
 use multibeam_results::status::status_of;
+use multibeam_runner::plugins::are_running;
 use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
@@ -12,7 +13,7 @@ use serde::Serialize;
 use crate::args::{ColorChoice, StatusArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
-use crate::running::watch::{print_status, watch};
+use crate::running::watch::{print_status, watch, with_plugins};
 use crate::terminal::{print_text, say};
 use crate::view::Look;
 
@@ -29,7 +30,10 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
     let status = match look(&(&args.location).into(), args.run.as_deref(), &notices()).await? {
         Found::Served(served) if args.watch => {
             let look = Look { json: args.json, plain: false, color };
-            let status = watch(&served, look).await?;
+            let mut status = watch(&served, look).await?;
+            if status.verdict.is_some() && !served.is_service() {
+                status = with_plugins(args.location.results(), status).await?;
+            }
             if status.verdict.is_some() && !args.json {
                 print_status(&status, color)?;
             }
@@ -39,19 +43,32 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
             show(&current(&served).await?, args.json, color)?;
             return Ok(Exit::SUCCESS);
         }
+        Found::Left(directory) if are_running(&directory).await => {
+            let waits = RunStatus { run: directory.name(), ..RunStatus::default() };
+            if args.watch && with_plugins(directory.results(), waits).await?.verdict.is_none() {
+                return Ok(Exit::SUCCESS);
+            }
+            let status = status_of(
+                &RunResults::in_directory(directory.path().to_owned())?.with_plugins().summary,
+            );
+            show(&status, args.json, color)?;
+            status
+        }
         // The run was done by services, which have its ledger. Only the summary that was written is here.
         Found::Left(directory) if !directory.ledger().is_dir() => {
             let found = RunResults::open(directory.results(), Some(&directory.name()))?;
-            let status = status_of(&found.summary);
+            let status = status_of(&found.with_plugins().summary);
             show(&status, args.json, color)?;
             status
         }
         Found::Left(directory) => {
             let stored = Stored::open(&directory).await?;
             let summary = stored.summary().await;
-            let ended = stored.record.ended.is_some();
             stored.close().await;
-            let status = status_of(&summary.or_fail(Exit::ENVIRONMENT)?);
+            let summary = summary.or_fail(Exit::ENVIRONMENT)?;
+            let ended = summary.ended.is_some();
+            let found = RunResults { directory: directory.path().to_owned(), summary };
+            let status = status_of(&found.with_plugins().summary);
             show(&status, args.json, color)?;
             if !ended {
                 say(format_args!(

@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
+use multibeam_runner::plugins;
 use multibeam_runner::runs::find::{Found, find, look};
 use multibeam_runner::runs::paste::{RunAt, command};
 use nix::sys::signal::{Signal, kill};
@@ -18,21 +19,24 @@ use crate::terminal::say;
 
 /// Stops a run that is under way, like Ctrl-C in its terminal.
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
-    let Found::Served(served) =
-        look(&(&args.location).into(), args.run.as_deref(), &notices()).await?
-    else {
-        return Err(CliError::input("the run is not under way"));
-    };
-    if served.is_service() {
-        let what = "a run on a coordinator service cannot be stopped";
-        return Err(CliError::input(what).hint("`multibeam cancel` ends it for good"));
-    }
     let results = args.location.results();
-    let socket = find(results, Some(&served.run))?.socket();
+    let (run, socket) = match look(&(&args.location).into(), args.run.as_deref(), &notices())
+        .await?
+    {
+        Found::Served(served) if served.is_service() => {
+            let what = "a run on a coordinator service cannot be stopped";
+            return Err(CliError::input(what).hint("`multibeam cancel` ends it for good"));
+        }
+        Found::Served(served) => (served.run.clone(), find(results, Some(&served.run))?.socket()),
+        Found::Left(left) if plugins::are_running(&left).await => {
+            (left.name(), plugins::socket(&left))
+        }
+        Found::Left(_) => return Err(CliError::input("the run is not under way")),
+    };
     let program = program_at(&socket).await.or_fail(Exit::ENVIRONMENT)?;
     kill(program, Signal::SIGTERM).or_fail(Exit::ENVIRONMENT)?;
-    let resume = command(&["run", "--resume", &served.run], RunAt::Here(results));
-    say(format_args!("stopping {}; `{resume}` continues", served.run));
+    let resume = command(&["run", "--resume", &run], RunAt::Here(results));
+    say(format_args!("stopping {run}; `{resume}` continues"));
     Ok(Exit::SUCCESS)
 }
 

@@ -13,6 +13,7 @@ use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::drain::Signals;
 use multibeam_rt::uds;
+use multibeam_runner::plugins::are_running;
 use multibeam_runner::runs::paste::{RunAt, command};
 use multibeam_runner::services::served::Served;
 use nix::sys::signal::{Signal, kill};
@@ -115,6 +116,9 @@ async fn begun(
             if served.coordinator.status(request).await.is_ok() {
                 return Ok(None);
             }
+        }
+        if are_running(directory).await {
+            return Ok(None);
         }
         if begun.elapsed() > SILENCE {
             print_error(output.added()?);

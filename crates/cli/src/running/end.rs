@@ -4,6 +4,7 @@ use std::path::Path;
 
 use multibeam_model::run::RunMode;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::RunJson;
 use multibeam_results::status::end_status;
 use multibeam_runner::Outcome;
@@ -68,12 +69,15 @@ pub(crate) fn reported(
             let reason = Reason {
                 message: failure.message.clone(),
                 place: failure.place.clone(),
-                again: command(&[&rerun[..], &["--spec", spec]].concat(), place),
+                again: match is_plugin_test(spec) {
+                    true => String::new(),
+                    false => command(&[&rerun[..], &["--spec", spec]].concat(), place),
+                },
             };
             reported.reasons.insert((index, spec.to_owned()), reason);
         }
     }
-    if !reported.reasons.is_empty() {
+    if reported.reasons.values().any(|reason| !reason.again.is_empty()) {
         reported.logs = command(&["logs", &found.run, "--failed"], place);
         reported.again = command(&rerun, place);
     }

@@ -1,12 +1,17 @@
 //! Watching a run that another program runs.
 
+use std::path::Path;
+
 use multibeam_model::status::RunStatus;
+use multibeam_results::layout::RunDirectory;
+use multibeam_rt::drain::Signals;
+use multibeam_runner::plugins::last_status;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::services::served::Served;
 
 use super::follow::look_on;
 use crate::args::ColorChoice;
-use crate::error::CliError;
+use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::{columns, now, print_text, style};
 use crate::view::Look;
 use crate::view::layout::status_text;
@@ -23,6 +28,23 @@ pub(crate) async fn watch(served: &Served, look: Look) -> Result<RunStatus, CliE
         return Ok(status);
     }
     look_on(multibeam_runner::watch(served.clone()), look).await
+}
+
+/// The status of a whole run in this results directory, whose suite was `watched`. If it has plugins, this waits for
+/// them. It has no verdict if the user leaves.
+///
+/// # Errors
+/// When its summary cannot be read.
+pub(crate) async fn with_plugins(
+    results: &Path,
+    watched: RunStatus,
+) -> Result<RunStatus, CliError> {
+    let directory = RunDirectory::new(results, &watched.run);
+    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    tokio::select! {
+        status = last_status(&directory, watched) => Ok(status?),
+        _ = signals.asked() => Ok(RunStatus::default()),
+    }
 }
 
 /// The status of a run that has ended. `None` also if that is not known: the caller's next call then says why.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
 
 use super::failures::{Failing, by_spec, cut_short};
@@ -92,7 +93,11 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
     }
     if failing.len() > MOST_FAILURES {
         let rest = failing.len() - MOST_FAILURES;
-        let text = format!("  … and {rest} more, all in the targets' e2e.log and junit_01.xml");
+        let place = match failing.iter().any(|one| is_plugin_test(one.spec)) {
+            true => "on the page of the run",
+            false => "in the targets' e2e.log and junit_01.xml",
+        };
+        let text = format!("  … and {rest} more, all {place}");
         lines.push(Line::of(Role::Plain, &text));
     }
     if !reported.again.is_empty() {
@@ -131,6 +136,7 @@ fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec
     let reason = reported.of(one);
     let message = reason.map_or(one.message, |reason| &reason.message);
     for text in excerpt(message, if in_full { MESSAGE_LINES } else { MORE_LINES }) {
+        let text = if is_plugin_test(one.spec) { text.replace(", see e2e.log", "") } else { text };
         lines.push(Line::of(Role::Dim, &format!("    {text}")).fit(MOST_COLUMNS));
     }
     if let Some(reason) = reason.filter(|reason| !reason.place.is_empty()) {

@@ -129,7 +129,7 @@ impl Site {
         format!("worker{run}-{number}{again}").to_lowercase()
     }
 
-    fn labels(&self) -> BTreeMap<&str, &str> {
+    pub(crate) fn labels(&self) -> BTreeMap<&str, &str> {
         BTreeMap::from([MANAGED_BY, (RUN, &self.run)])
     }
 

@@ -110,9 +110,9 @@ impl RunPods {
     /// # Errors
     /// If the cluster refuses it. Without a namespace of its own: if that lacks the service account.
     pub async fn prepare(&self) -> Result<(), PodError> {
-        let (client, site) = (self.client(), &self.site);
-        let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), &site.namespace);
+        let site = &self.site;
         if !site.own {
+            let accounts: Api<ServiceAccount> = Api::namespaced(self.client(), &site.namespace);
             let account = accounts.get_opt(ACCOUNT);
             let (cluster, namespace) = (self.cluster.name().to_owned(), site.namespace.clone());
             return match self.ask("read the service account of the workers", account).await {
@@ -122,18 +122,31 @@ impl RunPods {
                 Err(error) => Err(error.into()),
             };
         }
+        Ok(self.create_namespace(site.namespace(), ACCOUNT).await?)
+    }
+
+    /// Creates this namespace, and in it a service account with this name that may do everything.
+    pub(crate) async fn create_namespace(
+        &self,
+        namespace: Value,
+        name: &str,
+    ) -> Result<(), ClusterError> {
+        let (client, site) = (self.client(), &self.site);
         let end = Instant::now() + START;
         let namespace = loop {
             let namespaces = Api::<Namespace>::all(client.clone());
-            let namespace = self.make(namespaces, site.namespace(), "namespace").await?;
+            let namespace = self.make(namespaces, namespace.clone(), "namespace").await?;
             // That of a run that was just stopped goes first.
             if namespace.metadata.deletion_timestamp.is_none() || Instant::now() >= end {
                 break namespace;
             }
             sleep(LOOK).await;
         };
-        self.make(accounts, site.account(), "service account").await?;
-        let binding = site.binding(&namespace.uid().unwrap_or_default());
+        let (mut account, mut binding) =
+            (site.account(), site.binding(&namespace.uid().unwrap_or_default()));
+        (account["metadata"]["name"], binding["subjects"][0]["name"]) = (name.into(), name.into());
+        let accounts = Api::<ServiceAccount>::namespaced(client.clone(), &site.namespace);
+        self.make(accounts, account, "service account").await?;
         self.make(Api::<ClusterRoleBinding>::all(client), binding, "cluster role binding").await?;
         Ok(())
     }
@@ -273,7 +286,12 @@ impl RunPods {
     }
 
     /// Creates an object, or reads the one that has its name.
-    async fn make<K>(&self, api: Api<K>, object: Value, what: &str) -> Result<K, ClusterError>
+    pub(crate) async fn make<K>(
+        &self,
+        api: Api<K>,
+        object: Value,
+        what: &str,
+    ) -> Result<K, ClusterError>
     where
         K: Clone + Debug + DeserializeOwned + Serialize,
     {
@@ -289,7 +307,7 @@ impl RunPods {
         }
     }
 
-    async fn delete<K>(&self, api: &Api<K>, name: &str) -> Result<(), ClusterError>
+    pub(crate) async fn delete<K>(&self, api: &Api<K>, name: &str) -> Result<(), ClusterError>
     where
         K: Clone + Debug + DeserializeOwned,
     {
@@ -301,7 +319,7 @@ impl RunPods {
         }
     }
 
-    pub(super) async fn ask<T>(
+    pub(crate) async fn ask<T>(
         &self,
         operation: &str,
         request: impl Future<Output = kube::Result<T>>,
@@ -309,11 +327,11 @@ impl RunPods {
         self.cluster.connection.explained(operation, request).await
     }
 
-    pub(super) fn api(&self) -> Api<Pod> {
+    pub(crate) fn api(&self) -> Api<Pod> {
         Api::namespaced(self.client(), &self.site.namespace)
     }
 
-    fn client(&self) -> Client {
+    pub(crate) fn client(&self) -> Client {
         self.cluster.connection.client(Patience::Full)
     }
 }

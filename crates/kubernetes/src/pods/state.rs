@@ -51,7 +51,7 @@ pub enum Progress {
 }
 
 /// Reasons for which a container with an image does not start until somebody changes something.
-const REFUSED: [&str; 3] =
+pub(crate) const REFUSED: [&str; 3] =
     ["CreateContainerConfigError", "CreateContainerError", "RunContainerError"];
 
 /// How far a pod with one container is.
@@ -104,7 +104,7 @@ fn end(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
     }
 }
 
-fn with(text: String, more: Option<&str>) -> String {
+pub(crate) fn with(text: String, more: Option<&str>) -> String {
     match more {
         Some(more) if text.is_empty() => more.to_owned(),
         Some(more) => format!("{text}: {more}"),

@@ -7,6 +7,7 @@
 pub mod ginkgo;
 pub(crate) mod go;
 pub(crate) mod junit;
+pub(crate) mod manual;
 pub mod message;
 pub(crate) mod prow;
 

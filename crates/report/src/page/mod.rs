@@ -3,6 +3,7 @@
 mod certificate;
 mod failures;
 mod losses;
+mod plugins;
 mod room;
 mod targets;
 #[cfg(test)]
@@ -14,6 +15,7 @@ use std::collections::BTreeMap;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_pages::{Markup, Page, State, badge, html, visible};
+use multibeam_results::plugins::PluginJson;
 
 use crate::causes::{Cause, causes};
 use crate::input::Run;
@@ -31,6 +33,12 @@ type Links<'a> = BTreeMap<&'a str, String>;
 /// The whole page. It stays below some megabytes, however much the specs have printed.
 #[must_use]
 pub fn page(run: &Run) -> String {
+    page_with_plugins(run, &[])
+}
+
+/// The same for a run with these plugins in each of its targets.
+#[must_use]
+pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
     let run = &*run.with_ends();
     let causes = causes(run);
     let mut links = Links::new();
@@ -53,6 +61,7 @@ pub fn page(run: &Run) -> String {
         .section("losses", "Lost, cancelled, and left out", losses)
         .section("times", "What ran when", times)
         .section("targets", "Targets", targets::section(run))
+        .section("plugins", "Plugins", plugins::section(run, plugins))
         .render()
 }
 

@@ -90,8 +90,15 @@ pub(super) fn check(
 ) -> bool {
     let labels = raw.labels.iter().chain(&target.labels).map(|(_, value)| value);
     let clusters = target.clusters.iter().flat_map(|cluster| cluster.templates());
-    let templates: Vec<&Template> =
-        target.name.iter().chain(labels).chain(clusters).chain(suite.templates()).collect();
+    let plugins = raw.plugin_env.iter().flatten().map(|(_, value)| value);
+    let templates: Vec<&Template> = target
+        .name
+        .iter()
+        .chain(labels)
+        .chain(clusters)
+        .chain(suite.templates())
+        .chain(plugins)
+        .collect();
     let axes = target.matrix.as_ref().map(|matrix| matrix.names()).unwrap_or_default();
     let mut good = true;
     let mut used = BTreeSet::new();

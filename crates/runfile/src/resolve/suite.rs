@@ -9,21 +9,25 @@ use crate::label_filter;
 use crate::mode::Mode;
 use crate::pattern;
 use crate::settings::args::{self, Conflict};
-use crate::settings::run::RunFile;
+use crate::settings::run::RawRun;
 use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
 use crate::template::{Row, Template};
+
+/// Pods have the suite in their image, and plugins can run without one.
+fn needs_binary(raw: &RawRun) -> bool {
+    raw.run.pods.is_none() && !raw.plugins.is_alone
+}
 
 /// Checks what does not depend on the row of the matrix.
 pub(super) fn check_once(
     suite: &RawSuite,
     target: &RawTarget,
-    run: &RunFile,
+    raw: &RawRun,
     out: &mut Writer<'_, '_>,
 ) {
-    let certified = run.certified;
-    // Pods have the suite in their image.
-    if !suite.names_suite && run.pods.is_none() {
+    let certified = raw.run.certified;
+    if !suite.names_suite && needs_binary(raw) {
         let message = "the target has no suite.binary".to_owned();
         let hint = "write the path of the test binary in the suite of the run or of the target, or a release such as v1.36.2";
         out.once(Code::MissingKey, target.span, message, Some(hint.to_owned()));
@@ -49,14 +53,14 @@ pub(super) fn check_once(
     }
 }
 
-/// The suite for one row of the matrix; `None` without a binary, a release, or pods.
+/// The suite for one row of the matrix; `None` if it lacks its binary.
 pub(super) fn resolve(
     suite: &RawSuite,
     row: &Row,
-    run: &RunFile,
+    raw: &RawRun,
     out: &mut Writer<'_, '_>,
 ) -> Option<Suite> {
-    let certified = run.certified;
+    let certified = raw.run.certified;
     let mut written = Vec::new();
     for template in suite.args.iter().flat_map(|list| &list.value) {
         let arg = out.write(template, row, 0);
@@ -106,7 +110,7 @@ pub(super) fn resolve(
     let registry = suite.registry.as_ref().map(|t| filled("suite.registry", t, row, out));
     let binary = match (&suite.binary, &release) {
         (Some(binary), _) => filled("suite.binary", binary, row, out),
-        (None, None) if run.pods.is_none() => return None,
+        (None, None) if needs_binary(raw) => return None,
         (None, _) => String::new(),
     };
     let sha256 = suite.sha256.as_ref().map(|template| digest(template, row, out));

@@ -7,6 +7,7 @@ pub(crate) mod coverage;
 pub(crate) mod images;
 pub(crate) mod limits;
 pub(crate) mod matrix;
+pub(crate) mod plugins;
 pub(crate) mod pods;
 pub(crate) mod results;
 pub(crate) mod run;

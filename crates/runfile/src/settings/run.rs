@@ -11,6 +11,7 @@ use super::concurrency::{self, CONCURRENCY, Concurrency};
 use super::coverage::{COVERAGE, Coverage};
 use super::images::{self, IMAGES, Images};
 use super::limits::{self, LIMITS, Limits};
+use super::plugins::{self, PLUGIN_TY, PluginList, RawEnv};
 use super::pods::{self, PODS, Pods};
 use super::results::{self, RESULTS, Results};
 use super::spec_timeout::{self, SPEC_TIMEOUT, SpecTimeouts};
@@ -106,6 +107,11 @@ pub(crate) static RUN: Object = Object {
             "The suite to run. A target can override it key by key.",
         ),
         optional(
+            "plugins",
+            Ty::List { item: &PLUGIN_TY, min: 0 },
+            "Plugins in Sonobuoy's format. They run on each target after the suite, or alone if there is no suite.",
+        ),
+        optional(
             "defaults",
             Ty::Object(&DEFAULTS),
             "Values for targets that do not set their own.",
@@ -183,6 +189,9 @@ pub(crate) struct RawRun {
     /// Where `images.dockerConfig` is written.
     pub(crate) docker_config: Option<Span>,
     pub(crate) suite: RawSuite,
+    pub(crate) plugins: PluginList,
+    /// The variables of each of them.
+    pub(crate) plugin_env: Vec<RawEnv>,
     pub(crate) processes: Option<u32>,
     pub(crate) workers: Option<u32>,
     pub(crate) labels: Vec<(Spanned<String>, Template)>,
@@ -218,12 +227,16 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         targets: Vec::new(),
     };
     let suite = suite::read(node, sink);
+    let (plugins, plugin_env) =
+        plugins::read(node, certified || mode.is_some() || run.pods.is_some(), sink);
     let mut raw = RawRun {
         run,
         certified_at: node.get("certified").map(|value| value.span),
         results_dir,
         docker_config,
         suite,
+        plugins,
+        plugin_env,
         processes: None,
         workers: None,
         labels: Vec::new(),

@@ -15,7 +15,7 @@ use crate::template::{Scope, Template};
 /// one hour, after which it reports all remaining specs as skipped.
 pub const DEFAULT_SUITE_TIMEOUT: HumanDuration = HumanDuration::from_secs(24 * 3_600);
 
-static ENV: Extra = Extra {
+pub(super) static ENV: Extra = Extra {
     keys: KeyRule {
         what: "an environment variable",
         pattern: "^[A-Za-z_][A-Za-z0-9_]{0,127}$",
@@ -39,7 +39,7 @@ pub(crate) static SUITE: Object = Object {
         optional(
             "binary",
             Ty::Text,
-            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run has pods.",
+            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run has pods, or only plugins.",
         ),
         optional(
             "release",

@@ -8,6 +8,8 @@ use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
 use multibeam_conformance::{Checked, Evidence, Request, Verdict, input, verify_with};
 use multibeam_model::spec_text::squeeze;
 use multibeam_report::input::{Answer, Certificate, Listed, Problem};
+use multibeam_results::layout::{JUNIT, LOG};
+use multibeam_results::plugins::PLUGINS;
 
 use crate::clock::today;
 use crate::error::Error;
@@ -18,10 +20,11 @@ use crate::suites::required::known;
 /// # Errors
 /// When the place cannot be read.
 pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, Error> {
-    if !place.exists() {
+    if !place.join(LOG).exists() && !place.join(JUNIT).exists() {
         return Ok(None);
     }
-    Ok(input::collect(&[place.to_owned()])?.iter().find_map(proven))
+    let is_own = |it: &&Evidence| !Path::new(&it.place).starts_with(place.join(PLUGINS));
+    Ok(input::collect(&[place.to_owned()])?.iter().filter(is_own).find_map(proven))
 }
 
 /// What results prove; `None` if no conformance test ran.

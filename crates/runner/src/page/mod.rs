@@ -28,19 +28,19 @@ pub fn write(
     output: Option<&Path>,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let (input, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
-        Some(path) => (others::input(path, notices)?, beside(path)),
+    let (text, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
+        Some(path) => (page(&others::input(path, notices)?), beside(path)),
         None => {
             let found = RunResults::open(results, run)?;
             let usual = found.directory.join(PAGE);
             // A run that is named by its directory may lie elsewhere.
             let at = found.directory.parent().filter(|at| !at.as_os_str().is_empty());
             let place = at.unwrap_or(Path::new(".")).to_owned();
-            (own::input(found, &place, RunAt::Here(&place))?, usual)
+            (text(&found.directory, &place, RunAt::Here(&place))?, usual)
         }
     };
     let path = output.map_or(usual, Path::to_owned);
-    write_file(&path, page(&input).as_bytes())?;
+    write_file(&path, text.as_bytes())?;
     Ok(path)
 }
 
@@ -49,14 +49,15 @@ pub fn write(
 pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices) -> Written {
     let path = directory.join(PAGE);
     let Some(found) = RunResults::of(directory) else { return Written::default() };
-    let input = own::input(found.clone(), results, place)
-        .and_then(|input| write_file(&path, page(&input).as_bytes()).map(|()| input));
+    let input = own::input(found.clone(), results, place).and_then(|input| {
+        write_file(&path, own::page(&input, directory).as_bytes()).map(|()| input)
+    });
     match input {
         Ok(input) => Written::of(input, path),
         Err(error) => {
             let _ = notices.announce(error);
             notices.note("the run has no page (hint: `multibeam report` writes it)");
-            Written::read(&found, None)
+            Written::read(&found.with_plugins(), None)
         }
     }
 }
@@ -71,7 +72,10 @@ pub fn written(found: &RunResults) -> Written {
 /// # Errors
 /// When its results cannot be read.
 pub fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, Error> {
-    Ok(page(&own::input(RunResults::in_directory(directory.to_owned())?, results, place)?))
+    Ok(own::page(
+        &own::input(RunResults::in_directory(directory.to_owned())?, results, place)?,
+        directory,
+    ))
 }
 
 /// The file beside other results. Nothing is written into directories of other tools.

@@ -5,7 +5,10 @@ use std::path::Path;
 
 use multibeam_images::release_of;
 use multibeam_reader::comparable;
+use multibeam_reader::plugins::{of_target, records};
+use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
+use multibeam_report::page::page_with_plugins;
 use multibeam_report::reading::{Reported, read};
 use multibeam_results::TargetJson;
 use multibeam_results::layout::REPORT;
@@ -21,7 +24,7 @@ use crate::runs::timeline;
 /// # Errors
 /// When the report of a target cannot be read.
 pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Result<Run, Error> {
-    let mut targets = Vec::new();
+    let (found, mut targets) = (found.with_plugins(), Vec::new());
     for target in &found.summary.targets {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
         targets.push(Target {
@@ -43,11 +46,24 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
     Ok(Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) })
 }
 
-/// Reads the report of a target.
+/// The page of the run in a directory.
+pub(super) fn page(run: &Run, directory: &Path) -> String {
+    let plugins =
+        run.summary.targets.iter().map(|it| records(&directory.join(&it.dir)).unwrap_or_default());
+    page_with_plugins(run, &Vec::from_iter(plugins))
+}
+
+/// Reads the report of a target, and the results of its plugins.
 ///
 /// # Errors
-/// When it cannot be read.
+/// When they cannot be read.
 pub(super) fn reported(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
+    let mut reported = of_suite(found, target)?;
+    add_tests(&mut reported, of_target(&found.summary, &found.directory.join(&target.dir))?.0);
+    Ok(reported)
+}
+
+fn of_suite(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
     let file = match found.file(target, REPORT) {
         Ok((file, _)) => file,
         // It was never discovered.

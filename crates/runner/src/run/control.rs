@@ -66,6 +66,11 @@ impl Control {
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
 
+    /// Waits until the run is asked to end in any way.
+    pub(super) async fn end_requested(&self) {
+        self.until(|requests| requests.stop || requests.cancel || requests.leave).await;
+    }
+
     /// Waits for the next request of any kind.
     pub(super) async fn next_request(&self) {
         let _ = self.0.subscribe().changed().await;

@@ -8,6 +8,7 @@ use multibeam_runfile::Mode;
 
 use crate::location::Location;
 use crate::notice::Notices;
+use crate::plugins::Plugins;
 use crate::report_dir::ReportDir;
 use crate::shards::Sharding;
 use crate::suites::selection::Selection;
@@ -24,6 +25,7 @@ pub struct Run {
     pub(super) in_cluster: Option<InCluster>,
     pub(super) report_dir: Option<ReportDir>,
     pub(super) probe: Option<ProbeMode>,
+    pub(super) plugins: Plugins,
     pub(super) is_detached: bool,
     pub(super) notices: Notices,
 }
@@ -89,6 +91,7 @@ impl Run {
             in_cluster,
             probe: None,
             report_dir: None,
+            plugins: Plugins::default(),
             is_detached,
             notices,
         }
@@ -128,6 +131,15 @@ impl Run {
     /// Also copies the JUnit file, and all that the suite writes into its report directory, to this place.
     pub fn report_dir(self, report_dir: Option<ReportDir>) -> Self {
         Self { report_dir, ..self }
+    }
+
+    /// Adds plugins to a new run. They run after its suite.
+    pub fn plugins(mut self, mut plugins: Plugins) -> Self {
+        if let Source::Described(None, selection) = &mut self.source {
+            selection.plugins.append(&mut plugins.paths);
+            selection.plugin_timeout = plugins.timeout.or(selection.plugin_timeout);
+        }
+        Self { plugins, ..self }
     }
 
     /// Says whether it will be left to another program with [`Resolved::detach`](super::Resolved::detach). What

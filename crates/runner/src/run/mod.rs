@@ -10,6 +10,7 @@ mod follow;
 mod guard;
 mod handle;
 mod outcome;
+mod started;
 mod steps;
 mod submit;
 

@@ -7,21 +7,23 @@
 //! 5. [`follow`] passes the events on until the run ends or is stopped.
 //! 6. [`collect`] writes the result files, and keeps the durations and the API coverage.
 //! 7. [`clean_up`] removes worker pods and closes the ledger, also after an error.
+//! 8. [`Stage::run`] runs the plugins, if there are any. Without a suite, steps 4 to 7 are left out.
 //!
 //! Last, the page of the run is made from its files. What happens to a spec during step 5 is in docs/architecture.md.
 
 use std::path::Path;
-use std::time::Duration;
 
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::status::status_of;
 
 use super::describe::{Run, Source};
 use super::handle::{Event, FrontEnd, Handle};
 use super::outcome::{Detached, Outcome};
+use super::started::{Started, clean_up, collect};
 use super::submit::submit;
 use super::{adapt, checks, follow};
 use crate::coverage::sources::Sources;
@@ -31,21 +33,20 @@ use crate::history::LocalHistory;
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::page;
+use crate::plugins::plan::Plan;
+use crate::plugins::stage::{self, Stage};
 use crate::report_dir::ReportDir;
 use crate::run_file::disk::Extent;
 use crate::run_file::load::Loaded;
 use crate::run_file::origin::Origin;
-use crate::runs::fetch::{fetch_all, mark_stopped, unmark_stopped};
+use crate::runs::fetch::unmark_stopped;
 use crate::runs::paste::{RunAt, command};
-use crate::runs::{files, find, rerun, scrub, timeline};
+use crate::runs::{find, rerun, scrub};
 use crate::services::directory::{self, Claim};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
 use crate::shards::{Job, Settings};
 use crate::suites::{releases, selection};
-
-/// How long to try to write the results of a run whose parts have failed.
-const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A run whose description has been read.
 #[derive(Debug)]
@@ -61,6 +62,8 @@ pub struct Resolved {
     audit: Option<Sources>,
     report_dir: Option<ReportDir>,
     shards: Settings,
+    /// The plugins of a new run.
+    plugins: Option<Plan>,
     location: Location,
     is_detached: bool,
     notices: Notices,
@@ -70,15 +73,6 @@ pub struct Resolved {
 enum Prepared {
     InThisProcess(Start, RunDirectory, Claim),
     OnService(Box<Served>, SubmitRequest),
-}
-
-/// A run that its coordinator has.
-struct Started {
-    served: Served,
-    directory: RunDirectory,
-    /// Its own parts, unless services run it.
-    embedded: Option<(Embedded, Claim)>,
-    spool: Spool,
 }
 
 impl Run {
@@ -131,20 +125,38 @@ impl Resolved {
 async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     check(&mut run).await?;
     let prepared = prepare(&run).await?;
-    let mut started = start(&run, prepared, &front).await?;
-    let followed = follow(&run, &started, &front).await;
-    let collected = collect(&run, &mut started, followed, &front).await;
-    let directory = started.directory.clone();
-    let reports = run.report_dir.clone().or_else(|| ReportDir::of(&directory));
-    let copied = reports.zip(collected.as_ref().ok()).map(|(to, (_, it))| to.fill(&directory, it));
-    let (status, summary) = both(collected, clean_up(started).await)?;
+    let mut plugins = match &prepared {
+        Prepared::InThisProcess(_, at, claim) => Stage::of(run.plugins.take(), at, claim)?,
+        Prepared::OnService(..) => None,
+    };
+    let (directory, ended, copied) = match plugins.as_ref().map(Stage::after_suite).transpose()? {
+        Some(Some((directory, summary))) => {
+            front.send(Event::Starting { resume: resume_command(&run, &directory) }).await;
+            front.send(Event::Ended).await;
+            (directory, (status_of(&summary), summary), None)
+        }
+        _ => {
+            let mut started = start(&run, prepared, &front).await?;
+            let followed = follow(&run, &started, &front).await;
+            let collected = collect(&mut started, followed, &front, &run.notices).await;
+            let directory = started.directory.clone();
+            let reports = run.report_dir.clone().or_else(|| ReportDir::of(&directory));
+            let copied =
+                reports.zip(collected.as_ref().ok()).map(|(to, (_, it))| to.fill(&directory, it));
+            (directory, both(collected, clean_up(started).await)?, copied)
+        }
+    };
+    let (status, summary) = match &mut plugins {
+        Some(plugins) => plugins.run(ended, front.control.end_requested(), &run.notices).await?,
+        None => ended,
+    };
     let page = page::add(directory.path(), directory.results(), place(&run), &run.notices);
     copied.transpose().map(|_| Outcome { status, summary, directory, page })
 }
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
     let Run { source, mut location, mode, seed, in_cluster, probe, .. } = run;
-    let Run { mut report_dir, sharding, is_detached, notices, .. } = run;
+    let Run { mut report_dir, sharding, plugins, is_detached, notices, .. } = run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let shards =
         sharding.for_run(matches!(source, Source::Described(..) | Source::Spec(_)), &notices)?;
@@ -164,7 +176,9 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
             let extent = Extent { suites, kubeconfigs: is_here, results };
             let mut loaded =
                 selection::load(path.as_deref(), &wanted, mode, extent, &notices).await?;
-            if is_here && (in_cluster.is_some() || loaded.run.pods.is_some()) {
+            if loaded.plugins.is_alone {
+                // There is no suite to fetch.
+            } else if is_here && (in_cluster.is_some() || loaded.run.pods.is_some()) {
                 let has_image = in_cluster.as_ref().is_some_and(|pods| pods.image.is_some());
                 releases::leave_to_pods(&mut loaded, has_image)?;
             } else if is_here {
@@ -189,6 +203,15 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
         shards.apply(spec, &location)?;
     }
     scrub::scrub(location.results(), &notices);
+    let plugins = match &start {
+        Start::New(spec) => Plan::read(spec, file.as_ref(), &plugins, &location, &notices)?,
+        Start::Resume { .. } => None,
+    };
+    if plugins.is_some() && shards.shard.is_some() {
+        return Err(
+            Error::input("plugins cannot run in a shard").hint("give them a job of their own")
+        );
+    }
     Ok(Resolved {
         start,
         file,
@@ -197,6 +220,7 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
         audit: None,
         report_dir,
         shards,
+        plugins,
         location,
         is_detached,
         notices,
@@ -207,7 +231,8 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     if let Some(reports) = &mut run.report_dir {
         reports.create(run.is_detached && run.location.endpoint.is_some())?;
     }
-    let Start::New(spec) = &mut run.start else { return Ok(()) };
+    let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
+    let (Start::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
     if run.report_dir.is_some() {
         ReportDir::tell_suites(spec).await;
     }
@@ -235,6 +260,8 @@ async fn prepare(run: &Resolved) -> Result<Prepared, Error> {
             let (directory, claim) = directory::create(location.results(), &spec.name)?;
             let saved = save_audit(run, directory.path()).and(save_report_dir(run, &directory));
             let saved = saved.and(run.shards.save(spec, &directory));
+            let saved =
+                saved.and_then(|()| stage::save(run.plugins.as_ref(), spec, &directory, notices));
             saved.inspect_err(|_| directory::remove(&directory))?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }
@@ -314,69 +341,6 @@ async fn follow(run: &Resolved, started: &Started, front: &FrontEnd) -> Result<R
     front.send(Event::Ended).await;
     let resume = resume_command(run, &started.directory);
     followed.map_err(|error| error.hint(format!("fix this, then continue with `{resume}`")))?
-}
-
-async fn collect(
-    run: &Resolved,
-    started: &mut Started,
-    followed: Result<RunStatus, Error>,
-    front: &FrontEnd,
-) -> Result<(RunStatus, RunJson), Error> {
-    let (served, notices) = (started.served.clone(), &run.notices);
-    let (id, path) = (&served.run, started.directory.path().to_owned());
-    let reports = fetch_all(&served.results, id, &path);
-    let status = match followed {
-        Ok(status) => status,
-        Err(error) if started.embedded.is_none() => return Err(error),
-        Err(error) => {
-            let is_left = error.kind() == ErrorKind::Interrupted;
-            let error = if is_left { error } else { notices.announce(error) };
-            // Write what there is. If the ledger is what failed, this does not work.
-            let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
-            return Err(error);
-        }
-    };
-    timeline::fetch(&served, &path).await;
-    let written = started.unless_a_part_fails(reports).await.map_err(|error| {
-        let hint = "the run has ended: fix this, then write its files with";
-        notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
-    })?;
-    if let Some((embedded, _)) = &started.embedded {
-        LocalHistory::of(started.directory.results()).keep(&embedded.durations().await, notices);
-    }
-    let marked = written.and_then(|summary| match status.verdict {
-        None => mark_stopped(&summary, &path).map(|_| summary),
-        Some(_) => Ok(summary),
-    });
-    let summary = marked.map_err(|error| {
-        Error::of(ErrorKind::Environment, &error).hint(format!(
-            "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
-        ))
-    })?;
-    if started.embedded.is_none() {
-        files::fetch(&served, &summary, &path, notices).await;
-    }
-    // Before the clean-up, because `attach` takes that as the sign that all is written.
-    let spool = std::mem::take(&mut started.spool);
-    spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
-    crate::coverage::collect::collect(&path, notices);
-    Ok((status, summary))
-}
-
-async fn clean_up(started: Started) -> Result<(), Error> {
-    match started.embedded {
-        Some((embedded, _claim)) => embedded.end().await,
-        None => Ok(()),
-    }
-}
-
-impl Started {
-    async fn unless_a_part_fails<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
-        match &self.embedded {
-            Some((embedded, _)) => embedded.unless_it_fails(work).await,
-            None => Ok(work.await),
-        }
-    }
 }
 
 fn save_audit(run: &Resolved, directory: &Path) -> Result<(), Error> {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
-use multibeam_runfile::{Coverage, Diagnostics, Mention, Mode, RunFile};
+use multibeam_runfile::{Coverage, Diagnostics, Mention, Mode, PluginList, RunFile};
 
 use super::disk::{self, Extent};
 use super::findings::usable;
@@ -26,6 +26,8 @@ pub struct Loaded {
     pub mirror: Option<String>,
     /// Where the audit events of its clusters are. The path of a log is absolute.
     pub coverage: Option<Coverage>,
+    /// Its plugins. Their paths are absolute.
+    pub plugins: PluginList,
     /// `results.dir` of the run file, absolute.
     results: PathBuf,
     /// Its name, for findings about it.
@@ -99,7 +101,10 @@ pub fn examine(
     extent: Extent,
 ) -> (Option<Loaded>, Diagnostics) {
     let Source { name, bytes, directory } = source;
-    let examined = multibeam_runfile::examine(&name, &bytes, mode);
+    let (examined, mut plugins) = multibeam_runfile::examine_with_plugins(&name, &bytes, mode);
+    for entry in &mut plugins.entries {
+        entry.path = absolute(&directory, &entry.path).to_string_lossy().into_owned();
+    }
     let mentions = examined.mentions;
     // Pods have the suite in their image.
     let in_pods = examined.run.as_ref().is_some_and(|file| file.pods.is_some());
@@ -111,6 +116,7 @@ pub fn examine(
         releases: releases(&file, &directory),
         mirror: file.images.mirror.clone(),
         coverage: coverage(&file, &directory),
+        plugins,
         results: absolute(&directory, &file.results.dir),
         name,
         mentions,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use multibeam_runfile::{AUTO_PROCESSES, MAX_PLAIN_NAME, Mode, is_target_name};
+use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name};
 
 /// What the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +25,12 @@ pub(crate) struct Described {
     pub(crate) settings: Settings,
     /// Suite processes per worker.
     pub(crate) processes: Option<u32>,
+    /// The absolute paths of plugins.
+    pub(crate) plugins: Vec<String>,
+    /// How long each may take.
+    pub(crate) plugin_timeout: Option<HumanDuration>,
+    /// Whether they run without a suite.
+    pub(crate) has_only_plugins: bool,
     /// At least one.
     pub(crate) clusters: Vec<Known>,
 }
@@ -129,13 +135,21 @@ impl Described {
         suite.extend(label_filter.iter().map(|it| format!("  labelFilter: {}\n", scalar(it))));
         suite.extend(timeout.map(|it| format!("  timeout: {}s\n", it.as_secs().max(1))));
         suite += &map("  ", "env", env);
-        if !suite.is_empty() {
+        if !suite.is_empty() && !self.has_only_plugins {
             let _ = write!(out, "suite:\n{suite}");
+        }
+        for (at, path) in self.plugins.iter().enumerate() {
+            // A path has no references, and JSON is YAML.
+            let path = serde_json::Value::from(path.as_str());
+            let _ = writeln!(out, "{}  - path: {path}", if at == 0 { "plugins:\n" } else { "" });
+            self.plugin_timeout.inspect(|limit| _ = writeln!(out, "    timeout: {limit}"));
         }
         out += "targets:\n";
         for (name, clusters) in self.targets() {
             let _ = writeln!(out, "  - name: {}", scalar(&name));
-            if let (None, Some(release)) = (&self.suite, &clusters[0].release) {
+            if let (None, Some(release), false) =
+                (&self.suite, &clusters[0].release, self.has_only_plugins)
+            {
                 let _ = writeln!(out, "    suite: {{release: {}}}", scalar(release));
             }
             out += &map("    ", "labels", labels);

@@ -18,6 +18,7 @@ use tonic::{Code, Status, Streaming};
 
 use crate::error::{Error, ErrorKind};
 use crate::files::WriteError;
+use crate::plugins::records::{amend, concluded};
 
 /// A file cannot be fetched.
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +97,8 @@ pub async fn fetch_all(
     }
     // Written last: when it is there, all other files are, too.
     keep(fetch(results, run, None, RUN_JSON, &directory.join(RUN_JSON)).await);
-    first_error.map_or(Ok(summary), Err)
+    let summary = amend(summary, directory);
+    first_error.map_or_else(|| Ok(summary?), Err)
 }
 
 /// Writes the summary of a run that was stopped into `directory`, and gives it.
@@ -104,7 +106,8 @@ pub async fn fetch_all(
 /// # Errors
 /// When it cannot be written.
 pub(crate) fn mark_stopped(summary: &RunJson, directory: &Path) -> Result<RunJson, FetchError> {
-    let (stopped, path) = (summary.clone().stopped(), directory.join(RUN_JSON));
+    let (stopped, path) =
+        (concluded(summary.clone().stopped(), directory), directory.join(RUN_JSON));
     let unfinished = path.with_extension("part");
     let mut json = Vec::new();
     let written = stopped.write(&mut json).and_then(|()| fs::write(&unfinished, json));

@@ -86,6 +86,10 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
             Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
                 .hint(written))
         }
+        Err(_) if crate::plugins::plan::path(directory).exists() => {
+            Err(Error::input(format!("{path} has no ledger, because only plugins ran"))
+                .hint(written))
+        }
         Err(_) => Err(Error::input(format!("{path} has results, but no ledger"))
             .hint(format!("this run was done by services, so use --endpoint; {written}"))),
     }

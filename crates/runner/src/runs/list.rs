@@ -93,6 +93,7 @@ async fn here(directory: &RunDirectory) -> Row {
     let state = match &summary {
         Some(summary) if summary.ended.is_some() => "ended",
         _ if uds::connect(&directory.socket()).await.is_ok() => "running",
+        _ if crate::plugins::are_running(directory).await => "running",
         _ => "left",
     };
     Row {

@@ -3,7 +3,7 @@
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use multibeam_model::record::RunRecord;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::plugins::PLUGINS;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
 use multibeam_rt::tasks::TaskGroup;
@@ -23,6 +24,8 @@ use tempfile::TempDir;
 use super::fetch::{self, FetchError, fetch_all, mark_stopped};
 use super::find::{require_ledger, summary};
 use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::WriteError;
+use crate::plugins::records::concluded;
 use crate::services::roles;
 
 /// The ledger of one run, open.
@@ -36,6 +39,8 @@ pub struct Stored {
     pub results: ResultsClient<Endpoints>,
     /// Whether the run was stopped. The ledger does not know that.
     is_stopped: bool,
+    /// The directory of the run. The ledger knows nothing of its plugins either.
+    directory: PathBuf,
     /// The copy that is open, if the ledger itself is read-only.
     _copy: Option<TempDir>,
 }
@@ -68,7 +73,15 @@ impl Stored {
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
         let is_stopped = summary(directory).is_some_and(|summary| summary.resumable);
-        Ok(Self { tasks, ledger, record, results, is_stopped, _copy: copy })
+        Ok(Self {
+            tasks,
+            ledger,
+            record,
+            results,
+            is_stopped,
+            directory: directory.path().to_owned(),
+            _copy: copy,
+        })
     }
 
     /// The summary of the run.
@@ -77,7 +90,7 @@ impl Stored {
     /// When it cannot be made.
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
         let summary = fetch::summary(&self.results, &self.record.run.0).await?;
-        Ok(if self.is_stopped { summary.stopped() } else { summary })
+        Ok(concluded(if self.is_stopped { summary.stopped() } else { summary }, &self.directory))
     }
 
     /// Writes all files of the run into a directory, and gives its summary.
@@ -85,6 +98,8 @@ impl Stored {
     /// # Errors
     /// When a file cannot be made or written.
     pub async fn write_to(&self, directory: &Path) -> Result<RunJson, FetchError> {
+        copy_plugins(&self.directory, directory)
+            .map_err(|source| WriteError { path: directory.to_owned(), source })?;
         let summary = fetch_all(&self.results, &self.record.run.0, directory).await?;
         if self.is_stopped { mark_stopped(&summary, directory) } else { Ok(summary) }
     }
@@ -115,13 +130,26 @@ pub fn is_writable(path: &Path) -> bool {
     access(path, AccessFlags::W_OK).is_ok()
 }
 
+/// Copies the plugins of each target of a run to another directory.
+fn copy_plugins(run: &Path, to: &Path) -> io::Result<()> {
+    if to.canonicalize().ok() == run.canonicalize().ok() {
+        return Ok(());
+    }
+    for target in fs::read_dir(run)?.flatten().filter(|it| it.path().join(PLUGINS).is_dir()) {
+        let to = to.join(target.file_name()).join(PLUGINS);
+        fs::create_dir_all(&to)?;
+        copy_tree(&target.path().join(PLUGINS), &to)?;
+    }
+    Ok(())
+}
+
 /// Copies directories and regular files, without their modes.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
         if kind.is_dir() {
-            fs::create_dir(&to)?;
+            fs::create_dir_all(&to)?;
             copy_tree(&entry.path(), &to)?;
         } else if kind.is_file() {
             io::copy(&mut File::open(entry.path())?, &mut File::create(to)?)?;

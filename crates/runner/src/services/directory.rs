@@ -4,6 +4,7 @@ use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
+use std::sync::Arc;
 
 use multibeam_results::layout::RunDirectory;
 
@@ -12,10 +13,10 @@ use crate::error::{Error, ErrorKind};
 /// The mode of the hidden directory, which has the ledger and the output of suite processes.
 const PRIVATE: u32 = 0o700;
 
-/// The right to work in a run's directory, for as long as this exists.
-#[derive(Debug)]
+/// The right to work in a run's directory, for as long as this or a clone of it exists.
+#[derive(Clone, Debug)]
 pub(crate) struct Claim {
-    _lock: File,
+    _lock: Arc<File>,
 }
 
 /// Makes the directory of a new run. Its name is the run's id. The run's own name is saved for lists.
@@ -31,7 +32,7 @@ pub(crate) fn create(results: &Path, name: &str) -> Result<(RunDirectory, Claim)
         lock.lock()?;
         File::create(directory.starting())?;
         fs::write(directory.title(), name)?;
-        Ok(Claim { _lock: lock })
+        Ok(Claim { _lock: Arc::new(lock) })
     };
     match made() {
         Ok(claim) => Ok((directory, claim)),
@@ -66,7 +67,7 @@ pub(crate) fn make_private(directory: &RunDirectory) {
 pub(crate) fn claim(directory: &RunDirectory) -> io::Result<Option<Claim>> {
     let lock = File::options().create(true).append(true).open(directory.owner())?;
     match lock.try_lock() {
-        Ok(()) => Ok(Some(Claim { _lock: lock })),
+        Ok(()) => Ok(Some(Claim { _lock: Arc::new(lock) })),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }

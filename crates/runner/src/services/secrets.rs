@@ -20,16 +20,43 @@ const KEY_BYTES: usize = 32;
 
 /// A run as it is stored: with its secrets encrypted. The key is made when it is first needed.
 pub(crate) fn encrypted(spec: &RunSpec, notices: &Notices) -> RunSpec {
-    encrypted_with(spec, || {
-        let kept = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
-        let key = kept(key_file()).or_else(|error| kept(temporary_key_file()).or(Err(error)));
-        key.unwrap_or_else(|error| {
-            notices.warn(format_args!(
-                "cannot keep a key for the run's secrets, so it may not be possible to resume it: {error} (hint: set XDG_STATE_HOME to a directory that you can write to)"
-            ));
-            Key::random()
-        })
+    encrypted_with(spec, || own_key(notices))
+}
+
+/// A text as it is stored if any part of it may be a secret.
+pub(crate) fn encrypted_text(text: &str, notices: &Notices) -> String {
+    own_key(notices).encrypt(text)
+}
+
+/// The text that [`encrypted_text`] was given.
+///
+/// # Errors
+/// When this user has another key, or none.
+pub(crate) fn decrypted_text(stored: &str) -> Result<String, Error> {
+    kept_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED)?)).ok_or_else(|| {
+        Error::input("cannot decrypt it")
+            .hint(format!("copy {} from where the run began", shown_key_file().display()))
     })
+}
+
+fn own_key(notices: &Notices) -> Key {
+    let kept = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
+    let key = kept(key_file()).or_else(|error| kept(temporary_key_file()).or(Err(error)));
+    key.unwrap_or_else(|error| {
+        notices.warn(format_args!(
+            "cannot keep a key for the run's secrets, so it may not be possible to resume it: {error} (hint: set XDG_STATE_HOME to a directory that you can write to)"
+        ));
+        Key::random()
+    })
+}
+
+fn kept_key() -> Option<Key> {
+    let key = key_file().ok().and_then(|file| Key::read(&file).ok());
+    key.or_else(|| Key::read(&temporary_key_file().ok()?).ok())
+}
+
+fn shown_key_file() -> PathBuf {
+    key_file().unwrap_or_else(|_| "$XDG_STATE_HOME/multibeam/key".into())
 }
 
 /// A stored run with its secrets. Without their key, variables are taken from this program's environment.
@@ -37,11 +64,8 @@ pub(crate) fn encrypted(spec: &RunSpec, notices: &Notices) -> RunSpec {
 /// # Errors
 /// When a secret can be had in neither way.
 pub(crate) fn decrypted(spec: &RunSpec) -> Result<RunSpec, Error> {
-    let file = key_file();
-    let key = file.as_ref().ok().and_then(|file| Key::read(file).ok());
-    let key = key.or_else(|| Key::read(&temporary_key_file().ok()?).ok());
-    decrypted_with(spec, key.as_ref(), |name| std::env::var(name).ok()).map_err(|missing| {
-        let file = file.unwrap_or_else(|_| "$XDG_STATE_HOME/multibeam/key".into());
+    decrypted_with(spec, kept_key().as_ref(), |name| std::env::var(name).ok()).map_err(|missing| {
+        let file = shown_key_file();
         Error::input(format!("cannot decrypt the run's secrets: {}", missing.join(", "))).hint(
             format!(
                 "set variables of these names, or copy {} from where the run began",

@@ -21,6 +21,9 @@ const KUBECTL: &str = "--kubectl-path";
 /// # Errors
 /// When a suite cannot be fetched.
 pub async fn fetch(loaded: &mut Loaded, notices: &Notices) -> Result<(), Error> {
+    if loaded.plugins.is_alone {
+        return Err(Error::input(format!("{} has only plugins, and no suite", loaded.name)));
+    }
     let wanted = std::mem::take(&mut loaded.releases);
     let mut known: Vec<(&OfRelease, SuiteFiles)> = Vec::new();
     for one in &wanted {

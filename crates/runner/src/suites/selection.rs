@@ -8,7 +8,7 @@ use futures::future::join_all;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_images::{SuiteSource, release_of};
 use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
-use multibeam_runfile::{AUTO_PROCESSES, Mode};
+use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
@@ -60,6 +60,11 @@ pub struct Selection {
     pub args: Vec<String>,
     /// Suite processes per cluster, or [`AUTO_PROCESSES`]. That is the default for Kubernetes' suite, and 4 for others.
     pub processes: Option<u32>,
+    /// Plugins. If nothing here selects a suite or its specs, only they run. [`Run::plugins`](crate::Run::plugins)
+    /// adds to them.
+    pub plugins: Vec<PathBuf>,
+    /// How long each of them may take.
+    pub plugin_timeout: Option<Duration>,
     /// Where to save these settings as a run file.
     pub save: Option<PathBuf>,
 }
@@ -134,7 +139,19 @@ async fn describe(
     if let Some(mode) = mode.filter(|_| selects) {
         return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
     }
-    let mode = mode.or_else(|| (!foreign && !selects).then_some(Mode::CertifiedConformance));
+    let has_only_plugins =
+        !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !selects;
+    let mode = mode.or_else(|| {
+        (!foreign && !selects && !has_only_plugins).then_some(Mode::CertifiedConformance)
+    });
+    let plugins = args
+        .plugins
+        .iter()
+        .map(|path| Ok(std::path::absolute(path)?.to_string_lossy().into_owned()));
+    if has_only_plugins && !(args.env.is_empty() && args.args.is_empty() && args.timeout.is_none())
+    {
+        notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
+    }
     let focus = match !names_specs && !foreign && mode.is_none() {
         // Leaving some specs out of the conformance suite does not add the others.
         true => Mode::CertifiedConformance.focus(),
@@ -159,6 +176,9 @@ async fn describe(
         skip: args.skip.clone(),
         settings: settings.clone(),
         processes: args.processes.or((!foreign).then_some(AUTO_PROCESSES)),
+        plugins: plugins.collect::<io::Result<_>>().or_fail(ErrorKind::Input)?,
+        plugin_timeout: args.plugin_timeout.map(HumanDuration),
+        has_only_plugins,
         clusters,
     };
     for (target, clusters) in described.targets() {
@@ -278,6 +298,9 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
         _ => String::new(),
     };
     let what = match described.mode {
+        _ if described.has_only_plugins => {
+            "only plugins (--mode or --focus adds the suite)".to_owned()
+        }
         Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
         Some(mode) => format!("mode {mode}{suite}"),
         None if described.settings.label_filter.is_some() => {
@@ -327,53 +350,4 @@ impl Known {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_number_is_a_release_and_anything_else_a_file() {
-        for text in ["v1.36.2", "1.36.2", "1.36"] {
-            let Ok(Suite::Release(release)) = suite(text) else { panic!("{text}") };
-            assert_eq!(release, format!("v{}", text.trim_start_matches('v')));
-        }
-        assert!(suite("./v1.36.2").is_err(), "there is no such file");
-        assert!(suite("my.test").is_err());
-    }
-
-    #[test]
-    fn what_was_understood_is_one_line_for_each_target() {
-        let known = |name: &str| Known {
-            kubeconfig: Some(name.to_owned()),
-            ..Known::without_kubeconfig(name)
-        };
-        let (a, b, c) = (known("a"), known("b"), known("c"));
-        let mut described =
-            Described { mode: Some(Mode::CertifiedConformance), ..Described::default() };
-        let text = understood(&described, "v1.36.2", &[&a, &b, &c]);
-        assert_eq!(text, "v1.36.2: all conformance tests, certified, on a, b and c");
-        described.suite = Some(Suite::Release("v1.36.1".to_owned()));
-        let text = understood(&described, "v1.36.2", &[&a]);
-        assert_eq!(text, "v1.36.2: all conformance tests of v1.36.1, certified, on a");
-        (described.mode, described.suite) = (None, Some(Suite::Binary("/my.test".to_owned())));
-        let text = understood(&described, "my", &[&Known::without_kubeconfig("local")]);
-        assert_eq!(text, "my: all specs of /my.test, on no cluster");
-    }
-
-    #[test]
-    fn a_saved_file_names_kubeconfigs_beside_it_and_replaces_nothing() {
-        let here = tempfile::tempdir().unwrap();
-        let one = Chosen {
-            name: "a".to_owned(),
-            kubeconfig: Some(here.path().join("sub/east.yaml")),
-            context: "c".to_owned(),
-        };
-        let saved = here.path().join("run.yaml");
-        assert_eq!(path_of(&one, Some(&saved)).unwrap(), "./sub/east.yaml");
-        let elsewhere = here.path().join("other/run.yaml");
-        assert!(path_of(&one, Some(&elsewhere)).unwrap().starts_with('/'));
-        save(&saved, "a").unwrap();
-        save(&saved, "a").unwrap();
-        assert_eq!(save(&saved, "b").unwrap_err().kind(), ErrorKind::Input);
-        assert_eq!(std::fs::read_to_string(&saved).unwrap(), "a");
-    }
-}
+mod tests;

@@ -26,6 +26,7 @@ mod large_reports;
 mod library;
 mod network;
 mod outputs;
+mod plugins;
 mod report_dir;
 mod results_directory;
 mod resume;

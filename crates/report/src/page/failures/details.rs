@@ -191,8 +191,11 @@ fn commands(run: &Run, target: &Target, name: &str) -> Markup {
     let Some(commands) = run.commands.as_ref().filter(|it| !it.again.is_empty()) else {
         return html! {};
     };
-    // Suite nodes cannot run by themselves, and no shell can take a zero byte.
-    if target.reported.outcomes.suite_nodes.contains(name) || name.contains('\0') {
+    // Suite nodes and the tests of plugins cannot run by themselves, and no shell can take a zero byte.
+    if target.reported.outcomes.suite_nodes.contains(name)
+        || multibeam_reader::plugins::is_plugin_test(name)
+        || name.contains('\0')
+    {
         return html! {};
     }
     html! {

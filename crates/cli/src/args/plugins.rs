@@ -1,0 +1,32 @@
+//! Plugins in Sonobuoy's format.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use multibeam_runfile::HumanDuration;
+use multibeam_runner::plugins::{PluginVariable, Plugins};
+
+/// The plugins of a run.
+#[derive(Args, Clone, Debug, Default)]
+#[group(conflicts_with_all = ["resume", "rerun_failed"])]
+pub struct PluginArgs {
+    /// Run this plugin in Sonobuoy's format, or all in this directory, after the suite. If no flag selects
+    /// specs, only plugins run. Can be repeated.
+    #[arg(long, value_name = "FILE|DIR")]
+    pub plugin: Vec<PathBuf>,
+
+    /// Set a variable in a plugin. An empty value removes it. Can be repeated.
+    #[arg(long, value_name = "PLUGIN.NAME=VALUE", conflicts_with = "save")]
+    pub plugin_env: Vec<PluginVariable>,
+
+    /// How long each plugin may take, such as 30m. Default: 6h.
+    #[arg(long, value_name = "DURATION")]
+    pub plugin_timeout: Option<HumanDuration>,
+}
+
+impl From<&PluginArgs> for Plugins {
+    fn from(args: &PluginArgs) -> Self {
+        let PluginArgs { plugin: paths, plugin_env: env, plugin_timeout } = args.clone();
+        Self { paths, env, timeout: plugin_timeout.map(|it| it.0), sidecar_image: None }
+    }
+}

@@ -1,0 +1,18 @@
+//! Plugins in Sonobuoy's format, as pods of the cluster under test.
+//!
+//! Pure functions read a [`Definition`], make its pod, choose its nodes, and say how far a pod is. A [`PluginPod`]
+//! acts on that. Beside the plugin's containers is a sidecar with busybox, which keeps the results after they have
+//! ended. This program runs commands in it through the API server: nothing connects to this machine.
+
+mod definition;
+mod nodes;
+mod objects;
+mod place;
+mod pod;
+mod sidecar;
+mod state;
+
+pub use definition::{Config, Definition, DefinitionError};
+pub use objects::Settings;
+pub use place::{PluginPlace, create_namespace};
+pub use pod::{News, PluginPod, Trouble, Wanted};

@@ -1,0 +1,241 @@
+//! The YAML file that defines a plugin.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use k8s_openapi::api::core::v1::{Container, PodSpec, Volume};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use serde_saphyr::DuplicateKeyPolicy;
+
+/// The longest name of a plugin. It is the value of a label.
+const MOST_NAME: usize = 63;
+
+/// A plugin. Its parts of a pod are kept as they are written, with the fields of any release of Kubernetes.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Definition {
+    /// What it says under `sonobuoy-config`.
+    pub config: Config,
+    pub(super) container: Value,
+    /// Null if it has none.
+    pub(super) pod: Value,
+    pub(super) volumes: Vec<Value>,
+    pub(super) config_map: BTreeMap<String, String>,
+}
+
+/// The settings of a plugin. Sonobuoy ignores other keys, too.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Config {
+    /// Its name.
+    pub plugin_name: String,
+    /// `Job` or `DaemonSet`, in upper or lower case.
+    pub driver: String,
+    /// The format of its results.
+    pub result_format: String,
+    /// The names of the files with its tests. If there are none, their endings decide.
+    pub result_files: Vec<String>,
+    /// Plugins with a lower number run before it, and those with the same one beside it.
+    pub order: i64,
+    /// Whether it asks to leave its pods in the cluster.
+    pub skip_cleanup: bool,
+}
+
+/// A text is not the definition of a plugin.
+#[derive(Debug, thiserror::Error)]
+pub enum DefinitionError {
+    /// It is not YAML.
+    #[error("expected YAML: {0}")]
+    Yaml(String),
+    /// A key is missing.
+    #[error("expected a plugin in Sonobuoy's format, but there is no {0}")]
+    Missing(&'static str),
+    /// A value has the wrong type.
+    #[error("in {key}: {why}")]
+    Type {
+        /// The key at the top of the file.
+        key: &'static str,
+        /// What was found and expected.
+        why: String,
+    },
+    /// Its driver is unknown.
+    #[error("expected Job or DaemonSet as sonobuoy-config.driver, got {0:?}")]
+    Driver(String),
+    /// Kubernetes does not accept its name.
+    #[error(
+        "expected up to {MOST_NAME} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
+    )]
+    Name(String),
+}
+
+impl Definition {
+    /// Reads the first document of a text, as Sonobuoy does.
+    ///
+    /// # Errors
+    /// When it is no plugin.
+    pub fn parse(text: &str) -> Result<Self, DefinitionError> {
+        // The lines around a mistake may have secrets.
+        let options = serde_saphyr::options! {
+            legacy_octal_numbers: true, duplicate_keys: DuplicateKeyPolicy::LastWins, with_snippet: false,
+        };
+        let documents: Vec<Value> = serde_saphyr::from_str_multiple_with_options(text, options)
+            .map_err(|error| DefinitionError::Yaml(error.to_string()))?;
+        let mut root = documents.into_iter().next().unwrap_or_default();
+        drop_nulls(&mut root);
+        let config: Config =
+            part(&root, "sonobuoy-config")?.ok_or(DefinitionError::Missing("sonobuoy-config"))?;
+        let container: Container = part(&root, "spec")?.ok_or(DefinitionError::Missing("spec"))?;
+        part::<PodSpec>(&root, "podSpec")?;
+        part::<Vec<Volume>>(&root, "extra-volumes")?;
+        if container.image.is_none_or(|image| image.is_empty()) {
+            return Err(DefinitionError::Missing("spec.image"));
+        }
+        if !["job", "daemonset"].contains(&config.driver.to_lowercase().as_str()) {
+            return Err(DefinitionError::Driver(config.driver));
+        }
+        if !is_name(&config.plugin_name) {
+            return Err(DefinitionError::Name(config.plugin_name));
+        }
+        Ok(Self {
+            config,
+            container: root["spec"].clone(),
+            pod: root["podSpec"].clone(),
+            volumes: part(&root, "extra-volumes")?.unwrap_or_default(),
+            config_map: part(&root, "config-map")?.unwrap_or_default(),
+        })
+    }
+
+    /// Whether it runs on each node, and not once.
+    #[must_use]
+    pub fn is_daemon_set(&self) -> bool {
+        self.config.driver.eq_ignore_ascii_case("daemonset")
+    }
+
+    /// Whether its pods are in the network of their nodes.
+    #[must_use]
+    pub fn has_host_network(&self) -> bool {
+        self.pod["hostNetwork"] == true || self.pod.is_null() && self.is_daemon_set()
+    }
+
+    /// Its image, as it is written.
+    #[must_use]
+    pub fn image(&self) -> &str {
+        self.container["image"].as_str().unwrap_or_default()
+    }
+
+    /// Sets a variable in all of its containers. An empty value removes it.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
+        for container in others.into_iter().flatten().chain([&mut self.container]) {
+            let variables = list(container, "env");
+            let at = variables.iter().position(|it| it["name"] == name).unwrap_or(0);
+            variables.retain(|it| it["name"] != name);
+            if !value.is_empty() {
+                // Others can only refer to the variables before them.
+                variables.insert(at, json!({"name": name, "value": value}));
+            }
+        }
+    }
+
+    /// The names and values of the variables in all of its containers.
+    pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
+        let others = items(&self.pod["containers"]).chain(items(&self.pod["initContainers"]));
+        let variables = others.chain([&self.container]).flat_map(|it| items(&it["env"]));
+        variables.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)))
+    }
+}
+
+impl fmt::Debug for Definition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The rest may have secrets.
+        f.debug_struct("Definition").field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
+fn part<T: DeserializeOwned>(
+    root: &Value,
+    key: &'static str,
+) -> Result<Option<T>, DefinitionError> {
+    Option::deserialize(&root[key])
+        .map_err(|error| DefinitionError::Type { key, why: error.to_string() })
+}
+
+/// For Go, a key without a value is no key.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(object) => {
+            object.retain(|_, value| !value.is_null());
+            object.values_mut().for_each(drop_nulls);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+fn is_name(name: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    let is_part = |part: &str| {
+        part.starts_with(is_plain)
+            && part.ends_with(is_plain)
+            && part.chars().all(|c| is_plain(c) || c == '-')
+    };
+    name.len() <= MOST_NAME && name.split('.').all(is_part)
+}
+
+/// The items of a list that may be missing.
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The list under a key of an object. It is made if it is missing.
+pub(super) fn list<'a>(object: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
+    if !object[key].is_array() {
+        object[key] = json!([]);
+    }
+    object[key].as_array_mut().expect("it was just made a list")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEAD: &str = "sonobuoy-config: {driver: job, plugin-name: a, source_url: x, order: }\n";
+
+    #[test]
+    fn a_definition_is_read_as_go_reads_it() {
+        let rest = "spec: {image: i, env: , newField: yes}\nextra-volumes: [{name: v, secret: {defaultMode: 0755}}]\n---\n";
+        let found = Definition::parse(&format!("---\n{HEAD}{rest}")).unwrap();
+        assert_eq!(found.container, json!({"image": "i", "newField": true}));
+        assert_eq!(found.volumes[0]["secret"]["defaultMode"], 0o755);
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        let with = |from: &str, to: &str| format!("{HEAD}spec: {{image: i}}").replace(from, to);
+        for (text, said) in [
+            (String::new(), "there is no sonobuoy-config"),
+            ("- a".to_owned(), "there is no sonobuoy-config"),
+            ("a: [hunter2".to_owned(), "expected YAML"),
+            (with("spec", "spek"), "there is no spec"),
+            (with("image", "name"), "there is no spec.image"),
+            (with("job", "Deployment"), "expected Job or DaemonSet"),
+            (with("name: a", "name: ../a"), "lower-case letters"),
+            (with("image: i", "image: i, env: [a]"), "in spec: invalid type"),
+            (with("spec:", "podSpec: {containers: [1]}\nspec:"), "in podSpec: invalid type"),
+        ] {
+            let error = Definition::parse(&text).unwrap_err().to_string();
+            assert!(error.contains(said) && !error.contains("hunter2"), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_variable_is_replaced_added_or_removed() {
+        let spec = "spec: {image: i, env: [{name: A, value: a}, {name: B, value: b}, {name: C, value: c}]}";
+        let mut found = Definition::parse(&format!("{HEAD}{spec}")).unwrap();
+        for (name, value) in [("C", "new"), ("A", ""), ("D", "d")] {
+            found.set_variable(name, value);
+        }
+        assert_eq!(Vec::from_iter(found.variables()), [("D", "d"), ("B", "b"), ("C", "new")]);
+    }
+}

@@ -1,0 +1,102 @@
+//! The nodes on which a DaemonSet has a pod.
+
+use k8s_openapi::api::core::v1::{
+    Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration,
+};
+use kube::ResourceExt as _;
+
+/// Whether a node has the labels that a pod asks for, and no taint that keeps it away.
+pub(super) fn fits(pod: &PodSpec, node: &Node) -> bool {
+    let (labels, name) = (node.labels(), node.name_any());
+    let is_met = |term: &NodeSelectorTerm| {
+        let by_label =
+            term.match_expressions.iter().flatten().map(|it| holds(it, labels.get(&it.key)));
+        let by_name = term.match_fields.iter().flatten().map(|it| holds(it, Some(&name)));
+        // An empty term matches no node.
+        by_label.chain(by_name).reduce(|a, b| a && b).unwrap_or(false)
+    };
+    let affinity = pod.affinity.as_ref().and_then(|it| it.node_affinity.as_ref());
+    let required =
+        affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
+    let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
+    let is_tolerated = |taint: &Taint| {
+        taint.effect == "PreferNoSchedule"
+            || pod.tolerations.iter().flatten().any(|it| tolerates(it, taint))
+    };
+    pod.node_name.as_ref().is_none_or(|only| *only == name)
+        && pod.node_selector.iter().flatten().all(|(key, value)| labels.get(key) == Some(value))
+        && required.is_none_or(|it| it.node_selector_terms.iter().any(is_met))
+        && taints.all(is_tolerated)
+}
+
+fn holds(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool {
+    let values = requirement.values.as_deref().unwrap_or_default();
+    let is_in = value.is_some_and(|value| values.contains(value));
+    let number = |text: Option<&String>| text?.parse::<i64>().ok();
+    let numbers = number(value).zip(number(values.first()));
+    match requirement.operator.as_str() {
+        "In" => is_in,
+        "NotIn" => !is_in,
+        "Exists" => value.is_some(),
+        "DoesNotExist" => value.is_none(),
+        "Gt" => numbers.is_some_and(|(value, bound)| value > bound),
+        "Lt" => numbers.is_some_and(|(value, bound)| value < bound),
+        _ => false,
+    }
+}
+
+fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
+    let text = |text: &Option<String>| text.clone().unwrap_or_default();
+    let is_any_or =
+        |wanted: &Option<String>, found: &str| ["", found].contains(&text(wanted).as_str());
+    is_any_or(&toleration.key, &taint.key)
+        && is_any_or(&toleration.effect, &taint.effect)
+        && (text(&toleration.operator) == "Exists" || text(&toleration.value) == text(&taint.value))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn labels_and_taints_choose_the_nodes() {
+        let nodes = json!([
+            {"metadata": {"name": "master", "labels": {"role": "m", "cores": "2"}},
+             "spec": {"taints": [{"key": "role", "value": "m", "effect": "NoSchedule"}]}},
+            {"metadata": {"name": "worker", "labels": {"cores": "16"}},
+             "spec": {"taints": [{"key": "spot", "effect": "PreferNoSchedule"}]}},
+        ]);
+        let nodes: Vec<Node> = serde_json::from_value(nodes).unwrap();
+        let all = json!([{"operator": "Exists"}]);
+        let terms = |terms: Value| {
+            let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});
+            json!({"tolerations": all, "affinity": {"nodeAffinity": required}})
+        };
+        let one = |key: &str, operator: &str, value: &str| {
+            terms(
+                json!([{"matchExpressions": [{"key": key, "operator": operator, "values": [value]}]}]),
+            )
+        };
+        let by_name = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["master"]}]});
+        for (pod, expected) in [
+            (json!({}), "worker"),
+            (json!({"tolerations": all}), "master worker"),
+            (json!({"tolerations": [{"key": "role", "value": "m"}]}), "master worker"),
+            (json!({"tolerations": [{"key": "role", "value": "x"}]}), "worker"),
+            (json!({"tolerations": [{"operator": "Exists", "effect": "NoExecute"}]}), "worker"),
+            (json!({"tolerations": all, "nodeSelector": {"role": "m"}}), "master"),
+            (one("role", "Exists", ""), "master"),
+            (one("role", "DoesNotExist", ""), "worker"),
+            (one("role", "NotIn", "m"), "worker"),
+            (one("cores", "Gt", "8"), "worker"),
+            (one("cores", "Lt", "8"), "master"),
+            (terms(json!([{}, by_name])), "master"),
+        ] {
+            let spec: PodSpec = serde_json::from_value(pod.clone()).unwrap();
+            let found = nodes.iter().filter(|node| fits(&spec, node)).map(|node| node.name_any());
+            assert_eq!(Vec::from_iter(found).join(" "), expected, "{pod}");
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! One pod of a plugin: starting it, waiting for it, getting its results, and removing it.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::Api;
+use kube::api::{ApiResource, DeleteParams, DynamicObject};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::definition::items;
+use super::place::PluginPlace;
+use super::sidecar::{self, LOOK, PACK, READ};
+use super::state::{Stage, stage};
+use crate::doctor::node::NodeView;
+use crate::error::ClusterError;
+use crate::inspect::{LogOptions, pod_log};
+use crate::pods::exec::{self, Ended};
+
+/// The most bytes of the results of a pod, compressed.
+const MOST_PACKED: u64 = 4 << 30;
+
+/// How many MiB of them one command sends. If a connection breaks, only these are sent again.
+const PART_MIB: u64 = 4;
+
+/// The end of a container's log that is kept.
+const LOG: LogOptions = LogOptions { previous: false, since: None, lines: 100_000, bytes: 8 << 20 };
+
+/// How long other containers have to take the file `done` away, as in Sonobuoy.
+const DONE_DELAY: Duration = Duration::from_secs(5);
+
+/// How long the API server or the pod may be out of reach, and how long containers may go on after one has failed.
+const PATIENCE: Duration = Duration::from_secs(5 * 60);
+
+/// How long it may take to look into a pod, to read a part of its results, and to pack them.
+const LOOKING: Duration = Duration::from_secs(20);
+const READING: Duration = Duration::from_secs(2 * 60);
+const PACKING: Duration = Duration::from_secs(20 * 60);
+
+/// The pause after something has not worked, and between looks at a pod that is deleted.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// How much longer than its grace period a deleted pod is waited for. After that, its node is taken for lost.
+const ENDING: Duration = Duration::from_secs(15);
+
+/// Why a pod has no results.
+#[derive(Debug, thiserror::Error)]
+pub enum Trouble {
+    /// The pod is gone, and another one may do better.
+    #[error("{0}")]
+    Lost(String),
+    /// The plugin does not work.
+    #[error("{0}")]
+    Failed(String),
+    /// The API server does not answer, or refuses something.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    /// The results cannot be stored.
+    #[error("cannot store its results: {0}")]
+    Write(#[from] io::Error),
+}
+
+/// What a pod is doing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum News {
+    /// It starts.
+    Starting(String),
+    /// Something keeps it from starting.
+    Stuck(String),
+    /// It runs, and has said this about its progress.
+    Running(Option<String>),
+}
+
+/// Which files to get from a pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wanted {
+    /// Those that the plugin names in its file `done`. Without that, all.
+    Named,
+    /// All in its results directory.
+    All,
+}
+
+/// The pod of a Job, or that of a DaemonSet on one node.
+#[derive(Debug)]
+pub struct PluginPod<'a> {
+    place: &'a PluginPlace,
+    node: Option<&'a str>,
+    /// The name of the pod. It is the same for each attempt, so that a resumed run finds it.
+    pub name: String,
+}
+
+impl<'a> PluginPod<'a> {
+    /// Does not contact the cluster.
+    #[must_use]
+    pub fn new(place: &'a PluginPlace, node: Option<&'a str>) -> Self {
+        Self { place, node, name: place.objects.name(node) }
+    }
+
+    /// Creates the pod unless it is there, and waits until its results are ready. It is looked at more and more
+    /// rarely, and never more often than `least_pause` allows.
+    ///
+    /// # Errors
+    /// When it will have no results.
+    pub async fn run(
+        &self,
+        least_pause: Duration,
+        mut tell: impl FnMut(News),
+    ) -> Result<(), Trouble> {
+        let PluginPlace { pods, objects, .. } = self.place;
+        // As a `Pod` it would lose the fields that are newer than this program.
+        let kind = ApiResource::erase::<Pod>(&());
+        let api =
+            Api::<DynamicObject>::namespaced_with(pods.client(), &objects.site.namespace, &kind);
+        self.check_node(self.node).await?;
+        pods.make(api, objects.pod(self.node), "pod").await?;
+        let begun = Instant::now();
+        let (mut stuck_since, mut done_since, mut failed_since) = (None, None, None);
+        let lasts = |since: &mut Option<Instant>, holds: bool| {
+            *since = holds.then(|| since.unwrap_or_else(Instant::now));
+            since.map(|since| since.elapsed())
+        };
+        loop {
+            match self.look().await? {
+                (Stage::Lost(why), _) => return Err(Trouble::Lost(why)),
+                (Stage::Failed(why), _) => return Err(Trouble::Failed(why)),
+                (Stage::Waiting { why, patience, stuck }, node) => {
+                    self.check_node(node.as_deref()).await?;
+                    if lasts(&mut stuck_since, stuck).unwrap_or(begun.elapsed()) >= patience {
+                        return Err(Trouble::Failed(why));
+                    }
+                    tell(if stuck { News::Stuck(why) } else { News::Starting(why) });
+                }
+                (Stage::Started { is_running, failure }, _) => {
+                    let (is_done, progress) = sidecar::seen(&self.command(&[LOOK], LOOKING).await?);
+                    tell(News::Running(progress));
+                    let stays_done = lasts(&mut done_since, is_done) >= Some(DONE_DELAY);
+                    let stays_failed =
+                        lasts(&mut failed_since, failure.is_some()) >= Some(PATIENCE);
+                    match failure.filter(|_| !is_done) {
+                        Some(why) if !is_running || stays_failed => {
+                            return Err(Trouble::Failed(why));
+                        }
+                        _ if !is_running || stays_done => return Ok(()),
+                        _ => {}
+                    }
+                }
+            }
+            sleep((begun.elapsed() / 10).min(DONE_DELAY).max(least_pause)).await;
+        }
+    }
+
+    /// Writes files of the pod as a tar archive with gzip.
+    ///
+    /// # Errors
+    /// When they are too large, or do not arrive whole.
+    pub async fn fetch(
+        &self,
+        wanted: Wanted,
+        out: &mut (impl Write + Send),
+    ) -> Result<(), Trouble> {
+        let which = if wanted == Wanted::Named { "named" } else { "all" };
+        let said = self.command(&[PACK, which], PACKING).await?;
+        let said = String::from_utf8_lossy(&said);
+        let found =
+            said.trim().split_once(' ').and_then(|(size, path)| Some((size.parse().ok()?, path)));
+        let (size, path): (u64, _) =
+            found.ok_or_else(|| Trouble::Failed("its results cannot be packed".to_owned()))?;
+        if size > MOST_PACKED {
+            let [most, size] = [MOST_PACKED, size].map(multibeam_text::size);
+            return Err(Trouble::Failed(format!(
+                "expected at most {most} of compressed results, got {size}"
+            )));
+        }
+        for start in (0..size).step_by((PART_MIB << 20) as usize) {
+            let numbers = [start >> 20, PART_MIB].map(|number| number.to_string());
+            let (length, end) = ((size - start).min(PART_MIB << 20), Instant::now() + PATIENCE);
+            // Some container runtimes drop the end of an output, and still report a success.
+            loop {
+                let part = self.command(&[READ, path, &numbers[0], &numbers[1]], READING).await?;
+                if part.len() as u64 == length {
+                    out.write_all(&part)?;
+                    break;
+                } else if Instant::now() >= end {
+                    return Err(Trouble::Failed("its results do not arrive whole".to_owned()));
+                }
+                sleep(PAUSE).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// The names and the logs of the plugin's containers, as far as they can be read.
+    pub async fn logs(&self) -> Vec<(String, String)> {
+        let PluginPlace { cluster, objects, .. } = self.place;
+        let spec = &objects.pod(self.node)["spec"];
+        let mut logs = Vec::new();
+        for container in items(&spec["initContainers"]).chain(items(&spec["containers"])) {
+            let Some(name) = container["name"].as_str().filter(|it| *it != sidecar::NAME) else {
+                continue;
+            };
+            let log = pod_log(cluster, &objects.site.namespace, &self.name, name, LOG).await;
+            logs.extend(log.ok().map(|log| (name.to_owned(), log)));
+        }
+        logs
+    }
+
+    /// Deletes the pod, and waits until it is gone. Its containers get `grace` to end.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
+        let (pods, end) = (&self.place.pods, Instant::now() + grace + ENDING);
+        let api = pods.api();
+        for seconds in [grace.as_secs(), 0] {
+            let params =
+                DeleteParams::default().grace_period(u32::try_from(seconds).unwrap_or(u32::MAX));
+            match pods.ask("delete the pod of a plugin", api.delete(&self.name, &params)).await {
+                Err(error) if error.is_not_found() => break,
+                deleted => drop(deleted?),
+            }
+            while self.get().await?.is_some() && Instant::now() < end {
+                sleep(PAUSE).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether it is that of a DaemonSet, and its node is known to be lost.
+    pub async fn has_lost_its_node(&self) -> bool {
+        self.check_node(self.node).await.is_err()
+    }
+
+    async fn get(&self) -> Result<Option<Pod>, ClusterError> {
+        let pods = &self.place.pods;
+        pods.ask("read the pod of a plugin", pods.api().get_opt(&self.name)).await
+    }
+
+    /// How far the pod is, and its node. An API server may be gone for a while.
+    async fn look(&self) -> Result<(Stage, Option<String>), ClusterError> {
+        let end = Instant::now() + PATIENCE;
+        loop {
+            match self.get().await {
+                Ok(Some(pod)) => {
+                    return Ok((stage(&pod), pod.spec.and_then(|spec| spec.node_name)));
+                }
+                Ok(None) => return Ok((Stage::Lost("its pod was deleted".to_owned()), None)),
+                Err(error) if error.is_transient() && Instant::now() < end => sleep(PAUSE).await,
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Fails if a node is known to be lost. Its pods seem to run for minutes after that.
+    async fn check_node(&self, node: Option<&str>) -> Result<(), Trouble> {
+        let (Some(node), pods) = (node, &self.place.pods) else { return Ok(()) };
+        match pods.ask("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await {
+            Ok(None) => Err(Trouble::Lost(format!("the node {node} is gone"))),
+            Ok(Some(found)) => match NodeView::of(found).ready {
+                true => Ok(()),
+                false => Err(Trouble::Lost(format!("the node {node} is not ready"))),
+            },
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// What a script with these arguments prints in the sidecar. It is tried again for as long as the pod lives.
+    async fn command(&self, words: &[&str], limit: Duration) -> Result<Vec<u8>, Trouble> {
+        let (pods, mut since) = (&self.place.pods, None);
+        let (api, line) =
+            (pods.api(), [&["sh", "-c", words[0], sidecar::NAME], &words[1..]].concat());
+        loop {
+            let output = exec::output(&api, &self.name, sidecar::NAME, &line, PART_MIB << 20);
+            let (why, is_answer) = match timeout(
+                limit,
+                pods.ask("run a command in the pod of a plugin", output),
+            )
+            .await
+            {
+                Ok(Ok((Ended::Well, printed))) => return Ok(printed),
+                // Kubelets also answer like this for a container that has just ended.
+                Ok(Ok((Ended::Badly(said), _))) => {
+                    (said.lines().next().unwrap_or_default().to_owned(), true)
+                }
+                Ok(Err(error @ ClusterError::Forbidden { .. })) => return Err(error.into()),
+                Ok(Err(error)) => (error.to_string(), false),
+                Ok(Ok((Ended::Unknown, _))) | Err(_) => {
+                    ("its pod does not answer".to_owned(), false)
+                }
+            };
+            sleep(PAUSE).await;
+            let (stage, node) = self.look().await?;
+            if let Stage::Lost(why) = stage {
+                return Err(Trouble::Lost(why));
+            }
+            self.check_node(node.as_deref()).await?;
+            let patience = if is_answer { DONE_DELAY } else { PATIENCE };
+            if since.get_or_insert_with(Instant::now).elapsed() >= patience {
+                return Err(Trouble::Failed(why));
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Sonobuoy's own format of results: a tree of items in YAML, whose leaves are tests.
+
+use std::io::Read;
+
+use multibeam_conformance::limits::FAILURE_TEXT;
+use multibeam_model::SpecState;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::cases::Content;
+use crate::end::{Reason, Stated};
+use crate::error::FileError;
+use crate::limits::{MANUAL, MANUAL_NODES};
+use crate::model::{Role, Test};
+use crate::outcomes::Outcome;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Item {
+    name: Option<String>,
+    status: Option<String>,
+    details: Option<Details>,
+    items: Option<Vec<Option<Item>>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct Details {
+    failure: Value,
+    error: Value,
+    output: Value,
+    system_out: Value,
+}
+
+/// What the leaves have besides outcomes.
+#[derive(Default)]
+struct Others {
+    /// A status of the plugin's own, such as `complete`.
+    has_own: bool,
+    has_unknown: bool,
+}
+
+/// Reads a file, and says whether it has statuses of its own. Such a file may be an inventory without any test.
+pub(crate) fn read(input: impl Read, content: &mut Content) -> Result<bool, FileError> {
+    let mut text = String::new();
+    if input.take(MANUAL + 1).read_to_string(&mut text)? as u64 > MANUAL {
+        return Err(FileError::Limit { most: MANUAL, what: "bytes" });
+    }
+    let options = serde_saphyr::options! {
+        budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
+        with_snippet: false,
+    };
+    let documents: Vec<Item> = serde_saphyr::from_str_multiple_with_options(&text, options)
+        .map_err(|error| FileError::Yaml(error.to_string()))?;
+    let mut others = Others::default();
+    // An empty file is a result that is unknown.
+    let count = documents.len().max(1);
+    for mut root in documents.into_iter().chain([Item::default()]).take(count) {
+        // Its name is that of the plugin, unless it is the only test.
+        root.name = root.name.filter(|_| root.items.iter().flatten().flatten().next().is_none());
+        add(root, "", content, &mut others)?;
+    }
+    if others.has_unknown && !others.has_own {
+        content.state(Stated::Incomplete(Reason::NotUnderstood));
+    }
+    Ok(others.has_own)
+}
+
+fn add(
+    item: Item,
+    above: &str,
+    content: &mut Content,
+    others: &mut Others,
+) -> Result<(), FileError> {
+    let own = item.name.unwrap_or_default();
+    let name = [above, if above.is_empty() || own.is_empty() { "" } else { " / " }, &own].concat();
+    let mut below = item.items.into_iter().flatten().flatten().peekable();
+    if below.peek().is_some() {
+        return below.try_for_each(|item| add(item, &name, content, others));
+    }
+    let Details { failure, error, output, system_out } = item.details.unwrap_or_default();
+    let message = [failure, error, output, system_out].into_iter().find(|it| !it.is_null());
+    let message = message.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
+    let message =
+        multibeam_text::cut(message.as_deref().unwrap_or_default(), FAILURE_TEXT).to_owned();
+    let outcome = match item.status.unwrap_or_default().to_lowercase().as_str() {
+        "passed" | "pass" => Outcome::Passed,
+        "failed" | "fail" | "failure" | "error" => {
+            Outcome::Failed { state: SpecState::Failed, message }
+        }
+        "timeout" => Outcome::Failed { state: SpecState::TimedOut, message },
+        "skipped" | "skip" => Outcome::Skipped,
+        other => {
+            let is_unknown = ["", "unknown"].contains(&other);
+            others.has_unknown |= is_unknown;
+            others.has_own |= !is_unknown;
+            return Ok(());
+        }
+    };
+    content.add(Test::new(name, Role::Test, outcome), None)
+}

@@ -1,0 +1,46 @@
+//! The plugins of a run, and where their files are.
+
+use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
+use multibeam_results::TargetJson;
+use multibeam_results::plugins::{PLUGINS, PluginJson};
+
+use super::state;
+use crate::input::Run;
+
+/// `plugins` has those of each target. Without any, the section is empty.
+pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
+    if plugins.iter().all(Vec::is_empty) {
+        return html! {};
+    }
+    let row = |target: &TargetJson, plugin: &PluginJson| {
+        html! {
+            tr {
+                th.short scope="row" { (visible(&plugin.name)) }
+                td { (visible(&target.name)) }
+                td {
+                    @if let Some(verdict) = plugin.verdict { (badge(state(verdict), &verdict.to_string())) }
+                    @else { (badge(State::Missing, "not ended")) }
+                }
+                td.number { (plugin.passed) }
+                td.number { (plugin.failed) }
+                td.number { (plugin.skipped) }
+                td { code { (visible(&format!("{}/{PLUGINS}/{}", target.dir, plugin.name))) } }
+            }
+        }
+    };
+    let rows = html! {
+        @for (target, plugins) in run.summary.targets.iter().zip(plugins) {
+            @for plugin in plugins { (row(target, plugin)) }
+        }
+    };
+    let columns = [
+        Column::Text("Plugin"),
+        Column::Text("Target"),
+        Column::Text("Verdict"),
+        Column::Number("Passed"),
+        Column::Number("Failed"),
+        Column::Number("Skipped"),
+        Column::Text("Results and logs"),
+    ];
+    table("Plugins in numbers", &columns, &rows)
+}

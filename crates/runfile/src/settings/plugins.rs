@@ -1,0 +1,115 @@
+//! `plugins`: plugins in Sonobuoy's format.
+
+use std::collections::BTreeMap;
+
+use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::human::HumanDuration;
+use multibeam_document::table::{Object, Ty, optional, required};
+use multibeam_document::yaml::{Node, Spanned};
+
+use super::suite::ENV;
+use super::{pairs, unit};
+use crate::template::Template;
+
+static ENV_MAP: Object = Object {
+    name: "the env of a plugin",
+    doc: "Environment variables for the plugin's containers. An empty value removes one.",
+    fields: &[],
+    extra: Some(&ENV),
+};
+
+static PLUGIN: Object = Object {
+    name: "a plugin",
+    doc: "A plugin in Sonobuoy's format, or a directory of them.",
+    fields: &[
+        required(
+            "path",
+            Ty::Text,
+            "The plugin's definition, or a directory with definitions that end in .yaml. Relative to the run file.",
+        ),
+        optional(
+            "env",
+            Ty::Object(&ENV_MAP),
+            "Environment variables for the plugin's containers. An empty value removes one.",
+        ),
+        optional(
+            "timeout",
+            Ty::Duration {
+                min: HumanDuration::from_secs(1),
+                max: HumanDuration::from_secs(30 * 86_400),
+            },
+            "How long the plugin may take. Default 6h.",
+        ),
+        optional(
+            "namespace",
+            Ty::Text,
+            "An existing namespace, with the service account and the Secrets that the plugin needs. Default: one that is made for the run, and removed with it.",
+        ),
+        optional(
+            "sidecarImage",
+            Ty::Text,
+            "An image with busybox, which hands over the results. Default: the busybox of Kubernetes' own tests, from images.mirror if there is one.",
+        ),
+    ],
+    extra: None,
+};
+
+pub(crate) static PLUGIN_TY: Ty = Ty::Object(&PLUGIN);
+
+/// What a run file says about plugins.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PluginList {
+    /// Its entries under `plugins`.
+    pub entries: Vec<PluginEntry>,
+    /// Whether they are all that runs, because the file says nothing of a suite.
+    pub is_alone: bool,
+}
+
+/// An entry under `plugins`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PluginEntry {
+    /// The path as written; the caller resolves it relative to the run file.
+    pub path: String,
+    /// The variables for each target, in the order of the targets.
+    pub env: Vec<BTreeMap<String, String>>,
+    /// How long it may take.
+    pub timeout: Option<HumanDuration>,
+    /// A namespace that somebody has prepared.
+    pub namespace: Option<String>,
+    /// An image with busybox.
+    pub sidecar_image: Option<String>,
+}
+
+/// The variables of an entry as they are written.
+pub(crate) type RawEnv = Vec<(Spanned<String>, Template)>;
+
+/// Reads the `plugins` of a run, which may `need_suite` for another reason than its keys. The variables of each
+/// entry come apart from it, because they have references.
+pub(crate) fn read(run: &Node, need_suite: bool, sink: &mut Sink<'_>) -> (PluginList, Vec<RawEnv>) {
+    let items = |key| run.get(key).map(Node::items).unwrap_or_default();
+    let entry = |node: &Node| {
+        let mut text = |key: &str| {
+            let value = node.get(key)?;
+            let text = value.string()?.to_owned();
+            if text.trim().is_empty() {
+                let hint = "give it a value".to_owned();
+                sink.error(Code::BadValue, value.span, format!("{key} is empty"), Some(hint));
+            }
+            Some(text)
+        };
+        let entry = PluginEntry {
+            path: text("path").unwrap_or_default(),
+            env: Vec::new(),
+            timeout: unit(node, "timeout"),
+            namespace: text("namespace"),
+            sidecar_image: text("sidecarImage"),
+        };
+        (entry, pairs(node, "env", sink))
+    };
+    let (entries, env): (Vec<_>, _) = items("plugins").iter().map(entry).unzip();
+    let has_suite = items("targets").iter().chain([run]).any(|it| it.get("suite").is_some());
+    let is_alone = !entries.is_empty() && !has_suite && !need_suite;
+    (PluginList { entries, is_alone }, env)
+}

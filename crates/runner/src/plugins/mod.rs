@@ -1,0 +1,14 @@
+//! Plugins in Sonobuoy's format. They run on each target after the suite has ended, so never beside its serial specs,
+//! and the scheduler and the ledger know nothing of them. Their state is in the run's directory.
+
+mod one;
+pub(crate) mod plan;
+pub(crate) mod records;
+pub(crate) mod stage;
+mod target;
+mod unpack;
+mod wanted;
+
+pub use plan::check;
+pub use stage::{are_running, last_status, socket};
+pub use wanted::{PluginVariable, Plugins};

@@ -1,0 +1,245 @@
+//! Which plugins run on which clusters. This is saved with the run, so that it can be resumed without its files.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use multibeam_kubernetes::plugins::Definition;
+use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_results::layout::RunDirectory;
+use multibeam_results::plugins::ResultFormat;
+use serde::{Deserialize, Serialize};
+
+use super::wanted::Plugins;
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{read, read_text, write_file};
+use crate::location::Location;
+use crate::notice::Notices;
+use crate::run_file::load::Loaded;
+use crate::services::secrets::{decrypted_text, encrypted_text};
+
+/// The file in the hidden directory of a run, its version, and its largest size.
+const SAVED: &str = "plugins.json";
+const FORMAT: u32 = 1;
+const MOST_SAVED: usize = 256 << 20;
+
+/// How long a plugin may take by default, as in Sonobuoy.
+const TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
+
+/// The most plugins of a run.
+const MOST_PLUGINS: usize = 100;
+
+/// The key of a repository list that says where the tests' busybox is, and its usual value.
+const REPOSITORY: (&str, &str) = ("promoterE2eRegistry:", "registry.k8s.io/e2e-test-images");
+
+/// The plugins of a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Plan {
+    /// Whether a suite runs before them.
+    pub(crate) has_suite: bool,
+    /// How many pods a plugin gets on a node, if they are lost.
+    pub(super) attempts: u32,
+    /// How long a plugin that is interrupted may take to clean up.
+    pub(super) grace: Duration,
+    /// In the order of the run's targets.
+    pub(super) targets: Vec<Target>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Target {
+    pub(super) name: String,
+    pub(super) dir: String,
+    /// Those with a kubeconfig.
+    pub(super) clusters: Vec<ClusterSpec>,
+    /// Where the busybox of Kubernetes' tests is.
+    pub(super) repository: String,
+    pub(super) docker_config: Option<String>,
+    /// In the order in which they run.
+    pub(super) plugins: Vec<Plugin>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Plugin {
+    /// With the user's variables.
+    pub(super) definition: Definition,
+    pub(super) timeout: Duration,
+    pub(super) namespace: Option<String>,
+    pub(super) sidecar_image: Option<String>,
+}
+
+/// A plan on disk. Definitions and variables may have secrets.
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    format: u32,
+    encrypted: String,
+}
+
+impl Plan {
+    /// Reads the plugins of a run `file`, and those that are `wanted` besides. `None` without any.
+    ///
+    /// # Errors
+    /// When one cannot be read, or cannot run.
+    pub(crate) fn read(
+        spec: &RunSpec,
+        file: Option<&Loaded>,
+        wanted: &Plugins,
+        location: &Location,
+        notices: &Notices,
+    ) -> Result<Option<Self>, Error> {
+        let listed = file.map(|file| file.plugins.clone()).unwrap_or_default();
+        let of_file = listed.entries.iter().map(|entry| (Path::new(&entry.path), Some(entry)));
+        let mut all: Vec<(Definition, _)> = Vec::new();
+        for (path, entry) in of_file.chain(wanted.paths.iter().map(|path| (path.as_path(), None))) {
+            for file in files(path)? {
+                let found = definition(&file, notices)?;
+                let name = &found.config.plugin_name;
+                if all.iter().any(|(other, _)| other.config.plugin_name == *name) {
+                    return Err(Error::input(format!("two plugins are called {name}"))
+                        .within(file.display().to_string()));
+                } else if all.len() == MOST_PLUGINS {
+                    return Err(Error::input(format!("expected at most {MOST_PLUGINS} plugins")));
+                }
+                all.push((found, entry));
+            }
+        }
+        let names = Vec::from_iter(all.iter().map(|(it, _)| it.config.plugin_name.as_str()));
+        if let Some(stray) = wanted.env.iter().find(|it| !names.contains(&it.plugin.as_str())) {
+            let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+            return Err(Error::input(format!(
+                "{stray:?} is a variable for a plugin that is not in the run"
+            ))
+            .hint(format!("its plugins: {known}")));
+        } else if all.is_empty() {
+            return Ok(None);
+        } else if location.endpoint.is_some() {
+            return Err(Error::input("plugins cannot run with --endpoint").hint(
+                "they need the kubeconfigs: run them where those are, in a run without a suite",
+            ));
+        }
+        all.sort_by_key(|(it, _)| it.config.order);
+        let mut targets = Vec::new();
+        for (index, target) in spec.targets.iter().enumerate() {
+            let clusters = target.clusters.iter().map(|at| &spec.clusters[*at as usize]);
+            let clusters = Vec::from_iter(clusters.filter(|it| it.kubeconfig.is_some()).cloned());
+            if clusters.is_empty() {
+                return Err(Error::input(format!(
+                    "plugins need a cluster, and target {} has no kubeconfig",
+                    target.name
+                )));
+            }
+            let plugins = all.iter().map(|(definition, entry)| {
+                let mut definition = definition.clone();
+                for (name, value) in entry.iter().flat_map(|entry| &entry.env[index]) {
+                    definition.set_variable(name, value);
+                }
+                let name = definition.config.plugin_name.clone();
+                for variable in wanted.env.iter().filter(|it| it.plugin == name) {
+                    definition.set_variable(&variable.name, &variable.value);
+                }
+                Plugin {
+                    definition,
+                    timeout: wanted
+                        .timeout
+                        .or(entry.and_then(|it| it.timeout).map(|it| it.0))
+                        .unwrap_or(TIMEOUT),
+                    namespace: entry.and_then(|it| it.namespace.clone()),
+                    sidecar_image: wanted
+                        .sidecar_image
+                        .clone()
+                        .or(entry.and_then(|it| it.sidecar_image.clone())),
+                }
+            });
+            let images = &target.suite.images;
+            let mut lines = images.repo_list.iter().flat_map(|list| list.lines());
+            let repository =
+                lines.find_map(|line| line.strip_prefix(REPOSITORY.0)?.split_whitespace().next());
+            targets.push(Target {
+                name: target.name.clone(),
+                dir: target.dir_name.clone(),
+                clusters,
+                repository: repository.unwrap_or(REPOSITORY.1).trim_matches(['"', '\'']).to_owned(),
+                docker_config: images.docker_config.clone(),
+                plugins: plugins.collect(),
+            });
+        }
+        let (attempts, grace) = (spec.limits.attempts, spec.limits.grace);
+        Ok(Some(Self { has_suite: !listed.is_alone, attempts, grace, targets }))
+    }
+
+    /// Saves it in the directory of its run.
+    pub(super) fn save(&self, directory: &RunDirectory, notices: &Notices) -> Result<(), Error> {
+        let text = serde_json::to_string(self).or_fail(ErrorKind::Environment)?;
+        let saved = Saved { format: FORMAT, encrypted: encrypted_text(&text, notices) };
+        write_file(&path(directory), &serde_json::to_vec(&saved).or_fail(ErrorKind::Environment)?)
+    }
+
+    /// The one that was saved in the directory of a run.
+    pub(super) fn saved(directory: &RunDirectory) -> Result<Option<Self>, Error> {
+        let path = path(directory);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let load = || {
+            let bytes = read(&path, MOST_SAVED).or_fail(ErrorKind::Input)?;
+            let Saved { format, encrypted } =
+                serde_json::from_slice(&bytes).or_fail(ErrorKind::Input)?;
+            if format != FORMAT {
+                return Err(Error::input(format!("expected format {FORMAT}, found {format}"))
+                    .hint("is it from another version of multibeam?"));
+            }
+            serde_json::from_str(&decrypted_text(&encrypted)?).or_fail(ErrorKind::Input)
+        };
+        load().map_err(|error| error.within(path.display().to_string()))
+    }
+}
+
+/// Reads the plugins of a run file, as a run would.
+///
+/// # Errors
+/// When one cannot be read, or cannot run.
+pub fn check(file: &Loaded, notices: &Notices) -> Result<(), Error> {
+    Plan::read(&file.run, Some(file), &Plugins::default(), &Location::default(), notices).map(drop)
+}
+
+/// The file that a run with plugins has.
+pub(crate) fn path(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join(SAVED)
+}
+
+/// A file, or the definitions in a directory.
+fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+    if path.to_string_lossy().contains("://") && !path.exists() {
+        return Err(Error::input("expected a file or a directory as a plugin, got a URL")
+            .hint("download it first"));
+    } else if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let unread = |error| Error::input(format!("cannot read {}: {error}", path.display()));
+    let entries = fs::read_dir(path).map_err(unread)?.map(|entry| Ok(entry?.path()));
+    let mut files: Vec<PathBuf> = entries.collect::<std::io::Result<_>>().map_err(unread)?;
+    files.retain(|file| file.extension().is_some_and(|it| it == "yaml") && !file.is_dir());
+    files.sort();
+    match files.is_empty() {
+        true => {
+            Err(Error::input(format!("expected plugins that end in .yaml in {}", path.display())))
+        }
+        false => Ok(files),
+    }
+}
+
+fn definition(file: &Path, notices: &Notices) -> Result<Definition, Error> {
+    let found = Definition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
+    let found = found.map_err(|error| error.within(file.display().to_string()))?;
+    let (name, format) = (&found.config.plugin_name, &found.config.result_format);
+    if ResultFormat::named(format).is_none() {
+        notices.warn(format_args!(
+            "plugin {name}: its results are kept but not read, because {format:?} is not junit, gojson, manual, or raw"
+        ));
+    }
+    if found.config.skip_cleanup {
+        notices.note(format_args!(
+            "plugin {name}: skip-cleanup is ignored; the logs of its pods are kept"
+        ));
+    }
+    Ok(found)
+}

@@ -1,0 +1,237 @@
+//! The part of a run in which its plugins run, and how other programs see it.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::future::join_all;
+use multibeam_model::outcome::Verdict;
+use multibeam_model::run::RunSpec;
+use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
+use multibeam_reader::plugins::records;
+use multibeam_results::RunJson;
+use multibeam_results::layout::{RUN_JSON, RunDirectory};
+use multibeam_results::plugins::{
+    Driver, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
+};
+use multibeam_results::run_json::RUN_JSON_FORMAT;
+use multibeam_rt::uds;
+use serde_json::json;
+use tokio::sync::{Mutex, watch};
+
+use super::plan::{self, Plan};
+use super::records::{all, concluded, now, write, write_json};
+use super::target::{self, Shared};
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::notice::Notices;
+use crate::services::directory::Claim;
+
+/// How often another program looks whether the plugins have ended.
+const LOOK: Duration = Duration::from_millis(200);
+
+/// The plugins of a run that this program has claimed.
+#[derive(Debug)]
+pub(crate) struct Stage {
+    plan: Plan,
+    directory: RunDirectory,
+    /// Its socket, which is removed when this is dropped.
+    socket: Option<uds::SocketFile>,
+    _claim: Claim,
+}
+
+/// The socket that a program has while it runs the plugins of a run, and until it has written the page.
+#[must_use]
+pub fn socket(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("plugins.sock")
+}
+
+/// Whether a program runs the plugins of this run. No coordinator serves the run then.
+pub async fn are_running(directory: &RunDirectory) -> bool {
+    uds::connect(&socket(directory)).await.is_ok()
+}
+
+/// Waits until another program is through with the plugins of a run whose suite has ended as it was `watched`, and
+/// gives it the verdict of the whole run.
+///
+/// # Errors
+/// When its summary cannot be read.
+pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result<RunStatus, Error> {
+    if !plan::path(directory).exists() {
+        return Ok(watched);
+    }
+    // Between the suite and the plugins, there is no socket.
+    while File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err()) {
+        tokio::time::sleep(LOOK).await;
+    }
+    let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
+    Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..watched })
+}
+
+/// Saves the plugins of a new run in its directory. From then on, the run has not ended before they have.
+pub(crate) fn save(
+    plan: Option<&Plan>,
+    spec: &RunSpec,
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let Some(plan) = plan else { return Ok(()) };
+    plan.save(directory, notices)?;
+    for target in &plan.targets {
+        for definition in target.plugins.iter().map(|it| &it.definition) {
+            let record = PluginJson {
+                format: PLUGIN_JSON_FORMAT,
+                name: definition.config.plugin_name.clone(),
+                driver: if definition.is_daemon_set() { Driver::DaemonSet } else { Driver::Job },
+                result_format: ResultFormat::named(&definition.config.result_format)
+                    .unwrap_or_default(),
+                result_files: definition.config.result_files.clone(),
+                image: definition.image().to_owned(),
+                ..PluginJson::default()
+            };
+            write(&directory.path().join(&target.dir), &record)?;
+        }
+    }
+    if plan.has_suite {
+        return Ok(());
+    }
+    // There is no ledger to make it from.
+    let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| {
+        json!({
+            "name": target.name, "dir": target.dir_name, "labels": target.labels,
+            "clusters": Vec::from_iter(planned.clusters.iter().map(|it| &it.name)),
+            "failures": [], "sessions": [], "lostAttempts": [],
+        })
+    });
+    let summary = json!({
+        "format": RUN_JSON_FORMAT, "multibeam": env!("CARGO_PKG_VERSION"), "run": directory.name(), "name": spec.name,
+        "notCertifiable": ["only plugins ran"], "started": now(), "resumed": [], "seed": 0, "matrixJunit": false,
+        "targets": Vec::from_iter(targets), "cleaned": [],
+    });
+    let summary: RunJson = serde_json::from_value(summary).or_fail(ErrorKind::Environment)?;
+    Ok(write_json(directory.path(), RUN_JSON, &summary)?)
+}
+
+impl Stage {
+    /// That of the run in a directory, if it has plugins. `new` has those of a run that is not resumed.
+    pub(crate) fn of(
+        new: Option<Plan>,
+        directory: &RunDirectory,
+        claim: &Claim,
+    ) -> Result<Option<Self>, Error> {
+        let (directory, _claim) = (directory.clone(), claim.clone());
+        let plan = if new.is_some() { new } else { Plan::saved(&directory)? };
+        Ok(plan.map(|plan| Self { plan, directory, socket: None, _claim }))
+    }
+
+    /// The directory and the summary of the run, if nothing is to run before the plugins: there is no suite, or it has had its turn.
+    ///
+    /// # Errors
+    /// When nothing at all is left to run without a suite.
+    pub(crate) fn after_suite(&self) -> Result<Option<(RunDirectory, RunJson)>, Error> {
+        let found = RunResults::in_directory(self.directory.path().to_owned());
+        if self.plan.has_suite && found.is_err() {
+            return Ok(None);
+        }
+        let summary = found?.summary;
+        let plugins = all(&summary, self.directory.path());
+        let is_open = summary.ended.is_none() || !plugins.iter().all(PluginJson::is_whole);
+        if !self.plan.has_suite && !is_open {
+            return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
+        }
+        let is_whole = worst(summary.targets.iter().map(|it| it.verdict))
+            .is_some_and(|it| it <= Verdict::Failed);
+        // A suite that is incomplete must not go on beside the pods of plugins.
+        let has_pods = plugins.iter().any(|it| it.state == State::Running);
+        let is_next = !self.plan.has_suite
+            || has_pods
+            || is_whole && is_open && summary.cancelled_by.is_none();
+        Ok(is_next.then(|| (self.directory.clone(), summary)))
+    }
+
+    /// Runs the plugins that do not have all of their results, until they have ended or `stopped` is ready. None runs
+    /// after a suite that was stopped or cancelled. Gives the status and the summary of the run, with them.
+    pub(crate) async fn run(
+        &mut self,
+        (status, mut summary): (RunStatus, RunJson),
+        stopped: impl Future<Output = ()>,
+        notices: &Notices,
+    ) -> Result<(RunStatus, RunJson), Error> {
+        let path = self.directory.path().to_owned();
+        let was_stopped =
+            self.plan.has_suite && summary.targets.iter().any(|it| it.verdict.is_none());
+        if !was_stopped && summary.cancelled_by.is_none() {
+            let listener =
+                uds::listen(&socket(&self.directory)).await.or_fail(ErrorKind::Environment)?;
+            let (connections, socket) = listener.into_incoming();
+            self.socket = Some(socket);
+            for target in self.plan.targets.iter().map(|it| path.join(&it.dir)) {
+                for record in records(&target)?
+                    .into_iter()
+                    .filter(|it| !it.is_whole() && it.state != State::Running)
+                {
+                    write(
+                        &target,
+                        &PluginJson {
+                            state: State::Waiting,
+                            ended: None,
+                            verdict: None,
+                            cause: None,
+                            ..record
+                        },
+                    )?;
+                }
+            }
+            summary = self.write_summary(summary, false)?;
+            let (stop, stop_requested) = watch::channel(false);
+            let clusters = self.plan.targets.iter().flat_map(|it| &it.clusters);
+            let shared = Shared {
+                plan: &self.plan,
+                run: summary.run.clone(),
+                directory: path.clone(),
+                turns: clusters.map(|it| (it.name.as_str(), Mutex::default())).collect(),
+                stop: stop_requested,
+                notices,
+            };
+            let targets =
+                (1..).zip(&self.plan.targets).map(|(number, it)| target::run(&shared, number, it));
+            let (targets, stopping) = (join_all(targets), async {
+                stopped.await;
+                notices.info("stopping the plugins, and removing their pods");
+                stop.send_replace(true);
+            });
+            let beside = async {
+                // Those who connect only want to know whether somebody listens.
+                tokio::join!(stopping, connections.for_each(|_| async {}));
+                std::future::pending().await
+            };
+            let ended = tokio::select! { ended = targets => ended, never = beside => never };
+            ended.into_iter().collect::<Result<(), _>>()?;
+            summary = self.write_summary(summary, true)?;
+        }
+        let status =
+            RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
+        Ok((status, RunResults { directory: path, summary }.with_plugins().summary))
+    }
+
+    /// Brings `run.json` up to date. The run cannot end before the plugins' objects are `removed`.
+    fn write_summary(&self, mut summary: RunJson, removed: bool) -> Result<RunJson, Error> {
+        let path = self.directory.path();
+        summary.resumable = false;
+        for at in (0..summary.targets.len()).filter(|_| !self.plan.has_suite) {
+            let plugins = records(&path.join(&summary.targets[at].dir))?;
+            let verdict = worst(plugins.iter().map(|it| it.verdict_in(&summary)));
+            let target = &mut summary.targets[at];
+            target.started.get_or_insert_with(now);
+            (target.verdict, target.ended) =
+                (verdict, verdict.and(latest(plugins.iter().map(|it| it.ended))));
+        }
+        let mut summary = concluded(summary, path);
+        if !removed {
+            (summary.verdict, summary.ended) = (None, None);
+        }
+        write_json(path, RUN_JSON, &summary)?;
+        Ok(summary)
+    }
+}

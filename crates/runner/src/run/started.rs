@@ -1,0 +1,96 @@
+//! A run that has started, and the steps after its end: its files are written, and its parts are shut down.
+
+use std::time::Duration;
+
+use multibeam_model::status::RunStatus;
+use multibeam_results::RunJson;
+use multibeam_results::layout::RunDirectory;
+
+use super::handle::FrontEnd;
+use crate::coverage::spool::Spool;
+use crate::error::{Error, ErrorKind};
+use crate::history::LocalHistory;
+use crate::notice::Notices;
+use crate::runs::fetch::{fetch_all, mark_stopped};
+use crate::runs::{files, timeline};
+use crate::services::directory::Claim;
+use crate::services::embedded::Embedded;
+use crate::services::served::Served;
+
+/// How long to try to write the results of a run whose parts have failed.
+const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A run that its coordinator has.
+pub(super) struct Started {
+    pub(super) served: Served,
+    pub(super) directory: RunDirectory,
+    /// Its own parts, unless services run it.
+    pub(super) embedded: Option<(Embedded, Claim)>,
+    pub(super) spool: Spool,
+}
+
+pub(super) async fn collect(
+    started: &mut Started,
+    followed: Result<RunStatus, Error>,
+    front: &FrontEnd,
+    notices: &Notices,
+) -> Result<(RunStatus, RunJson), Error> {
+    let served = started.served.clone();
+    let (id, path) = (&served.run, started.directory.path().to_owned());
+    let reports = fetch_all(&served.results, id, &path);
+    let status = match followed {
+        Ok(status) => status,
+        Err(error) if started.embedded.is_none() => return Err(error),
+        Err(error) => {
+            let is_left = error.kind() == ErrorKind::Interrupted;
+            let error = if is_left { error } else { notices.announce(error) };
+            // Write what there is. If the ledger is what failed, this does not work.
+            let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
+            return Err(error);
+        }
+    };
+    timeline::fetch(&served, &path).await;
+    let written = started.unless_a_part_fails(reports).await.map_err(|error| {
+        let hint = "the run has ended: fix this, then write its files with";
+        notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
+    })?;
+    if let Some((embedded, _)) = &started.embedded {
+        LocalHistory::of(started.directory.results()).keep(&embedded.durations().await, notices);
+    }
+    let marked = written.and_then(|summary| match status.verdict {
+        None => mark_stopped(&summary, &path).map(|_| summary),
+        Some(_) => Ok(summary),
+    });
+    let summary = marked.map_err(|error| {
+        Error::of(ErrorKind::Environment, &error).hint(format!(
+            "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
+        ))
+    })?;
+    if started.embedded.is_none() {
+        files::fetch(&served, &summary, &path, notices).await;
+    }
+    // Before the clean-up, because `attach` takes that as the sign that all is written.
+    let spool = std::mem::take(&mut started.spool);
+    spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
+    crate::coverage::collect::collect(&path, notices);
+    Ok((status, summary))
+}
+
+pub(super) async fn clean_up(started: Started) -> Result<(), Error> {
+    match started.embedded {
+        Some((embedded, _claim)) => embedded.end().await,
+        None => Ok(()),
+    }
+}
+
+impl Started {
+    pub(super) async fn unless_a_part_fails<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Error> {
+        match &self.embedded {
+            Some((embedded, _)) => embedded.unless_it_fails(work).await,
+            None => Ok(work.await),
+        }
+    }
+}
