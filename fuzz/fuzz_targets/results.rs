@@ -3,6 +3,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
+use multibeam_evidence::cause::{Failed, cause};
+use multibeam_evidence::message::fold;
+use multibeam_evidence::record::Evidence;
 use multibeam_fuzz as _;
 use multibeam_model::Timestamp;
 use multibeam_reader::End;
@@ -16,6 +19,12 @@ fuzz_target!(|data: &[u8]| {
         let job =
             Job { record: Some(record), summary: Err(String::new()), timeline: Default::default() };
         assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
+    }
+    if let Ok(evidence) = Evidence::read(data)
+        && let Some(spec) = &evidence.spec
+    {
+        let text = String::from_utf8_lossy(data);
+        let _ = cause(Failed { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
     }
     let home = tempfile::tempdir().unwrap();
     for name in ["junit.xml", "tests.json", "finished.json"] {

@@ -6,13 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::input::Outcome;
 use multibeam_compare::message::normalise;
+use multibeam_evidence::cause::{Failed, Proven, cause};
+use multibeam_model::Timestamp;
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::outcomes::lost_specs;
 use multibeam_results::TargetJson;
 
+use crate::evidence::Found;
 use crate::input::Run;
 use crate::reading::Failure;
-use crate::signs::{Sign, sign};
+use crate::signs::{Sign, in_message, sign};
+
+/// More lines of proof say nothing new.
+const MOST_PROOF: usize = 3;
 
 /// Why something did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,12 +38,25 @@ pub enum Kind {
 pub struct Cause<'a> {
     /// Why they did not pass.
     pub kind: Kind,
-    /// The known cause, if their messages or events show one.
-    pub sign: Option<&'static Sign>,
+    /// The known cause, if their evidence, messages, or events show one.
+    pub known: Option<Known>,
     /// Whether all messages are the same, apart from what differs from run to run.
     pub is_one_message: bool,
     /// What failed, by name.
     pub members: Vec<Member<'a>>,
+}
+
+/// A cause that has a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Known {
+    /// What is wrong.
+    pub title: String,
+    /// What to do.
+    pub advice: String,
+    /// What the cluster has shown of it; empty if it is only known from the text of the failures.
+    pub proof: Vec<String>,
+    /// The nodes where it was seen.
+    pub nodes: BTreeSet<String>,
 }
 
 /// A spec or suite node that failed, and where.
@@ -88,28 +107,58 @@ impl Told {
     }
 }
 
-/// All failures of a run by cause: first what failed, with the most frequent cause first.
+/// The known cause of a failure. What the cluster has shown says more than what the spec has printed.
+#[must_use]
+pub fn known(failure: &Failure, evidence: Option<Found<'_>>) -> Option<Proven> {
+    let is_watched = evidence.is_some_and(|it| !it.spec.namespaces.is_empty());
+    let told = if is_watched { in_message(failure) } else { sign(failure) };
+    let failed =
+        Failed { message: &failure.message, log: &failure.log.before, at: Timestamp(failure.at) };
+    let evidence = evidence.filter(|_| !told.is_some_and(Sign::is_of_control_plane));
+    evidence.and_then(|it| cause(failed, it.spec, it.cluster)).or_else(|| {
+        let [key, title, advice] = [told?.title, told?.title, told?.advice].map(str::to_owned);
+        Some(Proven { key, title, advice, proof: String::new(), nodes: Vec::new() })
+    })
+}
+
+/// All failures of a run by cause: first what failed, with known causes first, and then the most frequent one.
 #[must_use]
 pub fn causes(run: &Run) -> Vec<Cause<'_>> {
-    // By kind, by whether there is a sign, and by its title or the general message.
+    // By kind, by whether the cause is known, and by its key or the general message.
     type Key = (Kind, bool, String);
     let outcomes = run.outcomes();
     let mut members: BTreeMap<(Key, &str), Member<'_>> = BTreeMap::new();
     let mut messages: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
-    let mut signs: BTreeMap<&str, &'static Sign> = BTreeMap::new();
+    let mut named: BTreeMap<Key, Known> = BTreeMap::new();
     for (index, target) in run.targets.iter().enumerate() {
         let told = Told::of(&run.summary.targets[index]);
         for failure in &target.reported.failures {
             let outcome = outcomes.targets[index].specs.get(&failure.name);
-            let kind = told.kind(failure, outcome);
-            let sign = sign(failure).filter(|_| kind == Kind::Failed);
+            let (kind, evidence) = (told.kind(failure, outcome), target.evidence.of(failure));
+            let found = match kind {
+                Kind::Failed => known(failure, evidence),
+                // A spec that took too long has failed if the cluster shows what it waited for.
+                Kind::OverTime => {
+                    let waited = Failure { message: "timed out".to_owned(), ..failure.clone() };
+                    known(&waited, evidence).filter(|it| !it.proof.is_empty())
+                }
+                Kind::Lost | Kind::Cancelled => None,
+            };
             let general = normalise(&failure.message);
-            let key = match sign {
+            let key = match &found {
                 _ if kind == Kind::Cancelled => (kind, false, String::new()),
-                Some(sign) => (kind, true, sign.title.to_owned()),
+                Some(found) => (Kind::Failed, true, found.key.clone()),
                 None => (kind, false, general.clone()),
             };
-            signs.extend(sign.map(|sign| (sign.title, sign)));
+            if let Some(Proven { title, advice, proof, nodes, .. }) = found {
+                let new = Known { title, advice, proof: Vec::new(), nodes: BTreeSet::new() };
+                let all = named.entry(key.clone()).or_insert(new);
+                all.nodes.extend(nodes);
+                let is_new = all.proof.iter().all(|it| normalise(it) != normalise(&proof));
+                all.proof.extend(
+                    (is_new && !proof.is_empty() && all.proof.len() < MOST_PROOF).then_some(proof),
+                );
+            }
             messages.entry(key.clone()).or_default().insert(general);
             let new = || Member { name: &failure.name, failures: Vec::new() };
             let member = members.entry((key, &failure.name)).or_insert_with(new);
@@ -120,13 +169,15 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
     for ((key, _), member) in members {
         let new = || Cause {
             kind: key.0,
-            sign: signs.get(key.2.as_str()).copied().filter(|_| key.1),
+            known: named.remove(&key),
             is_one_message: messages[&key].len() == 1,
             members: Vec::new(),
         };
         causes.entry(key.clone()).or_insert_with(new).members.push(member);
     }
     let mut causes: Vec<Cause<'_>> = causes.into_values().collect();
-    causes.sort_by_key(|cause| (cause.kind, Reverse(cause.members.len()), cause.members[0].name));
+    causes.sort_by_key(|it| {
+        (it.kind, it.known.is_none(), Reverse(it.members.len()), it.members[0].name)
+    });
     causes
 }

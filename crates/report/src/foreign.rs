@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use multibeam_compare::input::{Outcome, Target as Outcomes};
+use multibeam_evidence::message::fold;
 use multibeam_ginkgo::report::{GoTime, SpecSummary};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
@@ -70,8 +71,8 @@ fn with_tests(mut reported: Reported, mut target: TargetRun) -> Reported {
         let Some(mut failure) = failure(&test.name, &test.outcome) else { continue };
         if let Some(printed) = test.printed.take() {
             // Other tools than Ginkgo have the stack or the output in the text of the failure.
-            let has_more =
-                printed.output.text.is_empty() && printed.failure.text.trim() != failure.message;
+            let has_more = printed.output.text.is_empty()
+                && fold(printed.failure.text.trim()) != failure.message;
             let log = if has_more { &printed.failure } else { &printed.output };
             add_details(&mut failure, &printed.failure.text, &log.text, log.left_out);
         }
@@ -105,7 +106,7 @@ pub fn reported(outcomes: Outcomes) -> Reported {
 
 fn failure(name: &str, outcome: &Outcome) -> Option<Failure> {
     let Outcome::Failed { state, message } = outcome else { return None };
-    let (name, state, message) = (name.to_owned(), state.to_string(), message.clone());
+    let (name, state, message) = (name.to_owned(), state.to_string(), fold(message).into_owned());
     Some(Failure { name, state, message, ..Failure::default() })
 }
 

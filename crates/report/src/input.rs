@@ -9,6 +9,7 @@ use multibeam_model::timeline::Timeline;
 use multibeam_reader::{End, Stated};
 use multibeam_results::RunJson;
 
+use crate::evidence::Collected;
 use crate::reading::Reported;
 
 /// A run.
@@ -31,6 +32,8 @@ pub struct Run {
 pub struct Target {
     /// What its report says.
     pub reported: Reported,
+    /// What its workers have seen of its clusters.
+    pub evidence: Collected,
     /// Whether its results prove conformance; `None` if they have nothing to do with it.
     pub certificate: Option<Certificate>,
     /// The version of Kubernetes that its suite belongs to, if that is known.

@@ -7,6 +7,7 @@
 //! text.
 
 pub mod causes;
+pub mod evidence;
 pub mod foreign;
 pub mod input;
 pub mod junit;

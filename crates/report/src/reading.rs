@@ -5,6 +5,7 @@ use std::io::Read;
 use multibeam_compare::input::Target;
 use multibeam_compare::message::{normalise, without_colours};
 use multibeam_compare::report::{add, conclude, name};
+use multibeam_evidence::message::fold;
 use multibeam_ginkgo::report::{
     Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
 };
@@ -73,7 +74,7 @@ pub struct Failure {
     pub name: String,
     /// Ginkgo's word for how it ended, such as `failed` or `timedout`.
     pub state: String,
-    /// The whole message. For a panic, this includes what it said.
+    /// The message, with only the state of the objects that it prints. For a panic, this includes what it said.
     pub message: String,
     /// The file and line where it failed; empty if they are not known.
     pub place: String,
@@ -209,6 +210,7 @@ fn message(report: &SpecReport) -> String {
     let parts = [&report.failure.message, &report.failure.forwarded_panic].into_iter();
     let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());
     let whole = parts.collect::<Vec<_>>().join("\n");
+    let whole = fold(&whole);
     let end = whole.floor_char_boundary(MOST_MESSAGE);
     let mut message = without_colours(&whole[..end]).into_owned();
     if end < whole.len() {

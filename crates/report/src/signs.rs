@@ -3,6 +3,9 @@
 
 use std::sync::LazyLock;
 
+use multibeam_evidence::cause::{REFUSED, TESTS_ADMISSION, WAITED};
+use multibeam_evidence::obstacle::MISSING_IMAGE;
+use multibeam_evidence::titles;
 use regex::Regex;
 
 use crate::log::Event;
@@ -26,6 +29,9 @@ pub struct Sign {
 /// A pattern that finds nothing.
 const NOWHERE: &str = r"[^\s\S]";
 
+const ETCD: &str = "etcd did not answer";
+const API_SERVER: &str = "The API server could not be reached";
+
 /// The signs, the most specific first.
 static SIGNS: [Sign; 13] = [
     Sign {
@@ -43,14 +49,14 @@ static SIGNS: [Sign; 13] = [
         unless: NOWHERE,
     },
     Sign {
-        title: "etcd did not answer",
+        title: ETCD,
         advice: "Look at etcd and at its disks at that time.",
         message: r"etcdserver: (?:request timed out|leader changed|no leader)",
         event: NOWHERE,
         unless: NOWHERE,
     },
     Sign {
-        title: "The API server could not be reached",
+        title: API_SERVER,
         advice: "Look at the API server and at its load balancer at that time.",
         message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
         event: NOWHERE,
@@ -58,15 +64,15 @@ static SIGNS: [Sign; 13] = [
         unless: r#"Error from server|Internal error occurred|error trying to reach service|missing response from|an error on the server|/proxy[^"]*": EOF"#,
     },
     Sign {
-        title: "A registry limits how many images can be pulled",
-        advice: "Use a mirror: `multibeam images mirror` fills one.",
+        title: titles::THROTTLED.0,
+        advice: titles::THROTTLED.1,
         message: r"toomanyrequests|Too Many Requests.*(?:image|manifest|registry)",
         event: r"toomanyrequests|pull.*429 Too Many Requests",
         unless: NOWHERE,
     },
     Sign {
-        title: "Images could not be pulled",
-        advice: "Look at the nodes' way to the registry. `multibeam images list` shows what the suite needs.",
+        title: titles::IMAGES.0,
+        advice: titles::IMAGES.1,
         message: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
         event: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
         unless: r"should not be able to pull",
@@ -80,96 +86,97 @@ static SIGNS: [Sign; 13] = [
         unless: r#""https://[^"]*/(?:apis?|version|openapi|v2)(?:[/?][^"]*)?": dial tcp: lookup"#,
     },
     Sign {
-        title: "Nodes had no space left",
-        advice: "Look at the disks of the nodes.",
+        title: titles::NO_SPACE.0,
+        advice: titles::NO_SPACE.1,
         message: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure",
         event: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure|low on resource: ephemeral-storage",
         unless: r"Eviction",
     },
     Sign {
-        title: "Pods could not be connected to the network",
-        advice: "Look at the CNI plugin on the node.",
+        title: titles::NETWORK.0,
+        advice: titles::NETWORK.1,
         message: r"failed to (?:setup|set up) network for sandbox|networkPlugin cni failed",
         event: r"FailedCreatePodSandBox: .*(?i:network|cni)",
         unless: NOWHERE,
     },
     Sign {
-        title: "Policies of the cluster refused objects of the suite",
-        advice: "The suite needs to create any object. Look at admission webhooks and quotas.",
-        message: r#"violates PodSecurity|admission webhook "[^"]+" denied the request|exceeded quota"#,
-        event: r#"violates PodSecurity|admission webhook "[^"]+" denied the request|exceeded quota"#,
-        unless: r"AdmissionWebhook|ResourceQuota|should surface a failure condition",
+        title: titles::POLICIES.0,
+        advice: titles::POLICIES.1,
+        message: REFUSED,
+        event: REFUSED,
+        unless: TESTS_ADMISSION,
     },
     Sign {
-        title: "Pods found no node",
-        advice: "Look at what the nodes have left, and at their taints.",
+        title: titles::NO_NODE.0,
+        advice: titles::NO_NODE.1,
         message: r"\b0/\d+ nodes are available|Insufficient (?:cpu|memory|pods)",
         event: r"FailedScheduling: .*(?:Insufficient (?:cpu|memory|pods|ephemeral-storage)|Too many pods|untolerated taint)",
         unless: r"\[sig-scheduling\]",
     },
     Sign {
-        title: "Nodes were not ready",
-        advice: "Look at the kubelets at that time.",
+        title: titles::NODES.0,
+        advice: titles::NODES.1,
         // Every pod tolerates these taints, so their names alone say nothing.
         message: r"NodeNotReady|taints?(?:\(s\))? \{node\.kubernetes\.io/(?:not-ready|unreachable)",
         event: r"NodeNotReady",
         unless: NOWHERE,
     },
     Sign {
-        title: "Volumes could not be mounted",
-        advice: "Look at the volumes that the events name, and at their driver.",
+        title: titles::VOLUMES.0,
+        advice: titles::VOLUMES.1,
         message: r"MountVolume\.\w+ failed|Unable to attach or mount volumes",
         event: r"^Failed(?:Mount|AttachVolume):",
         unless: r"[Ss]hould fail|non-existent",
     },
 ];
 
-/// Finds in a message that a spec has waited in vain. Events explain no other failures.
-const WAITED: &str = r"(?i)timed out|timeout|deadline|wait|gave up|pending|not (?:running|ready|available|started)|never became|failed to (?:start|run|become)";
-
-/// Finds the images that specs of Kubernetes use because they do not exist.
-const MISSING_IMAGE: &str = r"(?i)webserver:404|invalid\.(?:registry|com)|/invalid[-/]|non-?existent|some-image-that-doesnt-exist";
-
-/// The patterns, compiled.
-struct Compiled {
-    /// Each sign with its patterns for a message, an event, and an exception.
-    signs: Vec<(&'static Sign, [Regex; 3])>,
-    waited: Regex,
-    missing_image: Regex,
-}
-
-static COMPILED: LazyLock<Compiled> = LazyLock::new(|| {
+/// Each sign with its patterns for a message, an event, and an exception.
+static COMPILED: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::new(|| {
     let compile =
         |text| Regex::new(text).expect("the patterns are constants, and a test compiles them");
-    let signs = SIGNS.iter().map(|it| (it, [it.message, it.event, it.unless].map(compile)));
-    Compiled {
-        signs: signs.collect(),
-        waited: compile(WAITED),
-        missing_image: compile(MISSING_IMAGE),
-    }
+    SIGNS.iter().map(|it| (it, [it.message, it.event, it.unless].map(compile))).collect()
 });
+
+// === impl Sign ===
+
+impl Sign {
+    /// Whether the suite itself got no answer. Then it does not matter how its pods were.
+    #[must_use]
+    pub fn is_of_control_plane(&self) -> bool {
+        [ETCD, API_SERVER].contains(&self.title)
+    }
+}
 
 /// The sign in a failure. Its message says more than the events.
 #[must_use]
 pub fn sign(failure: &Failure) -> Option<&'static Sign> {
-    let Compiled { signs, waited, missing_image } = &*COMPILED;
-    let Failure { name, message, events, .. } = failure;
-    let applies = |unless: &Regex| !unless.is_match(message) && !unless.is_match(name);
-    let told =
-        signs.iter().find(|(_, [pattern, _, unless])| pattern.is_match(message) && applies(unless));
-    let seen = || {
-        let meant = Vec::from_iter(events.iter().filter(|it| missing_image.is_match(&it.message)));
-        let counts = |(at, event): &(usize, &Event)| {
-            !is_overcome(event, &events[at + 1..])
-                && meant.iter().all(|it| it.object != event.object)
-        };
-        let events = events.iter().enumerate().filter(counts);
-        let events = Vec::from_iter(events.map(|(_, it)| format!("{}: {}", it.reason, it.message)));
-        let is_seen = |pattern: &Regex| events.iter().any(|event| pattern.is_match(event));
-        signs.iter().find(|(_, [_, pattern, unless])| is_seen(pattern) && applies(unless))
+    in_message(failure).or_else(|| in_events(failure))
+}
+
+/// The sign in the message of a failure.
+#[must_use]
+pub fn in_message(failure: &Failure) -> Option<&'static Sign> {
+    first(failure, |[pattern, ..]| pattern.is_match(&failure.message))
+}
+
+/// Events only explain that a spec has waited in vain.
+fn in_events(failure: &Failure) -> Option<&'static Sign> {
+    let events =
+        Some(&failure.events).filter(|it| !it.is_empty() && WAITED.is_match(&failure.message))?;
+    let meant = Vec::from_iter(events.iter().filter(|it| MISSING_IMAGE.is_match(&it.message)));
+    let counts = |(at, event): &(usize, &Event)| {
+        !is_overcome(event, &events[at + 1..]) && meant.iter().all(|it| it.object != event.object)
     };
-    let explained = || (!events.is_empty() && waited.is_match(message)).then(seen).flatten();
-    told.or_else(explained).map(|(sign, _)| *sign)
+    let events = events.iter().enumerate().filter(counts);
+    let events = Vec::from_iter(events.map(|(_, it)| format!("{}: {}", it.reason, it.message)));
+    first(failure, |[_, pattern, _]| events.iter().any(|event| pattern.is_match(event)))
+}
+
+/// The first sign that is found, unless the failure is an exception to it.
+fn first(failure: &Failure, is_found: impl Fn(&[Regex; 3]) -> bool) -> Option<&'static Sign> {
+    let applies =
+        |unless: &Regex| !unless.is_match(&failure.message) && !unless.is_match(&failure.name);
+    COMPILED.iter().find(|(_, patterns)| is_found(patterns) && applies(&patterns[2])).map(|it| it.0)
 }
 
 /// Whether the pod of an event got past it later.

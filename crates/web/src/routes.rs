@@ -33,6 +33,8 @@ pub(super) fn router(site: Arc<Site>, access: Access) -> Router {
         ("/runs/{run}/report", get(report)),
         ("/runs/{run}/cancel", get(ask).post(cancel)),
         ("/runs/{run}/files/{target}/{name}", get(file)),
+        // The report of a run links to these as they lie in its directory.
+        ("/runs/{run}/{target}/{*path}", get(evidence)),
         ("/grid", get(grid::page)),
         ("/badge.svg", get(grid::badge)),
     ];
@@ -67,6 +69,13 @@ struct OfFile {
     name: String,
 }
 
+#[derive(serde::Deserialize)]
+struct OfEvidence {
+    run: String,
+    target: String,
+    path: String,
+}
+
 async fn runs(State(site): Shared, headers: HeaderMap) -> Answer {
     updates::answer(site, &headers, Subject::Runs).await
 }
@@ -91,6 +100,11 @@ async fn report(State(site): Shared, Path(of): Path<OfRun>) -> Answer {
 /// All files are sent as text, so that a browser never obeys what a suite has printed.
 async fn file(State(site): Shared, Path(of): Path<OfFile>) -> Answer {
     let body = site.source.file(&of.run, of.target, &of.name).await?;
+    Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
+}
+
+async fn evidence(State(site): Shared, Path(of): Path<OfEvidence>) -> Answer {
+    let body = site.source.evidence(&of.run, &of.target, &of.path).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 

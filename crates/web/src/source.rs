@@ -175,6 +175,28 @@ impl Source {
         }
     }
 
+    /// A file of evidence below the directory of a target, if the results are on this host.
+    pub(super) async fn evidence(
+        &self,
+        run: &str,
+        target: &str,
+        path: &str,
+    ) -> Result<Body, Error> {
+        let parts = || [run, target].into_iter().chain(path.split('/'));
+        let is_evidence =
+            path.split('/').take(2).any(|it| it == "evidence") && !target.starts_with('.');
+        let open = async {
+            let results = self.location.results().canonicalize().ok()?;
+            let file = parts().fold(results, |path, part| path.join(part));
+            // No link may lead out of the results.
+            let is_plain =
+                parts().all(is_plain_name) && file.canonicalize().ok()? == file && file.is_file();
+            tokio::fs::File::open((is_evidence && is_plain).then_some(file)?).await.ok()
+        };
+        let file = open.await.ok_or_else(|| Error::input("there is no page at this address"))?;
+        Ok(Body::from_stream(ReaderStream::new(file)))
+    }
+
     /// A file of a target.
     pub(super) async fn file(&self, run: &str, target: u32, name: &str) -> Result<Body, Error> {
         let unknown = || Error::input(format!("run {run} has no such file"));

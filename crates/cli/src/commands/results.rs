@@ -59,7 +59,8 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
     let place = RunAt::of(&location);
     let written = page::add(&directory, args.location.results(), place, &notices());
     let text = if args.json {
-        serde_json::to_string_pretty(&found).or_fail(Exit::ENVIRONMENT)? + "\n"
+        written.with_causes(&serde_json::to_string_pretty(&found).or_fail(Exit::ENVIRONMENT)?)
+            + "\n"
     } else {
         let found =
             RunResults { directory: directory.clone(), summary: found }.with_plugins().summary;

@@ -63,7 +63,7 @@ pub(crate) fn reported(
     let command =
         |words: &[&str], place| if is_merged { String::new() } else { command(words, place) };
     let rerun = ["run", "--rerun-failed", &found.run];
-    let mut reported = Reported::default();
+    let mut reported = Reported { causes: written.causes.clone(), ..Reported::default() };
     for (index, target) in found.targets.iter().enumerate() {
         for (spec, failure) in written.failures(index, target) {
             let reason = Reason {

@@ -3,15 +3,21 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::FailedProcess;
+use multibeam_model::spec_text::squeeze;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
+use multibeam_runner::page::KnownCause;
+use multibeam_text::list;
 
 use super::failures::{Failing, by_spec, cut_short};
 use crate::terminal::{Line, Role, count, without_colours};
 
 /// More failures than this are left to the reports.
 pub(super) const MOST_FAILURES: usize = 40;
+
+/// More causes than this are left to the page.
+pub(super) const MOST_CAUSES: usize = 10;
 
 /// How many failures are shown in full. Of the others there is only the beginning.
 const IN_FULL: usize = 10;
@@ -31,6 +37,8 @@ const MOST_COLUMNS: usize = 400;
 /// What is known of a run's failures besides its status.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reported {
+    /// The causes that are known.
+    pub(crate) causes: Vec<KnownCause>,
     /// By the index of the target and the text of the spec.
     pub(crate) reasons: BTreeMap<(usize, String), Reason>,
     /// The command that runs all failed specs again; empty if there is none.
@@ -61,6 +69,30 @@ impl Reported {
     }
 }
 
+/// The title of a cause with its nodes and its number of specs, and the lines below that.
+pub(super) fn describe(cause: &KnownCause) -> (String, Vec<String>) {
+    let nodes =
+        Vec::from_iter(cause.nodes.iter().filter(|node| !cause.title.contains(*node)).take(5));
+    let on = if nodes.is_empty() { String::new() } else { format!("on {}; ", list(&nodes)) };
+    let title = format!("{} ({on}{})", cause.title, count(cause.specs.len(), "spec"));
+    (title, cause.proof.iter().take(1).chain([&cause.advice]).cloned().collect())
+}
+
+/// The known causes, each with its proof and what to do.
+pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (title, more) in reported.causes.iter().take(MOST_CAUSES).map(describe) {
+        let mut line = Line::of(Role::Bad, "cause: ");
+        line.push(Role::Bold, &title);
+        lines.push(line);
+        lines.extend(
+            more.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MOST_COLUMNS)),
+        );
+        lines.push(Line::new());
+    }
+    lines
+}
+
 /// How many specs a cancel has interrupted, in one line.
 fn cancelled(status: &RunStatus, lines: &mut Vec<Line>) {
     let failures = status.targets.iter().flat_map(|target| &target.failures);
@@ -85,6 +117,11 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
         line.push(Role::Plain, one.spec);
         lines.push(line);
         where_it_fails(status, one, lines);
+        let causes = reported
+            .causes
+            .iter()
+            .filter(|it| it.specs.iter().any(|spec| squeeze(spec) == squeeze(one.spec)));
+        lines.extend(causes.map(|it| Line::of(Role::Accent, &format!("    cause: {}", it.title))));
         reason(one, reported, index < IN_FULL, lines);
         let again = reported.of(one).map_or("", |reason| &reason.again);
         if failing.len() <= EACH_AGAIN && !again.is_empty() {

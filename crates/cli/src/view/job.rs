@@ -15,7 +15,9 @@ use multibeam_runner::files::unwritten;
 use multibeam_runner::shards::Shard;
 use multibeam_text::{clean_lines, cut};
 
-use super::failed::{MESSAGE_LINES, MOST_FAILURES, Reported, excerpt, title};
+use super::failed::{
+    MESSAGE_LINES, MOST_CAUSES, MOST_FAILURES, Reported, describe, excerpt, title,
+};
 use super::failures::{Failing, by_spec};
 use super::summary::table;
 use crate::error::CliError;
@@ -44,6 +46,9 @@ impl JobView<'_> {
     /// The summary, in Markdown.
     pub(crate) fn summary(&self) -> String {
         let mut parts = vec![format!("## {}\n", self.headline())];
+        for (title, more) in self.causes() {
+            parts.push(format!("**Cause:** {}\n\n{}", code(&title), block("text", &more)));
+        }
         for (target, cause) in self.incomplete() {
             parts.push(format!("**Not everything ran in {}:** {}\n", code(&target), code(&cause)));
         }
@@ -87,7 +92,8 @@ impl JobView<'_> {
             .map(|(target, cause)| (format!("Not everything ran in {target}"), cause));
         let failing = by_spec(self.status);
         let failures = failing.iter().map(|one| (line(one.spec), self.reason(one)));
-        let mut errors = Vec::from_iter(incomplete.chain(failures).take(MOST_ANNOTATIONS));
+        let mut errors =
+            Vec::from_iter(self.causes().chain(incomplete).chain(failures).take(MOST_ANNOTATIONS));
         if errors.is_empty() && self.run.verdict != Some(Verdict::Passed) {
             errors.push((
                 self.headline(),
@@ -98,6 +104,13 @@ impl JobView<'_> {
             format!("::error title={}::{}\n", property(title), data(text))
         };
         errors.iter().map(error).collect()
+    }
+
+    /// The known causes, each with its proof and what to do.
+    fn causes(&self) -> impl Iterator<Item = (String, String)> {
+        self.reported.causes.iter().take(MOST_CAUSES).map(describe).map(|(title, more)| {
+            (line(&title), Vec::from_iter(more.iter().map(|text| line(text))).join("\n"))
+        })
     }
 
     fn headline(&self) -> String {

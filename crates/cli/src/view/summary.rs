@@ -9,7 +9,7 @@ use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_text as text;
 
-use super::failed::{Reported, failures};
+use super::failed::{Reported, failures, known_causes};
 use super::narrator::{since_resumed, verdict_role};
 use crate::terminal::{Line, Role, Style, between, clean, count, fit, fit_apart, short};
 
@@ -30,7 +30,8 @@ pub(crate) fn full_summary(
     results: Option<&str>,
     style: Style,
 ) -> String {
-    let mut lines = table(status);
+    let mut lines = known_causes(reported);
+    lines.extend(table(status));
     planned(status, &mut lines);
     causes(status, &mut lines);
     failures(status, reported, &mut lines);

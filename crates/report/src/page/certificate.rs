@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visible};
 
 use super::Links;
-use super::words::{count, list};
+use super::words::{count, list, prose};
 use crate::input::{Answer, Certificate, Problem, Run, Target};
 
 const NOT_YET: &str = "Not yet. The run has not ended.";
@@ -24,6 +24,39 @@ struct Proof<'a> {
     /// `None` while it has not ended and nothing has failed.
     answer: Option<Answer>,
     problems: Vec<&'a Problem>,
+}
+
+/// Whether the reader of the page wants to know first if the run can be certified.
+pub(super) fn is_wanted(run: &Run) -> bool {
+    let summary = &run.summary;
+    let is_other_mode = summary.mode.as_ref().is_some_and(|mode| mode.warning().is_some());
+    let is_unasked =
+        summary.not_certifiable.iter().any(|it| it.contains("does not ask for a certified run"));
+    let is_asked =
+        run.commands.is_some() && !is_other_mode && !is_unasked && summary.rerun_of.is_none();
+    is_asked || run.targets.iter().any(has_most_tests)
+}
+
+/// Whether more than half of the required tests ran, or if it is not known how many that is, any.
+fn has_most_tests(target: &Target) -> bool {
+    let specs = target.reported.outcomes.specs.iter();
+    let ran =
+        specs.filter(|(name, outcome)| name.contains(CONFORMANCE) && outcome.failed().is_some());
+    target.certificate.as_ref().is_some_and(|it| ran.count() * 2 > it.required)
+}
+
+/// The same for a run that was not made for a certificate.
+pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
+    if run.targets.iter().all(|target| target.certificate.is_none()) {
+        return section(run, links);
+    }
+    let problems = run.targets.iter().flat_map(|it| &it.certificate).flat_map(|it| &it.problems);
+    let has_failed = |it: &&Problem| it.findings.iter().any(|it| links.contains_key(it.as_str()));
+    html! {
+        p { "This run has only a part of the required tests. " code { "multibeam verify" } " lists what is missing." }
+        @for problem in problems.filter(has_failed) { (one(None, problem, false, links)) }
+        (others(run))
+    }
 }
 
 pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
@@ -174,7 +207,7 @@ fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_
         details open[is_first && problem.counts && number <= 10] {
             summary {
                 @if let Some(target) = target { (visible(target)) ": " }
-                (visible(&problem.title)) " (" (number) ")"
+                (prose(&problem.title)) " (" (number) ")"
                 @if !problem.counts { span.muted { " does not prevent a certificate" } }
             }
             ul.problems {
@@ -185,7 +218,7 @@ fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_
                     li { "and " (number - MOST_FINDINGS) " more; " code { "multibeam verify" } " lists all" }
                 }
             }
-            @if !problem.advice.is_empty() { p.muted { "What to do: " (visible(&problem.advice)) } }
+            @if !problem.advice.is_empty() { p.muted { "What to do: " (prose(&problem.advice)) } }
         }
     }
 }
@@ -194,7 +227,9 @@ fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_
 fn linked(finding: &str, links: &Links<'_>) -> Markup {
     match links.get(finding) {
         Some(link) => html! { a href=(link) { (visible(finding)) } },
-        None => html! { (visible(finding)) },
+        // The name of a test stays as it is.
+        None if finding.contains(CONFORMANCE) => html! { (visible(finding)) },
+        None => prose(finding),
     }
 }
 
@@ -205,11 +240,11 @@ fn others(run: &Run) -> Markup {
     html! {
         @if !reasons.is_empty() {
             p { "What prevents a certificate, according to the run:" }
-            ul.problems { @for reason in reasons { li { (visible(reason)) } } }
+            ul.problems { @for reason in reasons { li { (prose(reason)) } } }
         }
         @if !summary.notes.is_empty() {
             p { "What reviewers may ask about:" }
-            ul.problems { @for note in &summary.notes { li { (visible(note)) } } }
+            ul.problems { @for note in &summary.notes { li { (prose(note)) } } }
         }
     }
 }

@@ -1,16 +1,17 @@
 //! What failed, by cause.
 
 mod details;
+mod evidence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::input::Outcome;
 use multibeam_compare::message::cut;
 use multibeam_compare::{Comparison, FailingSpec, Group, compare};
-use multibeam_pages::{Markup, PreEscaped, State, badge, card, code, filter, html, visible};
+use multibeam_pages::{Markup, PreEscaped, State, badge, card, code, facts, filter, html, visible};
 
 use super::room::Room;
-use super::words::{clock, count, list};
+use super::words::{clock, count, list, prose};
 use super::{id, is_incomplete};
 use crate::causes::{Cause, Kind};
 use crate::input::Run;
@@ -19,6 +20,9 @@ use crate::timeline::sessions;
 
 /// So many causes have a card of their own. More of them are not a help.
 const MOST_CAUSES: usize = 100;
+
+/// So many known causes are named at the top of the page.
+const LISTED: usize = 10;
 
 /// How many tests are named that needed several attempts.
 const MOST_RETRIED: usize = 100;
@@ -76,6 +80,19 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
         (retried(run))
         @if !room.is_left() {
             p { "The page has no room for the details of all failures. They are in the e2e.log of each target." }
+        }
+    }
+}
+
+/// The known causes, each with a link to its failures. They come first among the causes.
+pub(super) fn known(causes: &[Cause<'_>]) -> Markup {
+    let known =
+        Vec::from_iter(causes.iter().take_while(|it| it.known.is_some()).take(LISTED).zip(1..));
+    html! {
+        @if !known.is_empty() {
+            ul.problems aria-label="Known causes" {
+                @for (cause, number) in known { li { a href={ "#cause-" (number) } { (visible(&heading(cause))) } } }
+            }
         }
     }
 }
@@ -171,9 +188,10 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
 /// The cause in a line.
 fn heading(cause: &Cause<'_>) -> String {
     let number = cause.members.len();
-    let what = match (cause.kind, cause.sign) {
+    let what = match (cause.kind, &cause.known) {
         (Kind::Cancelled, _) => "Interrupted by the cancel".to_owned(),
-        (_, Some(sign)) => sign.title.to_owned(),
+        (_, Some(known)) if known.proof.is_empty() => known.title.clone(),
+        (_, Some(known)) => return format!("{} ({})", known.title, count(number, "spec")),
         (kind, None) => {
             let first = first_line(&cause.first().message);
             match kind {
@@ -220,7 +238,13 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
         targets.iter().map(|index| run.summary.targets[*index].name.clone()).collect();
     let has_others = run.targets.len() > 1;
     html! {
-        @if let Some(sign) = cause.sign { p { (sign.advice) } }
+        @if let Some(known) = &cause.known {
+            (facts(&[
+                ("Proof", html! { @for line in &known.proof { div { (visible(line)) } } }),
+                ("Nodes", html! { (visible(&list(&Vec::from_iter(known.nodes.iter().take(20))))) }),
+                ("What to do", prose(&known.advice)),
+            ]))
+        }
         @if has_others { p.muted { "In " (visible(&list(&names))) } }
         @if let Some(message) = message.filter(|_| cause.kind != Kind::Cancelled) {
             (code("The message of one of them", message))

@@ -3,7 +3,7 @@
 use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
 
-use super::words::{clock, count};
+use super::words::{clock, count, prose};
 use crate::input::Run;
 
 /// So many lost attempts are listed for each target.
@@ -25,7 +25,7 @@ fn one(run: &Run, target: &TargetJson) -> Markup {
             p {
                 strong { (visible(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
-                @if let Some(cause) = &target.cause { "Why: " (visible(cause)) "." }
+                @if let Some(cause) = &target.cause { "Why: " (prose(cause)) "." }
             }
         }
         @if !target.lost_attempts.is_empty() { (lost(run, target)) }
@@ -33,7 +33,7 @@ fn one(run: &Run, target: &TargetJson) -> Markup {
             p {
                 strong { (visible(&target.name)) ": " }
                 "worker " (visible(&refused.worker)) " on " (visible(&refused.cluster)) " was refused: "
-                (visible(&refused.reason))
+                (prose(&refused.reason))
             }
         }
     }

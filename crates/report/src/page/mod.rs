@@ -16,10 +16,11 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::Verdict;
 use multibeam_pages::{Markup, Page, State, badge, html, visible};
 use multibeam_results::plugins::PluginJson;
+use multibeam_text::shorten;
 
 use crate::causes::{Cause, causes};
 use crate::input::Run;
-use words::{clock_with_date, count, span};
+use words::{clock_with_date, count, list, span};
 
 /// What only this page needs.
 const STYLE: &str = include_str!("style.css");
@@ -47,22 +48,44 @@ pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
         links.entry(member.name).or_insert_with(|| format!("#{}", id(number)));
     }
     let summary = &run.summary;
-    let name = if summary.name.is_empty() { &summary.run } else { &summary.name };
-    let (certificate, losses) = (certificate::section(run, &links), losses::section(run));
+    let (name, losses, none) = (&name(run), losses::section(run), html! {});
+    let (first, last) = match certificate::is_wanted(run) {
+        true => (certificate::section(run, &links), none),
+        false => (none, certificate::aside(run, &links)),
+    };
     let times = times::section(run, &links);
-    let others = certificate.0.len() + losses.0.len() + times.0.len();
+    let others = first.0.len() + last.0.len() + losses.0.len() + times.0.len();
     Page::new(&format!("{name}: {}", summary.run))
         .heading(name)
         .style(STYLE)
         .wide()
-        .introduction(introduction(run))
-        .section("certificate", "Can this be certified?", certificate)
+        .introduction(html! { (introduction(run)) (failures::known(&causes)) })
+        .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
         .section("losses", "Lost, cancelled, and left out", losses)
         .section("times", "What ran when", times)
         .section("targets", "Targets", targets::section(run))
         .section("plugins", "Plugins", plugins::section(run, plugins))
+        .section("certificate", "Certificate", last)
         .render()
+}
+
+/// The name of a run. If nobody has given it one: what ran, and where.
+fn name(run: &Run) -> String {
+    let summary = &run.summary;
+    if !["", "run"].contains(&summary.name.as_str()) {
+        return summary.name.clone();
+    }
+    let suite = run.targets.iter().find_map(|it| it.reported.suite.as_ref());
+    let suite = suite.map(|it| it.suite_description.as_str()).filter(|it| !it.is_empty());
+    let targets = match &summary.targets[..] {
+        [one] => list(&one.clusters),
+        all => count(all.len(), "target"),
+    };
+    match (suite, &run.commands) {
+        (Some(suite), Some(_)) => format!("{} on {targets}", shorten(suite, 100)),
+        _ => summary.run.clone(),
+    }
 }
 
 /// The id of a failure, by its number in the order of the page.
@@ -100,7 +123,13 @@ fn introduction(run: &Run) -> Markup {
             (visible(&by))
         }
         @for resumed in &summary.resumed { p { "Resumed " (clock_with_date(resumed)) "." } }
-        @if let Some(by) = &summary.cancelled_by { p { "Cancelled by " (visible(by)) "." } }
+        // Nobody is named if the program that cancels does not know its user.
+        @match summary.cancelled_by.as_deref() {
+            Some("" | "somebody") => p { "Cancelled." },
+            Some("somebody in a browser") => p { "Cancelled in a browser." },
+            Some(by) => p { "Cancelled by " (visible(by)) "." },
+            None => {},
+        }
         @if let Some(other) = &summary.rerun_of { p { "Repeats the failures of run " (visible(other)) "." } }
     }
 }

@@ -3,9 +3,19 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::report::GoTime;
-use multibeam_pages::short;
+use multibeam_pages::{Markup, html, short, visible};
 
 pub(super) use multibeam_text::{count, list};
+
+/// A sentence of this program, with what it has between backticks as code.
+pub(super) fn prose(text: &str) -> Markup {
+    let is_paired = text.matches('`').count().is_multiple_of(2);
+    html! {
+        @for (part, at) in text.split(|it| it == '`' && is_paired).zip(0..) {
+            @if at % 2 == 1 { code { (visible(part)) } } @else { (visible(part)) }
+        }
+    }
+}
 
 /// `21:03:12`, in UTC. The page says so once.
 pub(super) fn clock(nanos: i64) -> String {

@@ -1,19 +1,21 @@
 //! The page of a run: collecting what it shows, and writing it.
 
 mod certificate;
+mod evidence;
 mod others;
 mod own;
 mod written;
 
 use std::path::{Path, PathBuf};
 
+use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::own::is_foreign;
 use multibeam_report::page::page;
-use multibeam_results::layout::PAGE;
-pub use written::Written;
+use multibeam_results::layout::{PAGE, RUN_JSON};
+pub use written::{KnownCause, Written};
 
-use crate::error::Error;
-use crate::files::write_file;
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{read, write_file};
 use crate::notice::Notices;
 use crate::runs::paste::RunAt;
 use crate::runs::read::RunResults;
@@ -53,13 +55,28 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
         write_file(&path, own::page(&input, directory).as_bytes()).map(|()| input)
     });
     match input {
-        Ok(input) => Written::of(input, path),
+        Ok(input) => {
+            let written = Written::of(input, path);
+            if let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
+                tracing::warn!(%error, "the summary of the run lacks its causes");
+            }
+            written
+        }
         Err(error) => {
             let _ = notices.announce(error);
             notices.note("the run has no page (hint: `multibeam report` writes it)");
             Written::read(&found.with_plugins(), None)
         }
     }
+}
+
+/// Only the files of a run show its causes, so the aggregator cannot put them into the summary itself.
+fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
+    if written.causes.is_empty() {
+        return Ok(());
+    }
+    let text = read(summary, SUMMARY as usize).or_fail(ErrorKind::Environment)?;
+    write_file(summary, written.with_causes(&String::from_utf8_lossy(&text)).as_bytes())
 }
 
 /// What another program has written at the end of a run.

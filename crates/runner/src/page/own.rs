@@ -3,6 +3,7 @@
 use std::io::BufReader;
 use std::path::Path;
 
+use multibeam_evidence::record::FOLDER;
 use multibeam_images::release_of;
 use multibeam_reader::comparable;
 use multibeam_reader::plugins::{of_target, records};
@@ -14,6 +15,7 @@ use multibeam_results::TargetJson;
 use multibeam_results::layout::REPORT;
 
 use super::certificate::certificate;
+use super::evidence::collected;
 use crate::error::{Error, ErrorKind};
 use crate::runs::paste::{RunAt, command};
 use crate::runs::read::RunResults;
@@ -27,7 +29,12 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
     let (found, mut targets) = (found.with_plugins(), Vec::new());
     for target in &found.summary.targets {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
+        // The files of a run under way are fetched to another directory than the one that its workers fill.
+        let places = [found.directory.clone(), results.join(&found.summary.run)]
+            .map(|it| it.join(&target.dir));
+        let place = places.iter().find(|it| it.join(FOLDER).is_dir()).unwrap_or(&places[0]);
         targets.push(Target {
+            evidence: collected(place),
             reported: reported(&found, target)?,
             certificate: certificate(&found.directory.join(&target.dir))?,
             tag: version.as_deref().and_then(release_of),

@@ -4,11 +4,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use multibeam_model::spec_text::squeeze;
+use multibeam_reader::limits::SUMMARY;
+use multibeam_report::causes::{Known, causes};
 use multibeam_report::input::Run;
 use multibeam_report::reading::Failure;
 use multibeam_results::TargetJson;
+use multibeam_results::layout::RUN_JSON;
+use serde::{Deserialize, Serialize};
 
 use super::own::reported;
+use crate::files::read;
 use crate::runs::read::RunResults;
 
 /// The page of a run, and the failures in its reports.
@@ -16,8 +21,31 @@ use crate::runs::read::RunResults;
 pub struct Written {
     /// The page, if there is one.
     pub page: Option<PathBuf>,
+    /// The causes that are known, the most frequent first.
+    pub causes: Vec<KnownCause>,
     /// By target.
     failures: Vec<Vec<Failure>>,
+}
+
+/// A known cause of failures, as in `run.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownCause {
+    /// What is wrong.
+    pub title: String,
+    /// What the cluster has shown of it; empty if only the text of the failures shows it.
+    pub proof: Vec<String>,
+    /// The nodes where it was seen.
+    pub nodes: Vec<String>,
+    /// What to do.
+    pub advice: String,
+    /// What failed of it.
+    pub specs: Vec<String>,
+}
+
+/// The part of `run.json` that has the causes.
+#[derive(Default, Serialize, Deserialize)]
+struct Causes {
+    causes: Vec<KnownCause>,
 }
 
 // === impl Written ===
@@ -25,8 +53,14 @@ pub struct Written {
 impl Written {
     /// Takes the failures from what has been read for the page.
     pub(super) fn of(run: Run, page: PathBuf) -> Self {
+        let known = causes(&run).into_iter().filter_map(|cause| {
+            let Known { title, advice, proof, nodes } = cause.known?;
+            let specs = cause.members.iter().map(|it| it.name.to_owned()).collect();
+            Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
+        });
+        let causes = known.collect();
         let failures = run.targets.into_iter().map(|target| target.reported.failures);
-        Self { page: Some(page), failures: failures.collect() }
+        Self { page: Some(page), causes, failures: failures.collect() }
     }
 
     /// Reads the reports of the targets that have failures. A summary does not fail if one cannot be read.
@@ -35,7 +69,21 @@ impl Written {
             let read = (!target.failures.is_empty()).then(|| reported(found, target));
             read.and_then(Result::ok).unwrap_or_default().failures
         });
-        Self { page, failures: failures.collect() }
+        let summary = read(&found.directory.join(RUN_JSON), SUMMARY as usize).unwrap_or_default();
+        let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
+        Self { page, causes, failures: failures.collect() }
+    }
+
+    /// The text of a `run.json` with the causes as its first key. All else stays as it is.
+    #[must_use]
+    pub fn with_causes(&self, summary: &str) -> String {
+        let has_them = self.causes.is_empty() || serde_json::from_str::<Causes>(summary).is_ok();
+        let own = serde_json::to_string_pretty(&Causes { causes: self.causes.clone() })
+            .unwrap_or_default();
+        match own.strip_suffix("\n}").zip(summary.strip_prefix('{')) {
+            Some((causes, rest)) if !has_them => format!("{causes},{rest}"),
+            _ => summary.to_owned(),
+        }
     }
 
     /// The failures of the target with this index, each with the text of its spec in run.json.
@@ -59,6 +107,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn causes_lead_a_summary_and_are_added_once() {
+        let summary = "{\n  \"format\": 1\n}\n";
+        assert_eq!(Written::default().with_causes(summary), summary);
+        let written = Written { causes: vec![KnownCause::default()], ..Written::default() };
+        let once = written.with_causes(summary);
+        assert!(
+            once.starts_with("{\n  \"causes\": [") && once.ends_with("],\n  \"format\": 1\n}\n"),
+            "{once}"
+        );
+        assert_eq!(written.with_causes(&once), once);
+    }
+
+    #[test]
     fn failures_are_found_whatever_white_space_their_names_have() {
         let target: TargetJson = serde_json::from_value(json!({
             "name": "t", "dir": "t", "labels": {}, "clusters": ["c"], "sessions": [], "lostAttempts": [],
@@ -68,7 +129,7 @@ mod tests {
         assert!(Written::default().failures(0, &target).is_empty(), "there is no report");
         let failure = |name: &str| Failure { name: name.to_owned(), ..Failure::default() };
         let failures = vec![vec![failure("[BeforeSuite] a b"), failure("a b")]];
-        let written = Written { page: None, failures };
+        let written = Written { failures, ..Written::default() };
         assert_eq!(written.failures(0, &target), [("a  b", &failure("a b"))]);
     }
 }

@@ -11,6 +11,7 @@ mod cover;
 mod credentials;
 mod end_reports;
 mod ended;
+mod evidence;
 mod executions;
 mod files;
 mod gauge;
@@ -29,7 +30,7 @@ mod ship;
 mod start;
 mod starts;
 mod target;
-pub mod tell;
+mod tell;
 mod uploads;
 
 use std::fs::File;
@@ -74,6 +75,7 @@ pub struct HostLimits {
     memory: MemoryWatch,
     ahead: ahead::Turn,
     host: Arc<Host>,
+    watchers: evidence::Watchers,
 }
 
 /// The configuration of a worker.
@@ -142,6 +144,7 @@ impl HostLimits {
             host: Arc::new(Host::new(memory.clone())),
             memory,
             ahead: ahead::Turn::default(),
+            watchers: evidence::Watchers::default(),
         }
     }
 }

@@ -105,7 +105,6 @@ impl Probes {
     }
 
     /// Probes again, unless the last probe has only just begun, or serial specs have.
-    #[expect(dead_code, reason = "for when failures pile up")]
     pub(super) fn again(&mut self) {
         let Some(job) = self.job.clone() else { return };
         let is_left = job.target.probed.borrow().len() < MOST_PROBES;

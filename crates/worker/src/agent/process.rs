@@ -1,6 +1,7 @@
 //! The shell around one suite process: its server, its guard, and the tasks that send its reports to the
 //! ledger. The [`Driver`] decides how its requests are answered.
 
+mod observe;
 mod stop;
 
 use std::collections::BTreeMap;
@@ -11,7 +12,6 @@ use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_kubernetes::SuiteMark;
-use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StartProcess, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
@@ -21,6 +21,7 @@ use tracing::Instrument as _;
 
 use super::cluster::ClusterLink;
 use super::end_reports::EndReports;
+use super::evidence::Observer;
 use super::executions::Executions;
 use super::files::Uploader;
 use super::probe::Probes;
@@ -72,6 +73,7 @@ pub(super) struct Context {
     pub(super) cluster: Option<Arc<ClusterLink>>,
     /// The mark that it puts on everything that it creates in the cluster.
     pub(super) mark: Option<SuiteMark>,
+    pub(super) observer: Option<Observer>,
     /// See [`crate::suite::process::Launch::alive`].
     pub(super) alive: Option<Arc<File>>,
     pub(super) news: mpsc::Sender<WorkerMessage>,
@@ -196,7 +198,8 @@ impl Shell {
                 // Requests come before the end, because the last requests of a process still count.
                 biased;
                 Some(incoming) = started.requests.recv() => {
-                    if matches!(incoming.request, Request::DidRun(_)) {
+                    if let Request::DidRun(report) = &incoming.request {
+                        self.observe(report);
                         self.interrupt_if_due().await;
                     }
                     if self.waits_for_probe(&incoming.request) {
@@ -261,25 +264,13 @@ impl Shell {
                     self.tell_loss(&loss).await;
                     self.end_probes(inbox).await;
                     self.collect_files().await;
+                    self.end_observer().await;
                     let ended = self.ended(exit, &started.handle);
                     return self.end(driver, ended, inbox).await;
                 }
             };
             driver.handle(input, &mut out);
             self.perform(&mut out).await;
-        }
-    }
-
-    /// Reports lost output of the process, unless that was already reported.
-    async fn tell_loss(&mut self, loss: &watch::Receiver<Option<Loss>>) {
-        let loss = loss.borrow().clone();
-        if loss == self.loss_told {
-            return;
-        }
-        self.loss_told = loss.clone();
-        if let Some(Loss { bytes, error }) = loss {
-            let cut = OutputCut { bytes, error: error.unwrap_or_default() };
-            tell(&self.context, ProcessNews::OutputCut(cut)).await;
         }
     }
 
@@ -388,6 +379,7 @@ impl Shell {
                 }
                 Output::News(news) => {
                     self.executions.on_news(&news);
+                    self.context.observer.iter().for_each(|it| it.on_news(&news));
                     tell(&self.context, news).await;
                 }
             }

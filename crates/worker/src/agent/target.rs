@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
+use multibeam_model::GroupId;
 use multibeam_model::run::{Limits, SuiteSpec};
 use multibeam_model::secrets::Redactor;
 
@@ -48,6 +49,14 @@ pub(super) struct Target {
     pub(super) last_probe: std::sync::Mutex<Option<tokio::time::Instant>>,
     /// What those probes have found, the oldest first.
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
+}
+
+impl Target {
+    /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.
+    pub(super) fn first_spec(&self, group: GroupId) -> &str {
+        let specs = self.map.parallel.iter().chain(&self.map.serial).nth(group.0 as usize);
+        specs.into_iter().flatten().find(|it| it.selected).map_or("", |it| &it.key.text)
+    }
 }
 
 /// What each group is expected to report.

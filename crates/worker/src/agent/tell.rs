@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Sends the remarks about one target.
 #[derive(Clone, Debug)]
-pub struct Teller {
+pub(super) struct Teller {
     client: CoordinatorClient<Endpoints>,
     run: RunId,
     target: TargetId,
@@ -22,18 +22,17 @@ pub struct Teller {
 
 impl Teller {
     /// For a target that this worker serves.
-    #[must_use]
-    pub fn new(client: CoordinatorClient<Endpoints>, run: RunId, target: TargetId) -> Self {
+    pub(super) fn new(client: CoordinatorClient<Endpoints>, run: RunId, target: TargetId) -> Self {
         Self { client, run, target }
     }
 
     /// Shows a warning, unless the run has it already.
-    pub async fn warn(&self, message: String) {
+    pub(super) async fn warn(&self, message: String) {
         self.tell(&Remark::Warning { message }).await;
     }
 
     /// Sends a remark. A run can do without it, and older coordinators know none, so a failure is only logged.
-    pub async fn tell(&self, remark: &Remark) {
+    pub(super) async fn tell(&self, remark: &Remark) {
         let request = TellRequest {
             run: self.run.0.clone(),
             target: self.target.0,

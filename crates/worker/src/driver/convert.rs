@@ -36,7 +36,8 @@ pub(super) fn first_lines(message: &str) -> String {
     // Gomega writes an expectation in four, and the suite's own words before it.
     const LINES: usize = 12;
     const BYTES: usize = 600;
-    let text = message.trim().lines().take(LINES).collect::<Vec<_>>().join("\n");
+    let text = multibeam_evidence::message::fold(message);
+    let text = text.trim().lines().take(LINES).collect::<Vec<_>>().join("\n");
     match text.char_indices().find(|(at, _)| *at >= BYTES) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use multibeam_model::secrets::Redactor;
 
 /// The same JSON without secrets in its strings. Everything else stays byte for byte.
-pub(super) fn redact_json(json: Bytes, redactor: &Redactor) -> Bytes {
+pub(crate) fn redact_json(json: Bytes, redactor: &Redactor) -> Bytes {
     if redactor.secrets().is_empty() {
         return json;
     }

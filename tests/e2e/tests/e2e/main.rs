@@ -14,6 +14,7 @@ mod concurrency;
 mod coverage;
 mod deploy;
 mod ended_runs;
+mod evidence;
 mod faults;
 mod flags;
 mod ginkgo_features;

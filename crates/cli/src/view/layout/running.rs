@@ -61,7 +61,13 @@ pub(super) fn list(
         title.push(Role::Warn, &format!("; {held_up}"));
     }
     let mut lines = vec![title];
-    let rows = room - 1;
+    // Notes get up to half of the rows, and the specs that have one come first.
+    let mut specs = specs.to_vec();
+    specs.sort_by_key(|(_, spec)| status.note_of(spec.process).is_empty());
+    let notes =
+        specs.iter().map(|(_, spec)| status.note_of(spec.process)).filter(|it| !it.is_empty());
+    let notes: Vec<&str> = notes.take((room - 1) / 2).collect();
+    let rows = room - 1 - notes.len();
     let shown = match rows {
         rows if specs.len() <= rows => specs.len(),
         // The title says how many there are.
@@ -78,6 +84,7 @@ pub(super) fn list(
     let before = AGE + 4 + if clusters > 0 { clusters + 2 } else { 0 };
     let names = specs[..shown].iter().map(|(_, spec)| clean(&spec.spec));
     let names = fit_apart(&names.collect::<Vec<_>>(), width.saturating_sub(before));
+    let mut notes = notes.into_iter();
     for ((cluster, spec), name) in specs[..shown].iter().zip(&names) {
         let age = short(between(spec.since, now));
         let mut line = Line::of(Role::Plain, &format!("  {age:>AGE$}  "));
@@ -87,6 +94,9 @@ pub(super) fn list(
         }
         line.push(Role::Plain, name);
         lines.push(line);
+        lines.extend(
+            notes.next().map(|note| Line::of(Role::Warn, &format!("{:before$}{note}", ""))),
+        );
     }
     if shown < specs.len() && shown < rows {
         lines.push(and_more("          ", specs.len() - shown, "spec"));

@@ -203,7 +203,11 @@ impl Shown<'_> {
         let rows = html! {
             @for (cluster, spec) in specs.iter().take(MOST_ROWS) {
                 tr {
-                    th scope="row" { (visible(&fit(&spec.spec, NAME_WIDTH))) }
+                    th scope="row" {
+                        (visible(&fit(&spec.spec, NAME_WIDTH)))
+                        @let note = self.status.note_of(spec.process);
+                        @if !note.is_empty() { div.muted { "Waiting: " (visible(note)) } }
+                    }
                     td.number { (short(between(spec.since, self.now))) }
                     td.whole { (visible(&cluster_name(self.status, *cluster))) }
                 }

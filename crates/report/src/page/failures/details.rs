@@ -7,6 +7,7 @@ use multibeam_pages::{Markup, State, badge, code, facts, html, visible};
 use multibeam_text::shell::with_value;
 use multibeam_text::size;
 
+use super::evidence;
 use crate::causes::Member;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
@@ -108,6 +109,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
     html! {
         (about)
         @if !is_told && !message.is_empty() { (code("Message", &message)) }
+        @if let Some(found) = target.evidence.of(failure) { (evidence::summary(found, directory, share)) }
         (steps(failure, share))
         (events(&failure.events, failure.more_events, share))
         @if !log.is_empty() { (code("Log", &shown(&log, directory))) }

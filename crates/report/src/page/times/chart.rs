@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_evidence::record::IncidentKind;
+use multibeam_model::Timestamp;
 use multibeam_model::timeline::{Trouble, TroubleKind};
 use multibeam_pages::{Bar, Kind, Lane, Mark, Markup, Row, State, Timeline, html, visible};
 use multibeam_results::run_json::{LostAttemptJson, timestamp};
@@ -13,6 +15,9 @@ use crate::input::Run;
 use crate::page::Links;
 use crate::page::words::{clock, count, span, time};
 use crate::reading::{How, Ran};
+
+/// So many incidents of nodes and system pods are shown.
+const MOST_INCIDENTS: usize = 200;
 
 /// The chart of the sessions between two long pauses.
 pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'_>) -> Markup {
@@ -28,12 +33,13 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
     let margin = (to - from).max(0) / 2;
     let start = planned().map(|(from, _)| *from).fold(from, i64::min).max(from - margin);
     let end = planned_end.unwrap_or(to).clamp(to, to.saturating_add(margin));
+    let setbacks = setbacks(run);
     let names: Vec<String> = clusters.iter().map(|own| name(own[0])).collect();
     let lanes = clusters.iter().zip(&names).zip(&plans).map(|((own, name), plan)| Lane {
         name,
         note: note(own),
         rows: rows(run, own, plan.clone(), start, links),
-        marks: own.iter().flat_map(|one| marks(run, part, one, start)).collect(),
+        marks: own.iter().flat_map(|one| marks(&setbacks, part, one, start)).collect(),
     });
     let id = format!("timeline-{number}");
     let timeline = Timeline {
@@ -55,19 +61,52 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
     }
 }
 
-/// The troubles that no chart shows, because nothing ran at their time or on their cluster.
+/// Something that went wrong on a cluster.
+struct Setback<'a> {
+    cluster: &'a str,
+    from: i64,
+    /// When it was seen to end.
+    to: Option<i64>,
+    /// Until when it is shown; `None` if it takes no time.
+    end: Option<i64>,
+    words: String,
+}
+
+/// What the coordinator and the workers have seen.
+fn setbacks(run: &Run) -> Vec<Setback<'_>> {
+    // If nobody saw an end, it is shown until the run was resumed, or for ever.
+    let new = |cluster, from: Timestamp, to: Option<Timestamp>, lasts: bool, words| {
+        let resumed = || run.summary.resumed.iter().map(timestamp).find(|at| *at > from);
+        let end = lasts.then(|| to.or_else(resumed).map_or(i64::MAX, |to| to.0));
+        Setback { cluster, from: from.0, to: to.filter(|_| lasts).map(|to| to.0), end, words }
+    };
+    let troubles = run.timeline.troubles.iter();
+    let troubles = troubles
+        .map(|it| new(&*it.cluster, it.from, it.to, it.kind == TroubleKind::Outage, words(it)));
+    // Targets that share a cluster have the same incidents.
+    let mut seen = BTreeSet::new();
+    let incidents = run.targets.iter().flat_map(|target| target.evidence.incidents());
+    let incidents = incidents
+        .filter(|(cluster, it)| seen.insert((*cluster, it.from, &it.pod)))
+        .take(MOST_INCIDENTS);
+    let incidents = incidents.map(|(cluster, it)| {
+        new(cluster, it.from, it.to, it.kind != IncidentKind::Restart, it.text())
+    });
+    troubles.chain(incidents).collect()
+}
+
+/// The setbacks that no chart shows, because nothing ran at their time or on their cluster.
 pub(super) fn unplaced(run: &Run, parts: &[Vec<&One<'_>>]) -> Markup {
-    let is_placed =
-        |trouble: &Trouble| parts.iter().any(|part| place(run, part, trouble).is_some());
-    let rest: Vec<&Trouble> = run.timeline.troubles.iter().filter(|it| !is_placed(it)).collect();
+    let mut rest = setbacks(run);
+    rest.retain(|it| parts.iter().all(|part| place(part, it).is_none()));
     html! {
         @if !rest.is_empty() {
             ul.problems {
-                @for trouble in rest {
+                @for it in rest {
                     li {
-                        (visible(&trouble.cluster)) ", " (clock(trouble.from.0))
-                        @if let Some(to) = trouble.to { " to " (clock(to.0)) }
-                        " UTC: " (visible(&words(trouble)))
+                        (visible(it.cluster)) ", " (clock(it.from))
+                        @if let Some(to) = it.to { " to " (clock(to)) }
+                        " UTC: " (visible(&it.words))
                     }
                 }
             }
@@ -81,33 +120,30 @@ fn times(part: &[&One<'_>]) -> (i64, i64) {
     (from, part.iter().map(|one| one.session.to).max().unwrap_or_default())
 }
 
-/// The session that shows a trouble: the nearest one on its cluster.
-fn place<'s, 'a>(run: &Run, part: &[&'s One<'a>], trouble: &Trouble) -> Option<&'s One<'a>> {
-    let ((from, to), at) = (times(part), trouble.from.0);
-    if at > to || end_of(run, trouble).unwrap_or(at) < from {
+/// The session that shows a setback: the nearest one on its cluster.
+fn place<'s, 'a>(part: &[&'s One<'a>], setback: &Setback<'_>) -> Option<&'s One<'a>> {
+    let ((from, to), at) = (times(part), setback.from);
+    if at > to || setback.end.unwrap_or(at) < from {
         return None;
     }
-    let own = part.iter().copied().filter(|one| one.session.cluster == trouble.cluster);
+    let own = part.iter().copied().filter(|one| one.session.cluster == setback.cluster);
     own.min_by_key(|one| one.session.from.saturating_sub(at).max(at.saturating_sub(one.session.to)))
 }
 
-/// The end of an outage. If nobody saw it, the outage is shown until the run was resumed, or for ever.
-fn end_of(run: &Run, trouble: &Trouble) -> Option<i64> {
-    let resumed = || run.summary.resumed.iter().map(timestamp).find(|at| *at > trouble.from);
-    (trouble.kind == TroubleKind::Outage)
-        .then(|| trouble.to.or_else(resumed).map_or(i64::MAX, |to| to.0))
-}
-
-fn marks<'a>(run: &Run, part: &[&One<'a>], one: &One<'a>, start: i64) -> Vec<Mark<'static>> {
-    let is_here =
-        |trouble: &&Trouble| place(run, part, trouble).is_some_and(|it| std::ptr::eq(it, one));
-    let mark = |trouble: &Trouble| Mark {
-        from: time(trouble.from.0.saturating_sub(start)),
-        to: end_of(run, trouble).map(|to| time(to.min(times(part).1) - start)),
+fn marks<'a>(
+    all: &[Setback<'_>],
+    part: &[&One<'a>],
+    one: &One<'a>,
+    start: i64,
+) -> Vec<Mark<'static>> {
+    let is_here = |it: &&Setback<'_>| place(part, it).is_some_and(|it| std::ptr::eq(it, one));
+    let mark = |it: &Setback<'_>| Mark {
+        from: time(it.from.saturating_sub(start)),
+        to: it.end.map(|to| time(to.min(times(part).1) - start)),
         state: State::Lost,
-        text: Cow::Owned(words(trouble)),
+        text: Cow::Owned(it.words.clone()),
     };
-    run.timeline.troubles.iter().filter(is_here).map(mark).collect()
+    all.iter().filter(is_here).map(mark).collect()
 }
 
 fn words(trouble: &Trouble) -> String {

@@ -11,6 +11,7 @@ use tracing::{Instrument as _, Span, info_span};
 
 use super::Runs;
 use crate::agent::AgentConfig;
+use crate::agent::evidence::Observer;
 use crate::agent::holds::mark_of;
 use crate::agent::probe::{Job, Probes};
 use crate::agent::process::{self, Context};
@@ -71,6 +72,7 @@ impl Runs {
             news: shared.news.clone(),
             alive: shared.config.alive.clone(),
             mark: mark_of(&run, process),
+            observer: Observer::start(&shared, &run, process, (start.target, &target)),
             run: run.clone(),
             process,
             target,

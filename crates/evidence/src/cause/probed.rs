@@ -1,0 +1,173 @@
+//! Which fault of a probe a failure comes from.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use multibeam_model::Timestamp;
+use multibeam_probe::{Fault, Kind, Probed};
+use regex::Regex;
+
+use super::{Failed, Proven, clock};
+use crate::record::{Evidence, ObstacleKind, Spec};
+use crate::{SECOND, pattern};
+
+/// A probe that ends later than this after a failure says nothing about it.
+const SOON: i64 = 240 * SECOND;
+
+/// So many bytes of a log before a failure show what the spec was trying.
+const LAST: usize = 3 << 10;
+
+/// What specs say when they run into a fault, and the faults that they say it of. The most specific comes first.
+static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
+    use Kind::*;
+    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol";
+    let proxy = r"unable to handle the request|error trying to reach service|failed calling webhook|conversion webhook for|webhook configuration to be ready|waiting for apiservice";
+    let lookup = r"getaddrinfo|bad address|[Cc]ould not resolve host|no servers could be reached|name resolution|lookup \S+(?: on \S+)?: |Lookups using \S+ failed";
+    let connect = r"service is not reachable|nc: connect|[Cc]onnection (?:timed out|refused)|Failed to connect|[Nn]o route to host|[Nn]etwork is unreachable|exit code (?:7|28)\b|connections failed|id not get expected responses|dial tcp";
+    [
+        (pattern(kubelet), &[KubeletAccess, Exec, Logs, Kubelet]),
+        (pattern(proxy), &[ApiServerToPod]),
+        (pattern(lookup), &[Dns, DnsResolver, DnsTcp, DnsDomain]),
+        (pattern(connect), &[SameNode, AcrossNodes, Udp, Services, NodePorts]),
+    ]
+});
+
+/// Who has refused an object.
+static REFUSER: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r#"webhook "[^"]+"|PodSecurity|quota: [\w.-]+|AdmissionPolicy '[^']+'"#)
+});
+
+/// Whether a message says that something could not be reached.
+pub(super) fn is_about_network(message: &str) -> bool {
+    SYMPTOMS.iter().any(|(pattern, _)| pattern.is_match(message))
+}
+
+pub(super) fn cause(
+    failed: Failed<'_>,
+    has_waited: bool,
+    spec: &Spec,
+    cluster: &Evidence,
+) -> Option<Proven> {
+    // The log only counts if the message says no more than that something did not happen.
+    let last = &failed.log[failed.log.ceil_char_boundary(failed.log.len().saturating_sub(LAST))..];
+    let has_given_up = has_waited || is_about_network(failed.message);
+    let shows = |pattern: &Regex| {
+        pattern.is_match(failed.message) || has_given_up && pattern.is_match(last)
+    };
+    let symptom = SYMPTOMS.iter().find(|(pattern, _)| shows(pattern)).map_or(&[][..], |it| it.1);
+    let fits = |fault: &Fault| {
+        let is_seen = |kind: &Kind| symptom.contains(kind) && is_needed(*kind, spec);
+        let is_there = fault.nodes.is_empty()
+            || fault.kind == Kind::NodePorts
+            || spec.pods.iter().any(|pod| fault.nodes.contains(&pod.node));
+        match () {
+            () if fault.is_minor || !is_there => None,
+            () if is_seen(&fault.kind) || is_felt(fault, failed.message, has_waited, spec) => {
+                Some(2)
+            }
+            () if fault.follow_kinds.iter().any(is_seen) => Some(1),
+            () => (has_given_up && fault.breaks(&spec.name) == Some(true) && have_started(spec))
+                .then_some(0),
+        }
+    };
+    let faults = around(&cluster.probes, spec.from, failed.at);
+    let rated = faults.filter_map(|(at, fault)| Some((fits(fault)?, at, fault)));
+    let (_, at, fault) = rated.min_by_key(|(fit, _, fault)| (Reverse(*fit), fault.kind))?;
+    let follows = match fault.follows.is_empty() {
+        true => String::new(),
+        false => format!(". Therefore also broken: {}", fault.follows.join("; ")),
+    };
+    Some(Proven {
+        key: format!("{} {:?}", cluster.cluster, fault.kind),
+        title: capital(&fault.what),
+        advice: capital(&fault.advice) + ".",
+        proof: format!(
+            "probe of {} at {} UTC: {}{follows}",
+            cluster.cluster,
+            clock(at),
+            fault.proof
+        ),
+        nodes: fault.nodes.clone(),
+    })
+}
+
+/// The faults that a cluster had when a spec failed, each with the time of its probe.
+fn around(
+    probes: &[Probed],
+    from: Timestamp,
+    failed: Timestamp,
+) -> impl Iterator<Item = (Timestamp, &Fault)> {
+    let at =
+        |probe: &Probed| Timestamp(i64::try_from(probe.at).unwrap_or(0).saturating_mul(1_000_000));
+    let before = probes.iter().rfind(|it| at(it) <= failed);
+    let after = probes.iter().find(|it| at(it) > failed);
+    // What was found before the spec began, and never again, may have been mended by then.
+    let has_lasted = move |probe: &Probed, fault: &Fault| {
+        at(probe) >= from
+            || after.is_none_or(|next| next.faults.iter().any(|it| it.kind == fault.kind))
+    };
+    let soon = after.filter(|it| at(it).0.saturating_sub(failed.0) <= SOON);
+    let all = before
+        .into_iter()
+        .chain(soon)
+        .flat_map(|probe| probe.faults.iter().map(move |it| (probe, it)));
+    all.filter(move |(probe, fault)| has_lasted(probe, fault))
+        .map(move |(probe, fault)| (at(probe), fault))
+}
+
+/// Whether a spec has what it takes to run into this kind of fault.
+fn is_needed(kind: Kind, spec: &Spec) -> bool {
+    let nodes: BTreeSet<&str> = spec.pods.iter().map(|pod| pod.node.as_str()).collect();
+    let mut served = spec.services.iter().filter(|it| it.endpoints > 0);
+    match kind {
+        Kind::SameNode => spec.pods.len() > nodes.len(),
+        Kind::AcrossNodes => nodes.len() > 1,
+        Kind::Udp => spec.name.to_lowercase().contains("udp"),
+        Kind::Services => served.next().is_some(),
+        Kind::NodePorts => served.any(|it| it.kind == "NodePort" || it.kind == "LoadBalancer"),
+        _ => true,
+    }
+}
+
+/// A spec whose pods never ran has not come as far as the network.
+fn have_started(spec: &Spec) -> bool {
+    spec.namespaces.is_empty() || spec.pods.iter().any(|pod| !pod.state.starts_with("Pending"))
+}
+
+/// Whether a spec shows the effect of a fault that is not in the network.
+fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool {
+    let is_on_node = |node: &String| fault.nodes.is_empty() || fault.nodes.contains(node);
+    let is_unready = || {
+        spec.obstacles.iter().any(|it| it.kind == ObstacleKind::NotReady && is_on_node(&it.node))
+    };
+    match fault.kind {
+        Kind::Admission => REFUSER.find(&fault.proof).is_some_and(|who| {
+            let mut said = spec.obstacles.iter().map(|it| it.detail.as_str()).chain([message]);
+            said.any(|text| text.contains(who.as_str()))
+        }),
+        _ if !has_waited => false,
+        Kind::Kubelet => {
+            spec.pods.iter().any(|it| it.state.starts_with("Pending") && is_on_node(&it.node))
+        }
+        Kind::Controllers => {
+            // The probe names the kinds of objects on which nothing acts.
+            let mut kinds =
+                fault.what.split([' ', ',']).filter(|it| it.starts_with(char::is_uppercase));
+            kinds.any(|kind| match kind.trim_end_matches('s') {
+                "ServiceAccount" => {
+                    message.contains("service account") || spec.name.contains("[sig-apps]")
+                }
+                "EndpointSlice" => spec.services.iter().any(|it| it.endpoints == 0),
+                kind => spec.name.contains(kind),
+            })
+        }
+        Kind::Readiness => is_unready(),
+        _ => fault.follow_kinds.contains(&Kind::Readiness) && is_unready(),
+    }
+}
+
+fn capital(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+}

@@ -1,0 +1,145 @@
+//! Notes when nodes and system pods go wrong.
+
+use std::collections::BTreeMap;
+
+use multibeam_model::Timestamp;
+use multibeam_text::shorten;
+use serde_json::{Value, json};
+
+use crate::record::{Incident, IncidentKind};
+use crate::{SECOND, condition, containers, items, name, text};
+
+/// How many incidents are kept. The oldest that are over give way.
+const MOST_INCIDENTS: usize = 500;
+
+/// Every new pod is not ready for a moment.
+const BRIEF: i64 = 15 * SECOND;
+
+/// The nodes and system pods of a cluster, and what went wrong with them.
+#[derive(Debug, Default)]
+pub(crate) struct System {
+    /// Only what tells something about their health.
+    pub(crate) nodes: BTreeMap<String, Value>,
+    /// The containers of each pod, with their restarts.
+    pub(crate) pods: BTreeMap<String, BTreeMap<String, u64>>,
+    incidents: Vec<Incident>,
+}
+
+impl System {
+    pub(crate) fn put_node(&mut self, node: &Value, now: Timestamp) {
+        let (status, ready) = (&node["status"], condition(node, "Ready"));
+        let problem = (ready["status"] != "True").then(|| text(&ready["message"]));
+        self.note(IncidentKind::NodeNotReady, name(node), "", problem, now);
+        let kept = json!({
+            "metadata": {"name": name(node)},
+            "spec": {"taints": node["spec"]["taints"], "unschedulable": node["spec"]["unschedulable"]},
+            "status": {
+                "conditions": status["conditions"], "allocatable": status["allocatable"], "nodeInfo": status["nodeInfo"],
+            },
+        });
+        self.nodes.insert(name(node).to_owned(), kept);
+    }
+
+    pub(crate) fn remove_node(&mut self, node: &str, now: Timestamp) {
+        self.nodes.remove(node);
+        self.note(IncidentKind::NodeNotReady, node, "", None, now);
+    }
+
+    pub(crate) fn put_pod(&mut self, pod: &Value, now: Timestamp) {
+        let node = text(&pod["spec"]["nodeName"]);
+        let is_over = ["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]));
+        let waiting = containers(pod).find_map(|it| it["state"]["waiting"]["reason"].as_str());
+        let is_down = !is_over && condition(pod, "Ready")["status"] != "True";
+        let problem = is_down.then(|| waiting.unwrap_or_default());
+        self.note(IncidentKind::PodNotReady, node, name(pod), problem, now);
+        let known = self.pods.remove(name(pod)).unwrap_or_default();
+        let mut restarts = BTreeMap::new();
+        for container in containers(pod) {
+            let (its, count) =
+                (text(&container["name"]), container["restartCount"].as_u64().unwrap_or(0));
+            if known.get(its).is_some_and(|before| count > *before) {
+                let end = &container["lastState"]["terminated"];
+                let detail = match end["exitCode"].as_i64() {
+                    Some(code) => format!("{its}: {}, exit status {code}", text(&end["reason"])),
+                    None => its.to_owned(),
+                };
+                let (node, pod) = (node.to_owned(), name(pod).to_owned());
+                self.add(Incident {
+                    kind: IncidentKind::Restart,
+                    node,
+                    pod,
+                    from: now,
+                    to: Some(now),
+                    detail,
+                });
+            }
+            restarts.insert(its.to_owned(), count);
+        }
+        if restarts.is_empty() {
+            let planned = items(&pod["spec"]["containers"]).iter();
+            restarts.extend(planned.map(|it| (text(&it["name"]).to_owned(), 0)));
+        }
+        self.pods.insert(name(pod).to_owned(), restarts);
+    }
+
+    pub(crate) fn remove_pod(&mut self, pod: &str, now: Timestamp) {
+        self.pods.remove(pod);
+        self.note(IncidentKind::PodNotReady, "", pod, None, now);
+    }
+
+    /// The incidents so far, without pods that were only starting.
+    pub(crate) fn incidents(&self, now: Timestamp) -> impl Iterator<Item = &Incident> {
+        self.incidents.iter().filter(move |it| !is_brief(it, now))
+    }
+
+    /// Begins or ends an incident.
+    fn note(
+        &mut self,
+        kind: IncidentKind,
+        node: &str,
+        pod: &str,
+        problem: Option<&str>,
+        now: Timestamp,
+    ) {
+        let is_open = |it: &Incident| {
+            it.kind == kind
+                && it.to.is_none()
+                && it.pod == pod
+                && (it.node == node || !pod.is_empty())
+        };
+        match (
+            self.incidents.iter().position(is_open),
+            problem.map(|it| shorten(it, 300).to_string()),
+        ) {
+            (Some(at), None) if is_brief(&self.incidents[at], now) => {
+                drop(self.incidents.remove(at))
+            }
+            (Some(at), None) => self.incidents[at].to = Some(now),
+            (Some(at), Some(detail)) => {
+                let open = &mut self.incidents[at];
+                node.clone_into(&mut open.node);
+                if !detail.is_empty() {
+                    open.detail = detail;
+                }
+            }
+            (None, Some(detail)) => {
+                let (node, pod) = (node.to_owned(), pod.to_owned());
+                self.add(Incident { kind, node, pod, from: now, to: None, detail });
+            }
+            (None, None) => {}
+        }
+    }
+
+    fn add(&mut self, incident: Incident) {
+        if self.incidents.len() >= MOST_INCIDENTS {
+            let Some(over) = self.incidents.iter().position(|it| it.to.is_some()) else { return };
+            self.incidents.remove(over);
+        }
+        self.incidents.push(incident);
+    }
+}
+
+fn is_brief(incident: &Incident, now: Timestamp) -> bool {
+    incident.kind == IncidentKind::PodNotReady
+        && incident.to.unwrap_or(now).0 - incident.from.0 < BRIEF
+}

@@ -1,0 +1,139 @@
+//! Shortens the objects that failure messages print as a whole to the lines that matter.
+
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::pattern;
+
+/// So many lines of an object are kept.
+const MOST_LINES: usize = 12;
+
+/// Gomega's line before an object in YAML, such as `<*v1.Pod | 0xc000a1b2c0>: `.
+static TYPE: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"<(?:\[\])?\*?v1\w*\.\w+(?: \|[^>]*)?>: *$"));
+
+/// The fields that say how an object is.
+static FIELD: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r"^(?:- )?(?:nodeName|phase|reason|message|exitCode|waiting|terminated|\w*[rR]eplicas): \S",
+    )
+});
+
+/// The same in a Go value on one line.
+static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r#"\b(?:NodeName|Phase|Reason|Message|ExitCode): ?(?:"(?:[^"\\]|\\.)+"|[^",{}\s][^",{}]*)"#,
+    )
+});
+
+/// The message with only the name, the node, and the state of each object that it prints.
+#[must_use]
+pub fn fold(message: &str) -> Cow<'_, str> {
+    if !message.contains("metadata:") && !message.contains("ManagedFields:") {
+        return message.into();
+    }
+    let lines: Vec<&str> = message.lines().collect();
+    let (mut out, mut at) = (Vec::new(), 0);
+    while let Some(line) = lines.get(at) {
+        out.push(fold_go(line));
+        at += 1;
+        let below =
+            lines[at..].iter().take_while(|it| it.trim().is_empty() || indent(it) > indent(line));
+        let object = &lines[at..at + if TYPE.is_match(line) { below.count() } else { 0 }];
+        if object.iter().any(|it| it.trim_start_matches([' ', '-']) == "metadata:") {
+            let blanks = " ".repeat(indent(line) + 4);
+            out.extend(fold_yaml(object).iter().map(|it| format!("{blanks}{it}")));
+            at += object.len();
+        }
+    }
+    out.join("\n").into()
+}
+
+fn indent(line: &str) -> usize {
+    line.len() - line.trim_start_matches([' ', '\t']).len()
+}
+
+fn fold_yaml(object: &[&str]) -> Vec<String> {
+    let (mut kept, mut fields) = (Vec::new(), None);
+    for (at, line) in object.iter().enumerate() {
+        let text = line.trim();
+        let is_name =
+            text.starts_with("name: ") && fields.take_if(|depth| *depth == indent(line)).is_some();
+        if text.trim_start_matches("- ") == "metadata:" {
+            fields = object.get(at + 1).map(|next| indent(next));
+        } else if (is_name || FIELD.is_match(text)) && kept.len() < MOST_LINES {
+            let text = text.trim_start_matches("- ");
+            // A long text goes on in the next lines.
+            let depth = line.len() - line.trim_start_matches([' ', '-']).len();
+            let rest =
+                object[at + 1..].iter().take_while(|it| indent(it) > depth).map(|it| it.trim());
+            let whole = [text].into_iter().chain(rest).collect::<Vec<_>>().join(" ");
+            if !kept.contains(&whole) {
+                kept.push(whole);
+            }
+        }
+    }
+    kept.push("… (the whole object is in the log)".to_owned());
+    kept
+}
+
+fn fold_go(line: &str) -> String {
+    let Some(begin) = line.find("ObjectMeta:").filter(|_| line.contains("ManagedFields:")) else {
+        return line.to_owned();
+    };
+    let mut kept: Vec<&str> = Vec::new();
+    for field in GO_FIELD.find_iter(&line[begin..]).map(|it| it.as_str()) {
+        if kept.len() < MOST_LINES && !kept.contains(&field) {
+            kept.push(field);
+        }
+    }
+    let head = line[..begin].split("TypeMeta:").next().unwrap_or_default();
+    format!("{head}{} … (the whole object is in the log)", kept.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pod_becomes_its_name_its_node_and_its_state() {
+        let message = "Got instead:
+    <*v1.Pod | 0xc000a1b2c0>: 
+        metadata:
+          managedFields:
+          - fieldsV1:
+              f:phase: {}
+          name: reader
+        spec:
+          containers:
+          - name: main
+          nodeName: west-1
+        status:
+          containerStatuses:
+          - state:
+              waiting:
+                message: Back-off pulling
+                  image x
+                reason: ImagePullBackOff
+          phase: Pending
+to be running";
+        let folded = fold(message);
+        let lines: Vec<&str> = folded.lines().map(str::trim).skip(2).collect();
+        let expected = "name: reader|nodeName: west-1|message: Back-off pulling image x|reason: ImagePullBackOff|\
+            phase: Pending|… (the whole object is in the log)|to be running";
+        assert_eq!(lines.join("|"), expected);
+    }
+
+    #[test]
+    fn a_go_value_is_folded_and_other_messages_stay() {
+        let value = r#"not ready: &v1.Pod{TypeMeta:v1.TypeMeta{}, ObjectMeta:v1.ObjectMeta{ManagedFields:[]v1.X{}}, Status:{Phase:"Pending", Reason:""}}"#;
+        assert_eq!(
+            fold(value),
+            r#"not ready: &v1.Pod{Phase:"Pending" … (the whole object is in the log)"#
+        );
+        let other = "Expected\n    <string>: \n      metadata:\n        a: b";
+        assert_eq!(fold(other), other);
+    }
+}

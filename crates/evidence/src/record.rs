@@ -1,0 +1,232 @@
+//! `evidence.json`: what a worker has seen of a cluster, and of one failed spec.
+
+use multibeam_model::Timestamp;
+use multibeam_probe::Probed;
+use serde::{Deserialize, Serialize};
+
+/// The version of the format.
+pub const FORMAT: u32 = 1;
+
+/// The folder below a target's results that has a folder for each failure.
+pub const FOLDER: &str = "evidence";
+
+/// The name of the file in such a folder.
+pub const FILE: &str = "evidence.json";
+
+/// The content of the file.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Evidence {
+    /// [`FORMAT`].
+    pub format: u32,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The failed spec, unless this is only about the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spec: Option<Spec>,
+    /// What went wrong with nodes and system pods.
+    pub incidents: Vec<Incident>,
+    /// The probes so far.
+    pub probes: Vec<Probed>,
+}
+
+/// What a failed spec had in the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Spec {
+    /// Its full text.
+    pub name: String,
+    /// When it began.
+    pub from: Timestamp,
+    /// When it ended.
+    pub to: Timestamp,
+    /// Its namespaces; none if the cluster could not be watched.
+    pub namespaces: Vec<String>,
+    /// Its pods, also those that it has deleted.
+    pub pods: Vec<Pod>,
+    /// Its Services.
+    pub services: Vec<Service>,
+    /// What held its pods up at the end.
+    pub obstacles: Vec<Obstacle>,
+    /// The files beside this one.
+    pub files: Vec<String>,
+    /// What could not be collected, and why.
+    pub gaps: Vec<String>,
+}
+
+/// A pod before its deletion.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pod {
+    /// Its name.
+    pub name: String,
+    /// Its node; empty if it has none.
+    pub node: String,
+    /// Its state in words, such as `Running, not ready, 2 restarts`.
+    pub state: String,
+}
+
+/// A Service before its deletion.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Service {
+    /// Its name.
+    pub name: String,
+    /// Its type, such as `NodePort`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// How many of its endpoints were ready.
+    pub endpoints: usize,
+}
+
+/// Something that has held up an object for a while.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// What it is.
+    pub kind: ObstacleKind,
+    /// Such as `pod web-0`.
+    pub object: String,
+    /// Its node; empty if it has none.
+    pub node: String,
+    /// What the cluster says about it.
+    pub detail: String,
+    /// When it was last seen.
+    pub until: Timestamp,
+}
+
+/// What holds up an object. Those that say most come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObstacleKind {
+    /// Its node is not ready.
+    NodeNotReady,
+    /// Its kubelet has not noticed it.
+    NoKubelet,
+    /// No scheduler has looked at it.
+    NoScheduler,
+    /// No node has room for it, or takes pods.
+    NoNode,
+    /// Its kubelet has evicted or refused it.
+    Evicted,
+    /// It gets no network.
+    Network,
+    /// The runtime cannot make its sandbox or its containers.
+    Runtime,
+    /// Its image cannot be pulled.
+    Image,
+    /// A volume cannot be mounted.
+    Volume,
+    /// Its image is still being pulled.
+    Pulling,
+    /// The API server refuses the pods of a controller.
+    Refused,
+    /// It runs, and its readiness probe fails.
+    NotReady,
+    /// Anything else, and what specs bring about on purpose.
+    #[serde(other)]
+    Other,
+}
+
+/// Something that went wrong with a node or a system pod.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Incident {
+    /// What it was.
+    pub kind: IncidentKind,
+    /// The node.
+    pub node: String,
+    /// The pod in kube-system; empty for a node.
+    pub pod: String,
+    /// When it was noticed.
+    pub from: Timestamp,
+    /// When it was over, if it was. A restart takes no time.
+    pub to: Option<Timestamp>,
+    /// What the cluster said.
+    pub detail: String,
+}
+
+/// What went wrong with a node or a system pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IncidentKind {
+    /// A node was not ready.
+    NodeNotReady,
+    /// A system pod was not ready.
+    PodNotReady,
+    /// A container of a system pod was restarted.
+    Restart,
+}
+
+/// Why a file is not evidence that can be used.
+#[derive(Debug, thiserror::Error)]
+pub enum Unreadable {
+    /// It is damaged.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    /// It is of a newer version.
+    #[error("it has format {0}, expected {FORMAT}")]
+    Format(u32),
+}
+
+// === impl Evidence ===
+
+impl Evidence {
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// If it is damaged, or has another format.
+    pub fn read(json: &[u8]) -> Result<Self, Unreadable> {
+        let read: Self = serde_json::from_slice(json)?;
+        if read.format == FORMAT { Ok(read) } else { Err(Unreadable::Format(read.format)) }
+    }
+
+    /// Adds what was seen of the same cluster at another time, or by another worker.
+    pub fn add(&mut self, other: &Self) {
+        for incident in &other.incidents {
+            // Two workers notice the same thing at slightly different times.
+            let is_same = |it: &&mut Incident| {
+                (it.kind, &it.node, &it.pod) == (incident.kind, &incident.node, &incident.pod)
+                    && it.from.0.abs_diff(incident.from.0) < 2_000_000_000
+            };
+            match self.incidents.iter_mut().find(is_same) {
+                Some(known) => known.to = known.to.or(incident.to),
+                None => self.incidents.push(incident.clone()),
+            }
+        }
+        self.incidents.sort_by_key(|it| it.from);
+        self.probes.extend(other.probes.iter().cloned());
+        self.probes.sort_by_key(|it| it.at);
+        self.probes.dedup_by_key(|it| it.at);
+    }
+}
+
+// === impl Obstacle ===
+
+impl Obstacle {
+    /// Such as `pod web-0 on west-1: cannot pull kitten:1.8`.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let on = if self.node.is_empty() { "" } else { " on " };
+        format!("{}{on}{}: {}", self.object, self.node, self.detail)
+    }
+}
+
+// === impl Incident ===
+
+impl Incident {
+    /// Whether a part of it falls between two times.
+    #[must_use]
+    pub fn is_during(&self, from: Timestamp, to: Timestamp) -> bool {
+        self.from <= to && self.to.is_none_or(|end| end >= from)
+    }
+
+    /// Such as `node west-1 was not ready (Kubelet stopped posting node status.)`.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let Self { node, pod, detail, .. } = self;
+        let on = if node.is_empty() { "" } else { " on " };
+        let what = match self.kind {
+            IncidentKind::NodeNotReady => format!("node {node} was not ready"),
+            IncidentKind::PodNotReady => format!("system pod {pod}{on}{node} was not ready"),
+            IncidentKind::Restart => format!("system pod {pod}{on}{node} restarted"),
+        };
+        if detail.is_empty() { what } else { format!("{what} ({detail})") }
+    }
+}

@@ -1,0 +1,65 @@
+//! The names of causes that show both in a cluster and in the text of a failure, and what to do about them. Failures
+//! with the same title are shown together.
+
+/// What is wrong, and where to look.
+pub type Title = (&'static str, &'static str);
+
+/// Nodes were not ready.
+pub const NODES: Title = ("Nodes were not ready", "Look at the kubelets at that time.");
+
+/// A kubelet did not start pods.
+pub const NO_KUBELET: Title = (
+    "A kubelet did not start its pods",
+    "Look at the log of the kubelet, and at the load of its node.",
+);
+
+/// No scheduler.
+pub const NO_SCHEDULER: Title =
+    ("The scheduler did not place pods", "Look whether kube-scheduler runs, and holds its lease.");
+
+/// Full or tainted nodes.
+pub const NO_NODE: Title =
+    ("Pods found no node", "Look at what the nodes have left, and at their taints.");
+
+/// Evictions.
+pub const EVICTED: Title = (
+    "A kubelet evicted or refused pods",
+    "Look at the memory, the disks, and the limits of the node.",
+);
+
+/// The CNI plugin.
+pub const NETWORK: Title =
+    ("Pods could not be connected to the network", "Look at the CNI plugin on the node.");
+
+/// The container runtime.
+pub const RUNTIME: Title = (
+    "The container runtime could not start pods",
+    "Look at the log of the container runtime on the node.",
+);
+
+/// Pulls.
+pub const IMAGES: Title = (
+    "Images could not be pulled",
+    "Look at the nodes' way to the registry. `multibeam images list` shows what the suite needs.",
+);
+
+/// Rate limits of registries.
+pub const THROTTLED: Title = (
+    "A registry limits how many images can be pulled",
+    "Use a mirror: `multibeam images mirror` fills one.",
+);
+
+/// Mounts.
+pub const VOLUMES: Title = (
+    "Volumes could not be mounted",
+    "Look at the volumes that the events name, and at their driver.",
+);
+
+/// Full disks.
+pub const NO_SPACE: Title = ("Nodes had no space left", "Look at the disks of the nodes.");
+
+/// Admission.
+pub const POLICIES: Title = (
+    "Policies of the cluster refused objects of the suite",
+    "The suite needs to create any object. Look at admission webhooks and quotas.",
+);

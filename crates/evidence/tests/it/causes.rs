@@ -1,0 +1,79 @@
+//! What counts as the cause of a failure, and what only happened at the same time.
+
+use multibeam_evidence::SECOND;
+use multibeam_evidence::cause::{Failed, cause};
+use serde_json::{Value, from_value, json};
+
+use crate::at;
+
+const TIMEOUT: &str = "timed out waiting for the condition";
+
+/// The title for a spec that began at 100 s and failed at 200 s, with a running pod on node `a`.
+fn title(name: &str, message: &str, obstacles: Value, cluster: Value) -> String {
+    let spec = json!({
+        "name": name, "from": 100 * SECOND, "to": 201 * SECOND, "namespaces": ["own"], "obstacles": obstacles,
+        "pods": [{"name": "web", "node": "a", "state": "Running"}],
+        "services": [{"name": "web", "type": "ClusterIP", "endpoints": 1}],
+    });
+    let failed = Failed { message, log: "", at: at(200) };
+    cause(failed, &from_value(spec).unwrap(), &from_value(cluster).unwrap())
+        .map(|it| it.title)
+        .unwrap_or_default()
+}
+
+/// A probe at this second, with faults of these kinds on a node.
+fn probe(second: u64, node: &str, kinds: &[&str]) -> Value {
+    let fault = |kind: &&str| {
+        json!({"kind": kind, "nodes": [node], "what": kind, "proof": "", "follows": [], "followKinds": [],
+            "specs": "", "advice": "", "isMinor": false})
+    };
+    json!({"at": second * 1_000, "faults": Vec::from_iter(kinds.iter().map(fault)), "doubts": []})
+}
+
+#[test]
+fn an_obstacle_counts_if_the_spec_waited_for_it_until_the_end_and_did_not_bring_it_about() {
+    let of = |name, message, kind, until: i64| {
+        let obstacle = json!({"kind": kind, "object": "pod web", "node": "a", "detail": "", "until": until * SECOND});
+        title(name, message, json!([obstacle]), json!({}))
+    };
+    assert_eq!(of("x", TIMEOUT, "image", 199), "Images could not be pulled");
+    assert_eq!(of("x", TIMEOUT, "no-node", 199), "Pods found no node");
+    assert_eq!(of("x", TIMEOUT, "image", 150), "");
+    assert_eq!(of("x", "19 replicas, not 20", "image", 199), "");
+    assert_eq!(of("[sig-scheduling] x", TIMEOUT, "no-node", 199), "");
+}
+
+#[test]
+fn a_fault_counts_if_the_spec_ran_into_it_on_its_node() {
+    let of = |name, message, node| {
+        title(name, message, json!([]), json!({"probes": [probe(50, node, &["services", "dns"])]}))
+    };
+    let (lookup, connect) =
+        ("nc: getaddrinfo for host web: Try again", "nc: connect to web port 80 timed out");
+    assert_eq!([of("x", lookup, "a"), of("x", connect, "a")], ["Dns", "Services"]);
+    assert_eq!(of("DNS should provide DNS for the cluster", TIMEOUT, "a"), "Dns");
+    assert_eq!(of("DNS should provide DNS for the cluster", "19 records, not 20", "a"), "");
+    assert_eq!([of("x", TIMEOUT, "a"), of("x", lookup, "b")], ["", ""]);
+}
+
+#[test]
+fn a_fault_counts_if_it_was_there_when_the_spec_failed() {
+    let of = |probes: &[(u64, &[&str])]| {
+        let probes =
+            Vec::from_iter(probes.iter().map(|(second, kinds)| probe(*second, "a", kinds)));
+        title("x", "Could not resolve host: web", json!([]), json!({"probes": probes}))
+    };
+    assert_eq!(of(&[(50, &[]), (230, &["dns"])]), "Dns");
+    assert_eq!(of(&[(150, &["dns"]), (230, &[])]), "Dns");
+    assert_eq!(of(&[(50, &["dns"]), (230, &[])]), "");
+    assert_eq!(of(&[(50, &[]), (900, &["dns"])]), "");
+}
+
+#[test]
+fn a_node_that_was_not_ready_counts_for_its_own_pods_at_that_time() {
+    let of = |node, to: i64| {
+        let incident = json!({"kind": "node-not-ready", "node": node, "pod": "", "from": 110 * SECOND, "to": to * SECOND, "detail": ""});
+        title("x", TIMEOUT, json!([]), json!({"incidents": [incident]}))
+    };
+    assert_eq!([of("a", 300), of("b", 300), of("a", 120)], ["Nodes were not ready", "", ""]);
+}

@@ -1,0 +1,56 @@
+//! What the cluster has shown about one failure, with links to its files.
+
+use multibeam_evidence::record::{FILE, Incident, Obstacle, Pod, Service};
+use multibeam_pages::{Markup, facts, html, visible};
+use multibeam_text::count;
+
+use crate::evidence::Found;
+use crate::page::words::clock;
+
+/// So many lines of each kind are shown. The files have all.
+const MOST: usize = 8;
+
+/// `directory` is that of the target, and `share` about the bytes that the failure may take.
+pub(super) fn summary(
+    Found { folder, spec, cluster }: Found<'_>,
+    directory: &str,
+    share: usize,
+) -> Markup {
+    let most = (share / 4_000).clamp(1, MOST);
+    let lines = |all: Vec<String>| {
+        html! {
+            @for line in all.iter().take(most) { div { (visible(line)) } }
+            @if all.len() > most { div.muted { "and " (all.len() - most) " more" } }
+        }
+    };
+    let pod = |Pod { name, node, state }: &Pod| match node.as_str() {
+        "" => format!("{name}: {state}"),
+        node => format!("{name} on {node}: {state}"),
+    };
+    let service = |it: &Service| {
+        format!("{} ({}): {}", it.name, it.kind, count(it.endpoints, "ready endpoint"))
+    };
+    let incident = |it: &Incident| format!("{} UTC: {}", clock(it.from.0), it.text());
+    let meanwhile = cluster.incidents.iter().filter(|it| it.is_during(spec.from, spec.to));
+    let files = spec.files.iter().map(String::as_str).take(most * 4).chain([FILE]);
+    let links = html! {
+        @for file in files { a.file href=(address(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
+    };
+    facts(&[
+        ("Held up", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
+        ("Its pods", lines(spec.pods.iter().map(pod).collect())),
+        ("Its Services", lines(spec.services.iter().map(service).collect())),
+        ("Meanwhile", lines(meanwhile.map(incident).collect())),
+        ("Evidence", links),
+        ("Not collected", lines(spec.gaps.clone())),
+    ])
+}
+
+/// A relative address that leads to this path and nowhere else.
+fn address(path: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._".contains(&byte);
+    let escaped = path
+        .bytes()
+        .map(|it| if is_plain(it) { char::from(it).to_string() } else { format!("%{it:02X}") });
+    format!("./{}", escaped.collect::<String>().replace("../", "_/"))
+}

@@ -1,0 +1,202 @@
+//! Looks at the cluster for one suite process: says what its spec waits for, and keeps evidence when one fails.
+//! Nothing here can change a result, or delay a spec.
+
+mod collect;
+mod notes;
+mod watcher;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use multibeam_evidence::record::{Evidence, FILE, FOLDER, Spec};
+use multibeam_ginkgo::protocol::SpecReport;
+use multibeam_ginkgo::report::GoTime;
+use multibeam_model::link::ProcessNews;
+use multibeam_model::{AttemptId, ProcessId, RunId, TargetId, Timestamp};
+use multibeam_rt::clock::wall_ns;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use self::collect::{Logs, collect};
+use self::watcher::Watcher;
+pub(super) use self::watcher::Watchers;
+use super::files::Uploader;
+use super::holds::mark_of;
+use super::shared::Shared;
+use super::target::Target;
+use super::tell::Teller;
+use crate::suite::redact::redact_json;
+
+/// How long the end of a process waits for its evidence.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Observer {
+    scene: Arc<Scene>,
+    running: watch::Sender<Running>,
+    /// Ends with this.
+    _notes: JoinSet<()>,
+    collecting: JoinSet<()>,
+    failures: u32,
+}
+
+/// What the tasks of an observer share.
+#[derive(Debug)]
+struct Scene {
+    watcher: Arc<Watcher>,
+    /// The mark of the process.
+    owner: String,
+    run: RunId,
+    process: ProcessId,
+    target_id: TargetId,
+    target: Arc<Target>,
+    teller: Teller,
+    files: Uploader,
+}
+
+/// The spec that a process runs.
+#[derive(Clone, Debug, Default)]
+struct Running {
+    attempt: Option<AttemptId>,
+    /// When the spec before it ended.
+    since: Timestamp,
+    /// The logs that were read while it was late.
+    logs: Logs,
+}
+
+// === impl Observer ===
+
+impl Observer {
+    /// Begins before the process does. `None` if it has no cluster.
+    pub(super) fn start(
+        shared: &Shared,
+        run: &RunId,
+        process: ProcessId,
+        (target_id, target): (TargetId, &Arc<Target>),
+    ) -> Option<Self> {
+        let owner = mark_of(run, process)?.to_string();
+        let watcher = shared.config.limits.watchers.of(shared.cluster.get()?.as_ref()?.cluster());
+        watcher.store().add_owner(&owner);
+        let scene = Arc::new(Scene {
+            watcher,
+            owner,
+            run: run.clone(),
+            process,
+            target_id,
+            target: Arc::clone(target),
+            teller: Teller::new(shared.coordinator.clone(), run.clone(), target_id),
+            files: shared.files.clone(),
+        });
+        let (running, mut notes) = (watch::Sender::new(Running::default()), JoinSet::new());
+        notes.spawn(notes::tell_gaps(Arc::clone(&scene)));
+        notes.spawn(notes::tell_waits(Arc::clone(&scene), running.subscribe()));
+        notes.spawn(collect::read_ahead(Arc::clone(&scene), running.subscribe()));
+        Some(Self { scene, running, _notes: notes, collecting: JoinSet::new(), failures: 0 })
+    }
+
+    pub(super) fn on_news(&self, news: &ProcessNews) {
+        if let ProcessNews::Started { attempt } = news {
+            self.running.send_modify(|running| running.attempt = Some(*attempt));
+        }
+    }
+
+    /// Takes the report of a spec or suite node. Returns whether failures pile up in the cluster.
+    pub(super) fn on_report(&mut self, SpecReport { header, raw, .. }: &SpecReport) -> bool {
+        // Process 1 reports thousands of specs that are not selected.
+        if header.run_time == 0 && !header.state.is_failure() {
+            return false;
+        }
+        let (scene, now) = (Arc::clone(&self.scene), now());
+        let next =
+            Running { attempt: self.running.borrow().attempt, since: now, logs: Logs::default() };
+        let ended = self.running.send_replace(next);
+        let mut store = scene.watcher.store();
+        store.forget(&scene.owner, ended.since);
+        if !header.state.is_failure() {
+            return false;
+        }
+        // News of the last spec's namespace may have come late. Kubernetes' suite names the right ones.
+        let (all, text) =
+            (store.namespaces_of(&scene.owner, ended.since), String::from_utf8_lossy(raw));
+        let named: Vec<String> = all.iter().filter(|name| text.contains(*name)).cloned().collect();
+        let snapshot = store.snapshot(if named.is_empty() { all } else { named }, now);
+        drop(store);
+        let begun = GoTime::parse(&header.start_time).filter(|it| !it.is_zero());
+        let from = begun.map_or(ended.since, |it| Timestamp(it.since(&GoTime::from_unix_nanos(0))));
+        let spec = Spec { name: header.key().text, from, to: now, ..Spec::default() };
+        self.failures += 1;
+        let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
+        let folder = format!("{subject}-{}-{}", scene.process, self.failures);
+        let piles_up = scene.watcher.count_failure(now);
+        while self.collecting.try_join_next().is_some() {}
+        self.collecting
+            .spawn(async move { collect(&scene, &folder, spec, snapshot, ended.logs).await });
+        piles_up
+    }
+
+    /// Waits for the evidence that is under way, and sends what is new about the cluster.
+    pub(super) async fn end(mut self) {
+        let scene = Arc::clone(&self.scene);
+        let rest = async {
+            while self.collecting.join_next().await.is_some() {}
+            let seen = scene.cluster();
+            let has_faults = seen.probes.iter().any(|probe| !probe.faults.is_empty());
+            // A probe that finds nothing matters, too: it shows that a fault was over.
+            let matters = has_faults || !seen.incidents.is_empty();
+            if matters && scene.watcher.is_news((scene.run.clone(), scene.target_id), &seen) {
+                let json = serde_json::to_string_pretty(&seen).unwrap_or_default();
+                scene.send(&format!("cluster-{}", seen.cluster), FILE, &json).await;
+            }
+        };
+        let _ = tokio::time::timeout(PATIENCE, rest).await;
+    }
+}
+
+// === impl Scene ===
+
+impl Scene {
+    /// What is known of the cluster so far.
+    fn cluster(&self) -> Evidence {
+        let mut incidents = self.watcher.store().incidents(now());
+        incidents.iter_mut().for_each(|it| it.detail = self.masked(&it.detail));
+        Evidence {
+            format: multibeam_evidence::record::FORMAT,
+            cluster: self.watcher.cluster.name().to_owned(),
+            spec: None,
+            incidents,
+            probes: self.target.probed.borrow().clone(),
+        }
+    }
+
+    fn masked(&self, text: &str) -> String {
+        multibeam_kubernetes::inspect::mask_text(&self.target.redactor.redact(text))
+    }
+
+    /// Sends a file whose text is masked already, but for the suite's own secrets. Returns whether it has arrived.
+    async fn send(&self, folder: &str, file: &str, text: &str) -> bool {
+        let data = match file.ends_with(".json") {
+            true => redact_json(text.to_owned().into(), &self.target.redactor),
+            false => self.target.redactor.redact(text).into_owned().into(),
+        };
+        let sent = self
+            .files
+            .send(&self.run, self.target_id, &format!("{FOLDER}/{folder}/{file}"), data)
+            .await;
+        sent.inspect_err(|status| {
+            tracing::info!(folder, file, "evidence is not kept: {}", status.message())
+        })
+        .is_ok()
+    }
+}
+
+impl Drop for Scene {
+    fn drop(&mut self) {
+        self.watcher.store().remove_owner(&self.owner);
+        self.watcher.share_wait(&self.run, &self.owner, None);
+    }
+}
+
+fn now() -> Timestamp {
+    Timestamp(wall_ns())
+}

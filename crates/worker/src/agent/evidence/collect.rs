@@ -1,0 +1,224 @@
+//! Reads the logs that belong to a failure, and sends its files.
+//!
+//! Kubernetes' suite deletes a spec's namespace just before it reports, and the namespace controller waits for 5 s
+//! before it deletes the pods. That is the time for their logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures::future::join_all;
+use multibeam_evidence::obstacle::obstacles;
+use multibeam_evidence::record::{Evidence, FILE, IncidentKind, Spec};
+use multibeam_evidence::snapshot::{LogSource, Snapshot};
+use multibeam_evidence::store::SYSTEM;
+use multibeam_kubernetes::ClusterError;
+use multibeam_kubernetes::inspect::{LogOptions, mask_object, mask_text, node_log, pod_log};
+use tokio::sync::watch::Receiver;
+use tokio::time::timeout;
+
+use super::{Running, Scene, now};
+
+/// So many failures of a run on one cluster get logs and objects. Later ones get only their summary.
+const MOST_FAILURES: usize = 200;
+
+/// The most logs of a spec's own containers.
+const OWN_LOGS: usize = 12;
+
+/// The most logs of system containers for one failure.
+const SYSTEM_LOGS: usize = 6;
+
+/// The most logs of kubelets for one failure.
+const NODE_LOGS: usize = 3;
+
+/// The most bytes of each log.
+const LOG_BYTES: usize = 128 << 10;
+
+/// How long one log may take.
+const LOG_TIME: Duration = Duration::from_secs(10);
+
+/// How often the logs of a spec that goes on are read, because it may delete its pods before it fails.
+const AHEAD: Duration = Duration::from_secs(30);
+
+const WHOLE: LogOptions =
+    LogOptions { previous: false, since: None, lines: 1_000, bytes: LOG_BYTES };
+
+/// Logs that were read before a failure.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Logs(Arc<Mutex<BTreeMap<LogSource, String>>>);
+
+/// Keeps the ends of the logs of a spec that takes long.
+pub(super) async fn read_ahead(scene: Arc<Scene>, mut running: Receiver<Running>) {
+    loop {
+        match timeout(AHEAD, running.changed()).await {
+            Ok(Ok(())) => continue,
+            Ok(Err(_)) => return,
+            Err(_) => {}
+        }
+        let Running { since, logs, .. } = running.borrow().clone();
+        let sources = {
+            let store = scene.watcher.store();
+            store.snapshot(store.namespaces_of(&scene.owner, since), now()).logs()
+        };
+        for source in sources.into_iter().take(OWN_LOGS / 2) {
+            if let Ok(text) =
+                read(&scene, &source, LogOptions { lines: 100, bytes: 16 << 10, ..WHOLE }).await
+            {
+                let mut logs = logs.0.lock().unwrap_or_else(PoisonError::into_inner);
+                if logs.len() < OWN_LOGS || logs.contains_key(&source) {
+                    logs.insert(source, text);
+                }
+            }
+        }
+    }
+}
+
+/// Completes and sends the evidence of a failure.
+pub(super) async fn collect(
+    scene: &Scene,
+    folder: &str,
+    mut spec: Spec,
+    snapshot: Snapshot,
+    ahead: Logs,
+) {
+    let mut evidence = scene.cluster();
+    evidence.incidents.retain(|it| it.is_during(spec.from, spec.to));
+    if snapshot.namespaces.is_empty() && evidence.incidents.is_empty() && evidence.probes.is_empty()
+    {
+        return;
+    }
+    (spec.pods, spec.services, spec.obstacles) =
+        (snapshot.pods(), snapshot.services(), obstacles(&snapshot));
+    spec.obstacles.iter_mut().for_each(|it| it.detail = scene.masked(&it.detail));
+    spec.namespaces.clone_from(&snapshot.namespaces);
+    spec.gaps.extend(scene.watcher.gap());
+    spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
+    if scene.watcher.count_collected(&scene.run) > MOST_FAILURES {
+        spec.gaps.push(format!("only the first {MOST_FAILURES} failures on a cluster get files"));
+    } else {
+        let logs = logs(scene, &mut spec, &snapshot, &evidence, ahead).await;
+        let lists = snapshot.lists().into_iter().map(|(file, mut list)| {
+            mask_object(&mut list);
+            (file.to_owned(), serde_json::to_string_pretty(&list).unwrap_or_default())
+        });
+        let files =
+            lists.chain([("events.txt".to_owned(), mask_text(&snapshot.events()))]).chain(logs);
+        for (file, text) in files.filter(|(_, text)| !text.is_empty()) {
+            if !scene.send(folder, &file, &text).await {
+                spec.gaps.push(format!("{file} and the files after it could not be sent"));
+                break;
+            }
+            spec.files.push(file);
+        }
+    }
+    evidence.spec = Some(spec);
+    scene.send(folder, FILE, &serde_json::to_string_pretty(&evidence).unwrap_or_default()).await;
+}
+
+/// The logs of a spec's pods, of system pods that were in trouble, and of kubelets, by the names of their files.
+async fn logs(
+    scene: &Scene,
+    spec: &mut Spec,
+    snapshot: &Snapshot,
+    seen: &Evidence,
+    ahead: Logs,
+) -> Vec<(String, String)> {
+    let took = Duration::from_nanos(spec.to.0.abs_diff(spec.from.0));
+    let meanwhile = LogOptions { since: Some(took + Duration::from_secs(60)), ..WHOLE };
+    let mut own = snapshot.logs();
+    spec.gaps.extend(
+        (own.len() > OWN_LOGS)
+            .then(|| format!("only {OWN_LOGS} of its {} logs are kept", own.len())),
+    );
+    own.truncate(OWN_LOGS);
+    let sources = own
+        .into_iter()
+        .map(|it| (it, WHOLE))
+        .chain(system_logs(scene, seen).into_iter().map(|it| (it, meanwhile)));
+    let of_pods = join_all(
+        sources.map(async |(source, options)| (read(scene, &source, options).await, source)),
+    );
+    let held = spec.obstacles.iter().map(|it| &it.node).filter(|node| !node.is_empty());
+    let mut nodes = Vec::new();
+    for node in held.chain(snapshot.nodes.keys()) {
+        nodes.extend((nodes.len() < NODE_LOGS && !nodes.contains(node)).then(|| node.clone()));
+    }
+    let cluster = &scene.watcher.cluster;
+    let of_nodes = nodes
+        .iter()
+        .map(|node| limited(scene, "kubelets", node_log(cluster, node, "kubelet", meanwhile)));
+    let (of_pods, of_nodes) = tokio::join!(of_pods, join_all(of_nodes));
+
+    let mut ahead = std::mem::take(&mut *ahead.0.lock().unwrap_or_else(PoisonError::into_inner));
+    let mut files = Vec::new();
+    for (read, source) in of_pods {
+        let within = if source.namespace == SYSTEM { "kube-system/" } else { "" };
+        let previous = if source.previous { ".previous" } else { "" };
+        let file = format!("logs/{within}{}.{}{previous}.log", source.pod, source.container);
+        let earlier = ahead.remove(&source).filter(|it| !it.is_empty());
+        let earlier = earlier.map(|text| {
+            text + "[this log was read before the spec failed, and may lack its end]\n"
+        });
+        match read.or_else(|why| earlier.ok_or(why)) {
+            Ok(text) => files.push((file, text)),
+            Err(why) => spec.gaps.push(format!("no {file}: {why}")),
+        }
+    }
+    for (node, read) in nodes.iter().zip(of_nodes) {
+        match read {
+            Ok(text) => files.extend(text.map(|text| (format!("logs/kubelet/{node}.log"), text))),
+            Err(why) => spec.gaps.push(format!("no log of the kubelet on {node}: {why}")),
+        }
+    }
+    files
+}
+
+/// The logs of the system pods that have restarted or were not ready, the latest first.
+fn system_logs(scene: &Scene, seen: &Evidence) -> Vec<LogSource> {
+    let (store, mut pods) = (scene.watcher.store(), BTreeSet::new());
+    let incidents = seen.incidents.iter().rev().filter(|it| it.kind != IncidentKind::NodeNotReady);
+    let mut sources = Vec::new();
+    for pod in incidents.map(|it| &it.pod).filter(|pod| pods.insert(*pod)) {
+        for (container, has_restarted) in store.system_containers(pod) {
+            let kinds = [false].into_iter().chain(has_restarted.then_some(true));
+            sources.extend(kinds.map(|previous| LogSource {
+                namespace: SYSTEM.to_owned(),
+                pod: pod.clone(),
+                container: container.to_owned(),
+                previous,
+            }));
+        }
+    }
+    sources.truncate(SYSTEM_LOGS);
+    sources
+}
+
+async fn read(scene: &Scene, source: &LogSource, options: LogOptions) -> Result<String, String> {
+    let LogSource { namespace, pod, container, previous } = source;
+    let options = LogOptions { previous: *previous, ..options };
+    limited(scene, "pods", pod_log(&scene.watcher.cluster, namespace, pod, container, options))
+        .await
+}
+
+/// Limits the time for a log of `whom`, and says in short why there is none.
+async fn limited<T>(
+    scene: &Scene,
+    whom: &str,
+    log: impl Future<Output = Result<T, ClusterError>>,
+) -> Result<T, String> {
+    match timeout(LOG_TIME, log).await {
+        Ok(Ok(log)) => Ok(log),
+        Ok(Err(ClusterError::Forbidden { cluster, .. })) => {
+            let why = format!("the user may not read the logs of {whom}");
+            scene
+                .teller
+                .warn(format!("cluster {cluster}: {why}; failures will have less evidence"))
+                .await;
+            Err(why)
+        }
+        Ok(Err(ClusterError::Api { status: 404, .. })) => Err("it was gone by then".to_owned()),
+        Ok(Err(ClusterError::Api { message, .. })) => Err(scene.masked(&message)),
+        Ok(Err(other)) => Err(other.to_string()),
+        Err(_) => Err(format!("no answer within {} s", LOG_TIME.as_secs())),
+    }
+}

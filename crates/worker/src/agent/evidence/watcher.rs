@@ -1,0 +1,197 @@
+//! The one watch of a cluster, which all suite processes of this program share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use multibeam_evidence::SECOND;
+use multibeam_evidence::record::Evidence;
+use multibeam_evidence::store::{Resource, Store};
+use multibeam_evidence::titles::Title;
+use multibeam_kubernetes::watch::{Change, Kind, watch};
+use multibeam_kubernetes::{Cluster, ClusterError, SuiteMark};
+use multibeam_model::{RunId, TargetId, Timestamp};
+use multibeam_rt::clock::wall_ns;
+use serde_json::Value;
+use tokio::sync::watch::Sender;
+use tokio::task::JoinSet;
+
+/// What is watched.
+const KINDS: [(Resource, Kind); 6] = [
+    (Resource::Namespaces, Kind { group: "/api/v1", plural: "namespaces" }),
+    (Resource::Nodes, Kind { group: "/api/v1", plural: "nodes" }),
+    (Resource::Pods, Kind { group: "/api/v1", plural: "pods" }),
+    (Resource::Events, Kind { group: "/api/v1", plural: "events" }),
+    (Resource::Services, Kind { group: "/api/v1", plural: "services" }),
+    (
+        Resource::EndpointSlices,
+        Kind { group: "/apis/discovery.k8s.io/v1", plural: "endpointslices" },
+    ),
+];
+
+/// Two failures within this time pile up.
+const PILE: i64 = 600 * SECOND;
+
+/// With so many specs that wait for the same, the cluster is the likely reason.
+const SEVERAL: usize = 3;
+
+/// The watchers of this program, by the name and the address of their clusters.
+#[derive(Clone, Debug, Default)]
+pub(in crate::agent) struct Watchers(Arc<Mutex<BTreeMap<[String; 2], Weak<Watcher>>>>);
+
+/// For each kind whose watch has begun or failed, by its name: why it has failed.
+type Outcomes = BTreeMap<&'static str, Option<String>>;
+
+/// Watches a cluster until it is dropped.
+#[derive(Debug)]
+pub(super) struct Watcher {
+    pub(super) cluster: Cluster,
+    store: Arc<Mutex<Store>>,
+    outcomes: Sender<Outcomes>,
+    tally: Mutex<Tally>,
+    _tasks: JoinSet<()>,
+}
+
+/// What the processes on a cluster have met.
+#[derive(Debug, Default)]
+struct Tally {
+    last_failure: Option<Timestamp>,
+    /// What the spec of each process waits for, by its mark.
+    waits: BTreeMap<String, Title>,
+    warned: BTreeSet<(RunId, Title)>,
+    collected: BTreeMap<RunId, usize>,
+    sent: BTreeMap<(RunId, TargetId), Evidence>,
+}
+
+// === impl Watchers ===
+
+impl Watchers {
+    /// The watcher of a cluster. It is started if there is none.
+    pub(super) fn of(&self, cluster: &Cluster) -> Arc<Watcher> {
+        let mut all = lock(&self.0);
+        let known = all.entry([cluster.name(), cluster.server()].map(str::to_owned)).or_default();
+        known.upgrade().unwrap_or_else(|| {
+            let new = Arc::new(Watcher::start(cluster));
+            *known = Arc::downgrade(&new);
+            new
+        })
+    }
+}
+
+// === impl Watcher ===
+
+impl Watcher {
+    fn start(cluster: &Cluster) -> Self {
+        let (store, outcomes, mut tasks) = (Arc::default(), Sender::default(), JoinSet::new());
+        for (resource, kind) in KINDS {
+            tasks.spawn(follow(
+                cluster.clone(),
+                resource,
+                kind,
+                Arc::clone(&store),
+                outcomes.clone(),
+            ));
+        }
+        Self { cluster: cluster.clone(), store, outcomes, tally: Mutex::default(), _tasks: tasks }
+    }
+
+    pub(super) fn store(&self) -> MutexGuard<'_, Store> {
+        lock(&self.store)
+    }
+
+    /// What cannot be watched, and why; `None` if everything can, or if that is not known yet.
+    pub(super) fn gap(&self) -> Option<String> {
+        let outcomes = self.outcomes.borrow();
+        let failed =
+            Vec::from_iter(outcomes.iter().filter_map(|(kind, why)| Some((*kind, why.as_ref()?))));
+        let (_, why) = failed.first().filter(|_| outcomes.len() == KINDS.len())?;
+        let kinds = Vec::from_iter(failed.iter().map(|(kind, _)| kind));
+        Some(format!("cannot watch {}: {why}", multibeam_text::list(&kinds)))
+    }
+
+    /// Waits until there is such a gap.
+    pub(super) async fn first_gap(&self) -> String {
+        let mut changes = self.outcomes.subscribe();
+        loop {
+            if let Some(gap) = self.gap() {
+                return gap;
+            }
+            // This has the sender.
+            let _ = changes.changed().await;
+        }
+    }
+
+    /// Notes a failure, and returns whether failures pile up.
+    pub(super) fn count_failure(&self, now: Timestamp) -> bool {
+        lock(&self.tally).last_failure.replace(now).is_some_and(|last| now.0 - last.0 < PILE)
+    }
+
+    /// Counts the failures of a run whose files are collected.
+    pub(super) fn count_collected(&self, run: &RunId) -> usize {
+        let mut tally = lock(&self.tally);
+        let count = tally.collected.entry(run.clone()).or_default();
+        *count += 1;
+        *count
+    }
+
+    /// Notes what the spec of a process waits for. Once in a run, it returns that several wait for this.
+    pub(super) fn share_wait(
+        &self,
+        run: &RunId,
+        owner: &str,
+        wait: Option<Title>,
+    ) -> Option<usize> {
+        let mut tally = lock(&self.tally);
+        tally.waits.remove(owner);
+        let wait = wait?;
+        tally.waits.insert(owner.to_owned(), wait);
+        let specs = tally.waits.values().filter(|it| **it == wait).count();
+        (specs >= SEVERAL && tally.warned.insert((run.clone(), wait))).then_some(specs)
+    }
+
+    /// Whether the results of a target do not have this yet. From now on they count as having it.
+    pub(super) fn is_news(&self, target: (RunId, TargetId), seen: &Evidence) -> bool {
+        lock(&self.tally).sent.insert(target, seen.clone()).as_ref() != Some(seen)
+    }
+}
+
+async fn follow(
+    cluster: Cluster,
+    resource: Resource,
+    kind: Kind,
+    store: Arc<Mutex<Store>>,
+    outcomes: Sender<Outcomes>,
+) {
+    let conclude = |why| outcomes.send_modify(|all| drop(all.insert(kind.plural, why)));
+    let take = |change| {
+        let (mut store, now) = (lock(&store), Timestamp(wall_ns()));
+        match change {
+            Change::Put(it) if resource == Resource::Namespaces => {
+                store.put_namespace(&it, mark(&it).as_ref().map(SuiteMark::as_str), now);
+            }
+            Change::Put(it) => store.put(resource, it, now),
+            Change::Deleted(it) => store.delete(resource, &it, now),
+            Change::Listing => store.listing(resource),
+            Change::Listed => {
+                store.listed(resource, now);
+                conclude(None);
+            }
+        }
+    };
+    conclude(Some(match watch(&cluster, kind, || lock(&store).wanted(resource), take).await {
+        ClusterError::Forbidden { .. } => {
+            "the user may not list and watch them in all namespaces".to_owned()
+        }
+        ClusterError::NotKubernetes { .. } => "the API server offers no watch".to_owned(),
+        other => other.to_string(),
+    }));
+}
+
+/// The mark of the suite process that has made a namespace.
+fn mark(namespace: &Value) -> Option<SuiteMark> {
+    let managers = namespace["metadata"]["managedFields"].as_array()?.iter();
+    managers.filter_map(|it| it["manager"].as_str()).find_map(SuiteMark::of_manager)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

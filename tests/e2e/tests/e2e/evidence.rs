@@ -1,0 +1,122 @@
+//! Evidence of failed specs, from the watch of a cluster to the files and the page.
+
+use multibeam_apiserver::Reply;
+use multibeam_e2e::{RunFile, Scratch, wait_for};
+use serde_json::{Value, json};
+
+use crate::support::lab::{Cluster, Lab, shaped, target};
+
+/// A run of one spec, which fails.
+fn one_failure(cluster: &Cluster<'_>) -> RunFile {
+    let file = shaped(1000).set(&["suite", "focus"], json!(["should get a host IP"]));
+    file.env("SHAPED_FAIL", ".").target_json(target("t", &[cluster]))
+}
+
+/// Lets each watch repeat all objects of its kind, and gives every container a log.
+fn offer_watches(cluster: &Cluster<'_>) {
+    cluster.server.on(|asked, objects| {
+        if asked.path.ends_with("/log") {
+            return Some(Reply::text(200, "logging in with password=sesame\n"));
+        }
+        let mut body: Value = match asked.method == "GET" && asked.path.ends_with('s') {
+            true => serde_json::from_str(&objects.answer(asked).body).ok()?,
+            false => return None,
+        };
+        let items = body["items"].as_array()?;
+        if asked.query.contains("watch=true") {
+            let lines =
+                items.iter().map(|it| format!("{}\n", json!({"type": "ADDED", "object": it})));
+            return Some(Reply::text(200, &lines.collect::<String>()));
+        }
+        body["metadata"]["resourceVersion"] = json!("1");
+        Some(Reply::json(200, &body))
+    });
+}
+
+/// Waits until the worker has seen the objects of a kind as they are now.
+fn wait_until_seen(cluster: &Cluster<'_>, path: &str) {
+    let watches = || {
+        cluster
+            .server
+            .log()
+            .iter()
+            .filter(|it| it.path == path && it.query.contains("watch"))
+            .count()
+    };
+    let before = watches();
+    wait_for("more watches", || (watches() >= before + 3).then_some(()));
+}
+
+#[test]
+fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("lab-a");
+    offer_watches(&cluster);
+    let gate = scratch.path().join("gate");
+    let file = scratch
+        .run_file("run.yaml", one_failure(&cluster).env("SHAPED_GATE", gate.to_str().unwrap()));
+    let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
+
+    cluster.leave_as_a_running_spec("own", &scratch);
+    cluster.leave("foreign", "kubectl");
+    wait_until_seen(&cluster, "/api/v1/namespaces");
+    let pod = json!({
+        "spec": {"nodeName": "west-1", "containers": [{"env": [{"name": "API_TOKEN", "value": "sesame"}]}]},
+        "status": {"phase": "Running", "containerStatuses": [{"name": "main", "state": {"running": {}}}]},
+    });
+    let node = json!({"status": {"conditions": [{"type": "Ready", "status": "Unknown", "message": "silent"}]}});
+    cluster.server.objects(|objects| {
+        objects.put("/api/v1/namespaces/own/pods/web", pod.clone());
+        objects.put("/api/v1/namespaces/foreign/pods/other", pod);
+        objects.put("/api/v1/nodes/west-1", node);
+    });
+    wait_until_seen(&cluster, "/api/v1/pods");
+    wait_until_seen(&cluster, "/api/v1/nodes");
+    scratch.write("gate.parallel", "");
+    let ended = program.wait().expect(1);
+    assert!(!ended.stdout.contains("less evidence"), "{}", ended.stdout);
+
+    let results = scratch.results();
+    let folders = std::fs::read_dir(results.target_dir("t").join("evidence")).unwrap();
+    let mut names = folders.map(|it| it.unwrap().file_name().into_string().unwrap());
+    let folder = format!("t/evidence/{}", names.find(|it| it.starts_with("own-")).unwrap());
+    assert_eq!(
+        results.read(&format!("{folder}/logs/web.main.log")),
+        "logging in with password=[redacted]\n"
+    );
+    let pods = results.read(&format!("{folder}/pods.json"));
+    assert!(
+        pods.contains("API_TOKEN") && !pods.contains("sesame") && !pods.contains("other"),
+        "{pods}"
+    );
+    let page = results.read("index.html");
+    let link = format!("href=\"./{folder}/logs/web.main.log\"");
+    for part in [&link, "web on west-1: Running, not ready", "node west-1 was not ready (silent)"] {
+        assert!(page.contains(part), "the page lacks {part}");
+    }
+    assert_eq!(
+        results.summary()["causes"],
+        Value::Null,
+        "the failure has nothing to do with the node"
+    );
+}
+
+#[test]
+fn without_the_right_to_watch_a_run_says_so_once_and_goes_on() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("lab-a");
+    cluster.server.on(|asked, _| {
+        asked.query.ends_with("limit=1").then(|| Reply::failure(403, "Forbidden", "no"))
+    });
+    let gate = scratch.path().join("gate");
+    let file = scratch
+        .run_file("run.yaml", one_failure(&cluster).env("SHAPED_GATE", gate.to_str().unwrap()));
+    let program = scratch.start(["run", "--json", "-f", file.to_str().unwrap()]);
+    let warning = "and services: the user may not list and watch them";
+    wait_for("the warning", || {
+        scratch.run(["status", "--json"]).stdout.contains(warning).then_some(())
+    });
+    scratch.write("gate.parallel", "");
+    assert_eq!(program.wait().expect(1).stdout.matches(warning).count(), 1);
+    assert!(!scratch.results().target_dir("t").join("evidence").exists());
+}
