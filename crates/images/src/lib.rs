@@ -27,10 +27,10 @@ pub use error::ImageError;
 #[doc(hidden)]
 pub use fuzzing::read_as_anything;
 pub use mirror::{
-    MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, images_in, mirror, mirror_with,
-    plan,
+    MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, images_in, mirror, mirror_as,
+    mirror_with, plan,
 };
-pub use names::{repo_list, stays};
+pub use names::{in_repo_list, repo_list, stays, usual_repo_list};
 pub use registry::RegistryAccess;
 pub use release::release_of;
 pub use source::SuiteSource;

@@ -1,5 +1,6 @@
 //! Names of images: how they are read, and where a mirror has them.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use oci_spec::distribution::Reference;
@@ -111,6 +112,26 @@ pub fn repo_list(mirror: &str) -> String {
     file
 }
 
+/// The file for `KUBE_TEST_REPO_LIST` with the usual registries, for people to edit.
+#[must_use]
+pub fn usual_repo_list() -> String {
+    REGISTRIES.map(|(key, original)| format!("{key}: {original}\n")).concat()
+}
+
+/// The name that the suite uses for an image if its `KUBE_TEST_REPO_LIST` has these entries.
+#[must_use]
+pub fn in_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
+    let places = REGISTRIES.iter().filter_map(|(key, original)| {
+        let rest = image.strip_prefix(original)?.strip_prefix('/')?;
+        // Two keys stand for the same registry.
+        let other = if rest.starts_with("etcd:") { "gcRegistry" } else { "gcEtcdRegistry" };
+        (*key != other).then_some((key, rest))
+    });
+    let place = places.min_by_key(|(_, rest)| rest.len());
+    let moved = place.and_then(|(key, rest)| Some(format!("{}/{rest}", list.get(*key)?)));
+    moved.unwrap_or_else(|| image.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,6 +165,22 @@ mod tests {
             let line =
                 format!("{key}: \"{}\"", copy.whole().strip_suffix("/some/image:1.0").unwrap());
             assert!(list.lines().any(|found| found == line), "{line} is not in\n{list}");
+        }
+    }
+
+    #[test]
+    fn a_list_moves_only_the_images_of_its_keys() {
+        let list = [("gcRegistry", "a.example"), ("gcEtcdRegistry", "b.example/x")];
+        let mut list = BTreeMap::from(list.map(|(key, to)| (key.to_owned(), to.to_owned())));
+        list.insert("promoterE2eRegistry".to_owned(), "c.example".to_owned());
+        for (image, expected) in [
+            ("registry.k8s.io/pause:3.10", "a.example/pause:3.10"),
+            ("registry.k8s.io/etcd:3.6", "b.example/x/etcd:3.6"),
+            ("registry.k8s.io/e2e-test-images/volume/nfs:1", "c.example/volume/nfs:1"),
+            ("registry.k8s.io/sig-storage/hello:1", "registry.k8s.io/sig-storage/hello:1"),
+            ("quay.io/other:1", "quay.io/other:1"),
+        ] {
+            assert_eq!(in_repo_list(image, &list), expected);
         }
     }
 

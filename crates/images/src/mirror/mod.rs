@@ -125,7 +125,48 @@ pub async fn mirror_with(
     what: &Mirroring<'_>,
     told: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<Mirrored>, ImageError> {
-    let planned = plan(what.images, what.to)?;
+    copy_all(access, what, plan(what.images, what.to)?, false, &told).await
+}
+
+/// Copies images to the names that the caller has chosen, which may be in several registries. `from`, `platforms`,
+/// and `cache` are those of [`Mirroring`].
+///
+/// # Errors
+/// As for [`mirror`].
+pub async fn mirror_as(
+    planned: &[PlannedCopy],
+    from: Option<&Path>,
+    platforms: &[String],
+    cache: &Path,
+    told: impl Fn(MirrorEvent<'_>) + Send + Sync,
+) -> Result<Vec<Mirrored>, ImageError> {
+    let mut by_registry: BTreeMap<String, Vec<PlannedCopy>> = BTreeMap::new();
+    let mut taken = BTreeMap::new();
+    for one in planned {
+        if let Some(other) = taken.insert(&one.to, &one.image).filter(|it| **it != one.image) {
+            let (first, second, name) = (other.clone(), one.image.clone(), one.to.clone());
+            return Err(ImageError::SameName { first, second, name });
+        }
+        let registry = names::image(&one.to)?.registry().to_owned();
+        by_registry.entry(registry).or_default().push(one.clone());
+    }
+    let (access, mut all) = (RegistryAccess::from_environment(), Vec::new());
+    for (registry, planned) in by_registry {
+        let to = MirrorTarget::Registry(registry);
+        let what = Mirroring { images: &[], from, to: &to, platforms, cache };
+        all.extend(copy_all(&access, &what, planned, true, &told).await?);
+    }
+    Ok(all)
+}
+
+/// With `renames`, an image gets the path and the tag of its planned name, and else it keeps its own.
+async fn copy_all(
+    access: &RegistryAccess,
+    what: &Mirroring<'_>,
+    planned: Vec<PlannedCopy>,
+    renames: bool,
+    told: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
+) -> Result<Vec<Mirrored>, ImageError> {
     let platforms = what
         .platforms
         .iter()
@@ -150,8 +191,8 @@ pub async fn mirror_with(
                 return Err(ImageError::Unreachable { registry, why });
             }
             let (found, manifest) = source.find(access, &reference).await?;
-            copy(&found, &reference, manifest, &platforms, &mut target, scratch.path(), &progress)
-                .await
+            let name = names::image(if renames { &to } else { &image })?;
+            copy(&found, &name, manifest, &platforms, &mut target, scratch.path(), &progress).await
         };
         let result = one.await;
         if let Err(ImageError::Unreachable { registry, why }) = &result {
