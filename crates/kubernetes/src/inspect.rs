@@ -93,7 +93,11 @@ pub async fn node_log(
 }
 
 /// The last whole lines of an answer that fit into `bytes`.
-async fn tail(cluster: &Cluster, path: &str, bytes: usize) -> Result<String, ClusterError> {
+pub(crate) async fn tail(
+    cluster: &Cluster,
+    path: &str,
+    bytes: usize,
+) -> Result<String, ClusterError> {
     let connection = &cluster.connection;
     let read = async {
         let mut body = connection.stream(path).await?;

@@ -47,6 +47,7 @@ mod repeat;
 mod scratch;
 mod server_clock;
 mod session;
+pub mod snapshot;
 mod tls;
 mod transport;
 mod waiting;

@@ -26,6 +26,8 @@ const NOBODY: i64 = 65_534;
 pub(crate) enum Purpose {
     Pull,
     Probe,
+    /// For privileged pods.
+    Journal,
 }
 
 /// See the module.
@@ -43,13 +45,14 @@ impl Purpose {
         match self {
             Self::Pull => "pull",
             Self::Probe => "probe",
+            Self::Journal => "journal",
         }
     }
 
     /// Whether a namespace has the name of one of these.
     pub(crate) fn has_named(namespace: &str) -> bool {
         let fits = |it: &Self| namespace.starts_with(&format!("multibeam-{}-", it.word()));
-        [Self::Pull, Self::Probe].iter().any(fits)
+        [Self::Pull, Self::Probe, Self::Journal].iter().any(fits)
     }
 }
 
@@ -76,7 +79,11 @@ impl Scratch {
 
     /// Creates the namespace, with the logins.
     pub(crate) async fn create(&self) -> Result<(), ClusterError> {
-        let namespace = json!({"metadata": self.metadata(&self.name)});
+        let mut namespace = json!({"metadata": self.metadata(&self.name)});
+        if self.purpose == Purpose::Journal {
+            namespace["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] =
+                json!("privileged");
+        }
         self.post("namespaces", "/api/v1/namespaces", &namespace).await?;
         match &self.secret {
             Some(secret) => self.add("v1", "secrets", &secret.object(&self.metadata(SECRET))).await,

@@ -1,0 +1,86 @@
+//! The files of a snapshot.
+
+use std::fmt::Display;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::inspect::mask_text;
+
+/// How the file with a list ends.
+const LIST_END: &str = "\n]}\n";
+
+/// The longest name of a file, in bytes.
+const NAME_BYTES: usize = 255;
+
+/// Something that a snapshot lacks.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Gap {
+    /// What it is.
+    pub what: String,
+    /// Why it could not be read.
+    pub why: String,
+}
+
+/// The directory of a snapshot, and what is missing in it.
+pub(super) struct Folder {
+    directory: PathBuf,
+    gaps: Mutex<Vec<Gap>>,
+}
+
+impl Folder {
+    pub(super) fn new(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), gaps: Mutex::default() }
+    }
+
+    pub(super) fn lacks(&self, what: impl Into<String>, why: impl Display) {
+        let gap = Gap { what: what.into(), why: mask_text(&why.to_string()) };
+        self.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
+    }
+
+    pub(super) fn gaps(&self) -> Vec<Gap> {
+        let mut gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        gaps.sort();
+        gaps
+    }
+
+    pub(super) fn write(&self, path: &str, text: &str) -> io::Result<()> {
+        self.place(path)?.map_or(Ok(()), |place| fs::write(place, text))
+    }
+
+    pub(super) fn json(&self, path: &str, content: &Value) -> io::Result<()> {
+        self.write(path, &format!("{content:#}\n"))
+    }
+
+    /// Adds an object to a list. The file is valid JSON after each call, so nothing has to be remembered of it.
+    pub(super) fn append(&self, path: &str, object: &Value) -> io::Result<()> {
+        let Some(place) = self.place(path)? else { return Ok(()) };
+        let file = File::options().create(true).write(true).truncate(false).open(place)?;
+        let end = file.metadata()?.len().checked_sub(LIST_END.len() as u64);
+        let before = match end {
+            Some(_) => ",".to_owned(),
+            None => {
+                let kind = Value::from(format!("{}List", object["kind"].as_str().unwrap_or("")));
+                format!(r#"{{"apiVersion":{},"kind":{kind},"items":["#, object["apiVersion"])
+            }
+        };
+        file.write_all_at(format!("{before}\n{object}{LIST_END}").as_bytes(), end.unwrap_or(0))
+    }
+
+    /// Makes the directory of a file. The names in its path are from the server, so they may lead anywhere.
+    fn place(&self, path: &str) -> io::Result<Option<PathBuf>> {
+        let is_name = |part| matches!(part, Component::Normal(name) if name.len() <= NAME_BYTES);
+        if !Path::new(path).components().all(is_name) || path.contains('\0') {
+            self.lacks(path, "no file can have this name");
+            return Ok(None);
+        }
+        let place = self.directory.join(path);
+        fs::create_dir_all(place.parent().unwrap_or(&self.directory))?;
+        Ok(Some(place))
+    }
+}
