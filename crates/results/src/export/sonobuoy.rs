@@ -1,13 +1,15 @@
-//! A tarball like those of `sonobuoy retrieve`, with the plugin `e2e`.
+//! A tarball like those of `sonobuoy retrieve`.
 //!
 //! The layout is that of Sonobuoy v0.57 (`pkg/client/results` and `pkg/discovery` of
-//! vmware-tanzu/sonobuoy). What only Sonobuoy collects, such as the objects of the cluster, is left out.
+//! vmware-tanzu/sonobuoy).
 
 mod cases;
+mod item;
 
 use std::io::{Read, Write};
 
 use multibeam_ginkgo::render::Dialect;
+use multibeam_model::outcome::Verdict;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -15,10 +17,22 @@ use crate::ExportError;
 use crate::archive::Archive;
 use crate::export::subject::Subject;
 use crate::input::Input;
-use cases::summary;
+pub use item::Item;
 
 /// The version of Sonobuoy whose layout the archive has.
 pub const LAYOUT: &str = "v0.57.5";
+
+/// The file with the names of the plugins.
+pub const INFO: &str = "meta/info.json";
+
+/// The file with the health of nodes and pods.
+pub const HEALTH: &str = "meta/clusterhealth.json";
+
+/// The file with the [`Item`] of a plugin, in its directory.
+pub const RESULTS: &str = "sonobuoy_results.yaml";
+
+/// The name of the plugin that stands for the suite.
+pub const E2E: &str = "e2e";
 
 /// A target's files.
 pub struct Files<'a> {
@@ -30,24 +44,107 @@ pub struct Files<'a> {
     pub junit: Input<'a>,
 }
 
-/// Writes the archive. Only the names and failures of the specs are kept in memory, not the files.
+/// Writes an archive with only the suite.
 ///
 /// # Errors
-/// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
+/// As [`Tarball::suite`].
 pub fn write(subject: &Subject, files: Files<'_>, out: impl Write) -> Result<(), ExportError> {
-    let results = summary(files.report, Dialect::new(subject.ginkgo))?;
-    let mut archive = Archive::new(out, subject.ended.unwrap_or(subject.started));
-    archive.json("meta/clusterhealth.json", &cluster_health())?;
-    archive.json("meta/config.json", &config(subject))?;
-    archive.json("meta/info.json", &json!({"plugins": ["e2e"]}))?;
-    archive.json("plugins/e2e/definition.json", &definition(subject))?;
-    archive.file("plugins/e2e/results/global/e2e.log", files.log)?;
-    archive.file("plugins/e2e/results/global/junit_01.xml", files.junit)?;
-    archive.json("plugins/e2e/sonobuoy_results.yaml", &results)?;
-    archive.end()
+    let mut tarball = Tarball::begin(subject, &[E2E], false, out)?;
+    tarball.suite(files)?;
+    tarball.archive.end()
 }
 
-/// `sonobuoy results` needs this file, but Multibeam does not collect the state of the cluster.
+/// An archive that is being written.
+pub struct Tarball<'a, W: Write> {
+    subject: &'a Subject,
+    /// For other files, and to end it.
+    pub archive: Archive<W>,
+}
+
+impl<'a, W: Write> Tarball<'a, W> {
+    /// Begins an archive that will have these plugins, and with `has_health` the file [`HEALTH`].
+    ///
+    /// # Errors
+    /// When the output cannot be written.
+    pub fn begin(
+        subject: &'a Subject,
+        plugins: &[&str],
+        has_health: bool,
+        out: W,
+    ) -> Result<Self, ExportError> {
+        let mut archive = Archive::new(out, subject.ended.unwrap_or(subject.started));
+        if !has_health {
+            archive.json(HEALTH, &cluster_health())?;
+        }
+        archive.json("meta/config.json", &config(subject, plugins))?;
+        archive.json(INFO, &json!({"plugins": plugins}))?;
+        Ok(Self { subject, archive })
+    }
+
+    /// Adds the plugin [`E2E`]. Only the names and failures of the specs are kept in memory, not the files.
+    ///
+    /// # Errors
+    /// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
+    pub fn suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
+        let subject = self.subject;
+        let mut items = vec![cases::junit_file(files.report, Dialect::new(subject.ginkgo))?];
+        // Specs that did not run count as skipped, so without this the suite could seem to have passed.
+        match subject.verdict {
+            Some(Verdict::Passed) => {}
+            Some(Verdict::Failed) if items[0].has_failed() => {}
+            Some(Verdict::Failed) => {
+                items.push(Item::new("a process of the suite has failed", "failed"))
+            }
+            _ => items.push(Item::new("the run is incomplete", "failed")),
+        }
+        self.definition(
+            E2E,
+            "Job",
+            "junit",
+            json!({"name": E2E, "args": subject.arguments, "resources": {}}),
+        )?;
+        self.archive.file("plugins/e2e/results/global/e2e.log", files.log)?;
+        self.archive.file("plugins/e2e/results/global/junit_01.xml", files.junit)?;
+        self.results(E2E, items)
+    }
+
+    /// Adds the definition of a plugin. `spec` is its container.
+    ///
+    /// # Errors
+    /// When the output cannot be written.
+    pub fn definition(
+        &mut self,
+        plugin: &str,
+        driver: &str,
+        format: &str,
+        spec: Value,
+    ) -> Result<(), ExportError> {
+        let config = json!({"driver": driver, "plugin-name": plugin, "result-format": format,
+            "description": "Run by Multibeam, not by Sonobuoy"});
+        let definition = json!({
+            "Definition": {"sonobuoy-config": config, "spec": spec},
+            "SessionID": "",
+            "Namespace": "",
+            "SonobuoyImage": "",
+            "CleanedUp": true,
+            "ImagePullPolicy": "",
+            "ImagePullSecrets": "",
+            "CustomAnnotations": self.subject.labels,
+        });
+        self.archive.json(&format!("plugins/{plugin}/definition.json"), &definition)
+    }
+
+    /// Adds the results of a plugin: an item for each file, or for each node.
+    ///
+    /// # Errors
+    /// When the output cannot be written.
+    pub fn results(&mut self, plugin: &str, items: Vec<Item>) -> Result<(), ExportError> {
+        let summary = Item::over(plugin, items).with("type", "summary");
+        self.archive.json(&format!("plugins/{plugin}/{RESULTS}"), &summary)
+    }
+}
+
+/// `sonobuoy results` needs this file, also of a run without a snapshot.
 fn cluster_health() -> Value {
     let nothing = json!({"total_nodes": 0, "healthy_nodes": 0});
     json!({
@@ -55,39 +152,19 @@ fn cluster_health() -> Value {
     })
 }
 
-fn config(subject: &Subject) -> Value {
+fn config(subject: &Subject, plugins: &[&str]) -> Value {
     json!({
         "Description": format!("Multibeam run {}, target {}", subject.run, subject.target),
         "UUID": uuid(subject),
         "Version": LAYOUT,
         "Namespace": "",
-        "Plugins": [{"name": "e2e"}],
-    })
-}
-
-fn definition(subject: &Subject) -> Value {
-    json!({
-        "Definition": {
-            "sonobuoy-config": {
-                "driver": "Job",
-                "plugin-name": "e2e",
-                "result-format": "junit",
-                "description": "Run by Multibeam, not by Sonobuoy",
-            },
-            "spec": {"name": "e2e", "args": subject.arguments, "resources": {}},
-        },
-        "SessionID": "",
-        "Namespace": "",
-        "SonobuoyImage": "",
-        "CleanedUp": true,
-        "ImagePullPolicy": "",
-        "ImagePullSecrets": "",
-        "CustomAnnotations": subject.labels,
+        "Plugins": Vec::from_iter(plugins.iter().map(|name| json!({"name": name}))),
     })
 }
 
 /// A UUID of version 8 (RFC 9562, custom data). The same target of a run always has the same UUID.
-fn uuid(subject: &Subject) -> String {
+#[must_use]
+pub fn uuid(subject: &Subject) -> String {
     let name = format!("{}\0{}", subject.run, subject.target);
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Sha256::digest(name.as_bytes())[..16]);

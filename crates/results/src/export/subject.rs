@@ -39,10 +39,16 @@ impl Subject {
     /// The properties of a target; `None` if it was never discovered.
     #[must_use]
     pub fn of(run: &RunJson, target: &TargetJson) -> Option<Self> {
-        let suite = target.suite.as_ref()?;
+        target.suite.as_ref().map(|_| Self::of_any(run, target))
+    }
+
+    /// The same also for a target without a suite.
+    #[must_use]
+    pub fn of_any(run: &RunJson, target: &TargetJson) -> Self {
+        let suite = target.suite.as_ref();
         // "2.12.0 or newer, older than 2.18.0" where the suite does not say.
-        let ginkgo = suite.ginkgo.split(' ').next().and_then(Version::parse);
-        Some(Self {
+        let ginkgo = suite.and_then(|suite| Version::parse(suite.ginkgo.split(' ').next()?));
+        Self {
             run: run.run.clone(),
             target: target.name.clone(),
             labels: target.labels.clone(),
@@ -50,9 +56,9 @@ impl Subject {
             ended: target.ended.map(|ended| ended.to_unix().0),
             verdict: target.verdict,
             cancelled: run.cancelled_by.is_some(),
-            suite_version: suite.version.clone(),
+            suite_version: suite.and_then(|suite| suite.version.clone()),
             ginkgo: ginkgo.unwrap_or(Dialect::OLDEST),
-            arguments: suite.arguments.clone(),
-        })
+            arguments: suite.map(|suite| suite.arguments.clone()).unwrap_or_default(),
+        }
     }
 }

@@ -1,0 +1,84 @@
+//! The tree in `sonobuoy_results.yaml`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The states that Sonobuoy itself gives. Plugins may have others.
+const STATES: [&str; 6] = ["passed", "failed", "skipped", "timeout", "unknown", ""];
+
+/// A plugin, a node, a file, a suite, or a test (`results.Item` of vmware-tanzu/sonobuoy).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Item {
+    /// Its name.
+    pub name: String,
+    /// How it ended, such as `passed`.
+    pub status: String,
+    /// What it is (`type`), and the path of its `file` below that of the plugin.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub meta: BTreeMap<String, String>,
+    /// More about it, such as its `failure`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub details: BTreeMap<String, Value>,
+    /// What it consists of.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub items: Vec<Self>,
+}
+
+impl Item {
+    /// A test.
+    #[must_use]
+    pub fn new(name: impl Into<String>, status: &str) -> Self {
+        Self { name: name.into(), status: status.to_owned(), ..Self::default() }
+    }
+
+    /// An item with others below it: failed if one of them is, unknown if one of them is or there are none. If tests
+    /// have states of their own, it counts them instead.
+    #[must_use]
+    pub fn over(name: impl Into<String>, items: Vec<Self>) -> Self {
+        let mut item = Self { name: name.into(), items, ..Self::default() };
+        let counts = item.counts();
+        let has = |status| counts.contains_key(status);
+        item.status = match () {
+            () if counts.keys().any(|status| !STATES.contains(&status.as_str())) => {
+                Vec::from_iter(counts.iter().map(|(status, n)| format!("{status}: {n}"))).join(", ")
+            }
+            () if has("failed") || has("timeout") => "failed".to_owned(),
+            () if has("unknown") || has("") => "unknown".to_owned(),
+            () => "passed".to_owned(),
+        };
+        item
+    }
+
+    /// The same with another entry in `meta`.
+    #[must_use]
+    pub fn with(mut self, key: &str, value: &str) -> Self {
+        self.meta.insert(key.to_owned(), value.to_owned());
+        self
+    }
+
+    /// The items that have none below them.
+    #[must_use]
+    pub fn leaves(&self) -> Vec<&Self> {
+        match self.items.is_empty() {
+            true => vec![self],
+            false => self.items.iter().flat_map(Self::leaves).collect(),
+        }
+    }
+
+    /// How many of these have each state.
+    #[must_use]
+    pub fn counts(&self) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        self.leaves().iter().for_each(|leaf| *counts.entry(leaf.status.clone()).or_default() += 1);
+        counts
+    }
+
+    /// Whether its own state is a failure.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        matches!(self.status.as_str(), "failed" | "timeout")
+    }
+}
