@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser as _;
-use multibeam::args::{Cli, did_you_mean, without_empty_filters};
+use multibeam::args::{Cli, did_you_mean, front_end, without_empty_filters};
 use multibeam::error::Exit;
 
 fn main() -> ExitCode {
@@ -15,7 +15,7 @@ fn main() -> ExitCode {
         Ok(args) => args,
         Err(error) => return multibeam::failed(error).into(),
     };
-    match Cli::try_parse_from(without_empty_filters(args)) {
+    match front_end(&args).map_or_else(|| Cli::try_parse_from(without_empty_filters(args)), Ok) {
         Ok(cli) => multibeam::run(cli).into(),
         Err(error) => {
             // Help and version are not errors, and go to standard output. Its reader may be gone.

@@ -41,6 +41,7 @@
 //! | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
 //! | [`history`] | how long specs took in earlier runs |
 //! | [`coverage`] | the API coverage of a run |
+//! | [`snapshot`] | snapshots of clusters |
 //! | [`services`] | connecting to a coordinator, and what its servers have in common |
 //! | [`files`] | reading with a limit, and writing whole files |
 
@@ -63,6 +64,7 @@ pub mod runs;
 pub mod services;
 pub mod shards;
 pub mod shown_path;
+pub mod snapshot;
 pub mod suites;
 
 pub use error::{Error, ErrorKind};

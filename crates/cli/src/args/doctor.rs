@@ -6,6 +6,7 @@ use clap::{ArgGroup, Args};
 use multibeam_conformance::Release;
 
 use super::clusters::ClusterArgs;
+use super::snapshot::JournalArgs;
 
 /// `multibeam doctor`
 #[derive(Args, Debug)]
@@ -56,6 +57,14 @@ pub struct DoctorArgs {
     /// Pull the images that the conformance specs of this suite need.
     #[arg(long, value_name = "FILE", requires = "pods")]
     pub suite: Option<PathBuf>,
+
+    /// Also save the objects, logs, and journals of the clusters in this directory, without secrets.
+    #[arg(long, value_name = "DIR")]
+    pub snapshot: Option<PathBuf>,
+
+    /// How the snapshot gets journals.
+    #[command(flatten)]
+    pub journals: JournalArgs,
 
     /// Print JSON.
     #[arg(long)]

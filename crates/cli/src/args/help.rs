@@ -39,6 +39,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Certify",
         &[
             ("verify, bundle", "Check results against the CNCF's rules; make a submission"),
+            ("sonobuoy, hydrophone", "Carry out a command line of one of these tools"),
             ("conformance", "Show which tests a release of Kubernetes requires"),
         ],
     ),
@@ -87,6 +88,7 @@ const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
     (Some("Shards"), &["shard", "durations"]),
     (Some("Plugins"), &["plugin", "plugin_env", "plugin_timeout"]),
     (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),
+    (Some("Snapshot"), &["snapshot", "journal_pod"]),
     (Some("Services and TLS"), &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];
 

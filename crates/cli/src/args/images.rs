@@ -82,7 +82,8 @@ Examples:
   multibeam images mirror --from images.tar registry.example.com/k8s  # without it")]
 pub struct ImagesMirrorArgs {
     /// Where to copy them: a registry, a directory such as ./images, or an archive whose name ends in .tar.
-    #[arg(value_name = "TO")]
+    /// Default: where KUBE_TEST_REPO_LIST or KUBE_TEST_REPO makes the suite look for them.
+    #[arg(value_name = "TO", default_value = "", hide_default_value = true)]
     pub to: String,
 
     /// Copy these images instead of those of a suite.

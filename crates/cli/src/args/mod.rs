@@ -10,6 +10,7 @@ mod coordinator;
 mod coverage;
 mod doctor;
 mod files;
+mod front_end;
 mod grid;
 mod help;
 mod history;
@@ -25,6 +26,7 @@ mod run;
 mod runs;
 mod selection;
 mod shell;
+mod snapshot;
 mod web;
 mod worker;
 
@@ -49,6 +51,7 @@ pub use coverage::{
 };
 pub use doctor::DoctorArgs;
 pub use files::{CheckArgs, Example, InitArgs, InstallArgs, SchemaOf};
+pub use front_end::RawArgs;
 pub use grid::GridArgs;
 pub use history::{
     HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs, HistoryListArgs,
@@ -65,6 +68,7 @@ pub use run::{ListArgs, PlanArgs, RunArgs};
 pub use runs::{AttachArgs, CancelArgs, LogsArgs, ResultsArgs, RunsArgs, StatusArgs, StopArgs};
 pub use selection::{ReportDirArgs, SelectionArgs, without_empty_filters};
 pub use shell::{CompletionsArgs, ManArgs};
+pub use snapshot::JournalArgs;
 pub use web::WebArgs;
 pub use worker::WorkerArgs;
 
@@ -168,6 +172,10 @@ pub enum Command {
     Coverage(Box<CoverageArgs>),
     /// List the container images that a suite uses, or copy them to a mirror.
     Images(ImagesArgs),
+    /// Carry out a command line of Sonobuoy.
+    Sonobuoy(RawArgs),
+    /// Carry out a command line of Hydrophone.
+    Hydrophone(RawArgs),
     /// Start a coordinator, which decides which spec runs where.
     Coordinator(CoordinatorArgs),
     /// Start an aggregator, which keeps the ledger, or manage a group of aggregators.
@@ -182,6 +190,17 @@ pub enum Command {
     Completions(CompletionsArgs),
     /// Print the manual page, or write those of all commands.
     Man(ManArgs),
+}
+
+/// The command that stands in for another program, if the name of this one or the first argument chooses it.
+#[must_use]
+pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
+    let command = front_end::candidates(args).find_map(|(name, args)| match name {
+        "sonobuoy" => Some(Command::Sonobuoy(args)),
+        "hydrophone" => Some(Command::Hydrophone(args)),
+        _ => None,
+    })?;
+    Some(Cli { command, color: ColorChoice::Auto, log: std::env::var("MULTIBEAM_LOG").ok() })
 }
 
 /// A hint for a wrong command line: the user may have given a run file without `-f`.

@@ -11,6 +11,7 @@ use super::mode::ModeArg;
 use super::plugins::PluginArgs;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
+use super::snapshot::JournalArgs;
 use super::web::ANY_PORT;
 
 /// `multibeam plan`
@@ -157,6 +158,14 @@ pub struct RunArgs {
     /// Its plugins.
     #[command(flatten)]
     pub plugins: PluginArgs,
+
+    /// At the end, save the objects, logs, and journals of each cluster, without secrets.
+    #[arg(long, conflicts_with = "resume")]
+    pub snapshot: bool,
+
+    /// How the snapshot gets journals.
+    #[command(flatten)]
+    pub journals: JournalArgs,
 
     /// Where its workers run.
     #[command(flatten)]

@@ -1,6 +1,7 @@
 //! `multibeam doctor`
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -16,6 +17,7 @@ use multibeam_rt::drain::Signals;
 use multibeam_runner::run_file::clusters::{accesses, without_cluster};
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::{Loaded, load};
+use multibeam_runner::snapshot;
 use multibeam_runner::suites::pulls;
 use multibeam_runner::suites::releases::{of_cluster, of_suites};
 use multibeam_runner::suites::required::too_old;
@@ -57,7 +59,11 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         }
     }
     let has_pods = args.pull || args.probe;
-    let whole = if has_pods { try_all(&args, loaded, named, &mut looked).await } else { Ok(true) };
+    let mut whole =
+        if has_pods { try_all(&args, loaded, named, &mut looked).await } else { Ok(true) };
+    if let (Ok(true), Some(directory)) = (&whole, &args.snapshot) {
+        whole = take_snapshots(&args, directory, &looked).await;
+    }
     let all: Vec<Examined> = looked.into_iter().map(|(_, examined)| examined).collect();
     print(|out| match args.json {
         true => json(out, &all),
@@ -111,6 +117,19 @@ fn of_host(loaded: Option<&Loaded>, cluster: u32, wanted: &Wanted) -> Vec<Findin
         true => missing_for_official_suite(&suite.env),
         false => host::diagnose(suite, wanted.release.is_some()),
     }
+}
+
+/// Takes snapshots of the clusters whose kubeconfigs can be used. Gives whether Ctrl-C has let them finish.
+async fn take_snapshots(
+    args: &DoctorArgs,
+    directory: &Path,
+    looked: &[(Option<Cluster>, Examined)],
+) -> Result<bool, CliError> {
+    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    let stop = async move { _ = signals.asked().await };
+    let clusters = Vec::from_iter(looked.iter().filter_map(|(cluster, _)| cluster.as_ref()));
+    let (are_several, journals) = (looked.len() > 1, (&args.journals).into());
+    Ok(snapshot::take(&clusters, are_several, directory, &journals, stop, &notices()).await?)
 }
 
 /// Starts pods with the named images, or else with those of the suites. Gives whether all was tried.

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 
 use multibeam_images::{
     ImageError, MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, SuiteSource,
-    images_in, mirror, plan,
+    images_in, mirror, mirror_as, plan,
 };
 use multibeam_runner::suites::cache;
 use multibeam_runner::suites::conformance::is_of_conformance;
 use multibeam_runner::suites::images::{Needed, download, needed, release};
+use multibeam_runner::suites::repo_list::Registries;
 use serde_json::{Value, json};
 
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
@@ -80,8 +81,18 @@ async fn suite(of: &ImagesOf) -> Result<Option<(PathBuf, Option<String>)>, CliEr
     Ok(Some((files.e2e_test, image)))
 }
 
+/// Where images are copied to.
+enum To {
+    Mirror(MirrorTarget),
+    Own(Registries),
+}
+
 async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
-    let to = MirrorTarget::parse(&args.to)?;
+    let to = match args.to.as_str() {
+        "" => To::Own(Registries::of_environment()?),
+        to => To::Mirror(MirrorTarget::parse(to)?),
+    };
+    let mut binary = None;
     let cache = cache::directory(&notices());
     let images = if !args.images.is_empty() {
         args.images.clone()
@@ -89,6 +100,7 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         let Needed { mut images, untouched } = selected(&suite, &args.of).await?;
         images.extend(conformance);
         tell(&untouched);
+        binary = Some(suite);
         images
     } else if let Some(from) = &args.from {
         images_in(from, &cache)?
@@ -97,18 +109,25 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
             "expected images to copy (hint: `--release v1.36.2`, `--suite ./e2e.test`, `--from images.tar`, or their names)",
         ));
     };
+    let copies = match &to {
+        To::Mirror(to) => plan(&images, to)?,
+        To::Own(registries) => registries.plan(&images, binary.as_deref(), &notices()).await?,
+    };
     if args.dry_run {
-        return planned(&plan(&images, &to)?, args.json);
+        return planned(&copies, args.json);
     }
     let meter = Meter::default();
-    let what = Mirroring {
-        images: &images,
-        from: args.from.as_deref(),
-        to: &to,
-        platforms: &args.platform,
-        cache: &cache,
+    let (from, platforms) = (args.from.as_deref(), &args.platform);
+    let (copied, place) = match &to {
+        To::Mirror(to) => {
+            let what = Mirroring { images: &images, from, to, platforms, cache: &cache };
+            (mirror(&what, |event| show(&meter, &event)).await?, args.to.as_str())
+        }
+        To::Own(_) => {
+            let copied = mirror_as(&copies, from, platforms, &cache, |event| show(&meter, &event));
+            (copied.await?, "your registries")
+        }
     };
-    let copied = mirror(&what, |event| show(&meter, &event)).await?;
     let failed = copied.iter().filter(|one| one.result.is_err()).count();
     print(|out| match args.json {
         true => {
@@ -118,7 +137,7 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         false => {
             let there = count(copied.len() - failed, "image");
             let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
-            writeln!(out, "{there} in {}{failed}", clean(&args.to))
+            writeln!(out, "{there} in {}{failed}", clean(place))
         }
     })?;
     if copied.iter().any(|one| matches!(one.result, Err(ImageError::Blocked { .. }))) {

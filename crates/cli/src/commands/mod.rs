@@ -31,6 +31,7 @@ mod run;
 mod runs;
 mod status;
 mod stop;
+mod switching;
 mod verify;
 mod web;
 mod worker;
@@ -38,6 +39,7 @@ mod worker;
 use std::path::{Path, PathBuf};
 
 use multibeam_runner::runs::scrub::{scrub, scrub_tree};
+use multibeam_switching::Tool;
 
 use crate::args::{Cli, Command, HistoryCommand, RunLocation};
 use crate::default_results::settle;
@@ -97,6 +99,8 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::History(args) => runtime::run(log, history::run(args, color)),
         Command::Images(args) => runtime::run(log, images::run(args)),
         Command::Runs(args) => runtime::run(log, runs::run(args)),
+        Command::Sonobuoy(args) => runtime::run(log, switching::run(Tool::Sonobuoy, args)),
+        Command::Hydrophone(args) => runtime::run(log, switching::run(Tool::Hydrophone, args)),
         Command::Coordinator(args) => runtime::run(log, coordinator::run(args)),
         Command::Aggregator(args) => runtime::run(log, aggregator::run(*args)),
         Command::Worker(args) => runtime::run(log, worker::run(args)),

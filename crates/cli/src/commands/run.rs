@@ -56,6 +56,7 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
         .in_cluster(pods.in_cluster.then_some(in_cluster))
         .report_dir(args.reports.wanted())
         .plugins((&args.plugins).into())
+        .snapshot(args.snapshot.then(|| (&args.journals).into()))
         .detached(args.detach)
         .notices(notices()))
 }

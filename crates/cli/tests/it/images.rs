@@ -130,6 +130,23 @@ fn one_missing_image_is_named_and_the_others_are_copied() {
 }
 
 #[test]
+fn a_list_of_registries_says_where_images_go() {
+    let home = tempfile::tempdir().unwrap();
+    let Some(registry) = ImageRegistry::start(home.path()) else { return };
+    layout(&home.path().join("layout"), PAUSE);
+    let to = format!("{}/mine", registry.address());
+    fs::write(home.path().join("list.yaml"), format!("gcRegistry: {to}\n")).unwrap();
+    let mut push = images(home.path(), &["mirror", "--from", "layout"]);
+    let (code, _, stderr) = run(&mut push);
+    assert_eq!(code, 3, "{stderr}");
+    let (code, _, stderr) = run(push.env("KUBE_TEST_REPO_LIST", "list.yaml"));
+    assert_eq!(code, 0, "{stderr}");
+    let back = ["mirror", "./back", &format!("{to}/pause:3.10")];
+    let (code, _, stderr) = run(&mut images(home.path(), &back));
+    assert_eq!(code, 0, "{stderr}");
+}
+
+#[test]
 fn a_private_registry_wants_the_login_of_docker() {
     let home = tempfile::tempdir().unwrap();
     let Some(registry) = ImageRegistry::start_private(home.path()) else { return };

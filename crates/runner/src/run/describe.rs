@@ -11,6 +11,7 @@ use crate::notice::Notices;
 use crate::plugins::Plugins;
 use crate::report_dir::ReportDir;
 use crate::shards::Sharding;
+use crate::snapshot::Journals;
 use crate::suites::selection::Selection;
 
 /// A run that has not started. Nothing is read before [`Run::start`] or [`Run::resolve`].
@@ -26,6 +27,7 @@ pub struct Run {
     pub(super) report_dir: Option<ReportDir>,
     pub(super) probe: Option<ProbeMode>,
     pub(super) plugins: Plugins,
+    pub(super) snapshot: Option<Journals>,
     pub(super) is_detached: bool,
     pub(super) notices: Notices,
 }
@@ -92,6 +94,7 @@ impl Run {
             probe: None,
             report_dir: None,
             plugins: Plugins::default(),
+            snapshot: None,
             is_detached,
             notices,
         }
@@ -140,6 +143,11 @@ impl Run {
             selection.plugin_timeout = plugins.timeout.or(selection.plugin_timeout);
         }
         Self { plugins, ..self }
+    }
+
+    /// Makes a new run in this process take a [snapshot](crate::snapshot) of each cluster at its end.
+    pub fn snapshot(self, snapshot: Option<Journals>) -> Self {
+        Self { snapshot, ..self }
     }
 
     /// Says whether it will be left to another program with [`Resolved::detach`](super::Resolved::detach). What

@@ -16,6 +16,7 @@ use crate::runs::{files, timeline};
 use crate::services::directory::Claim;
 use crate::services::embedded::Embedded;
 use crate::services::served::Served;
+use crate::snapshot;
 
 /// How long to try to write the results of a run whose parts have failed.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -73,6 +74,8 @@ pub(super) async fn collect(
     let spool = std::mem::take(&mut started.spool);
     spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
     crate::coverage::collect::collect(&path, notices);
+    // A run with plugins has not ended yet, and takes its snapshots after them.
+    snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
     Ok((status, summary))
 }
 

@@ -5,7 +5,7 @@
 //! 3. [`prepare`] makes or claims the run's directory, or connects to a coordinator service.
 //! 4. [`start`] starts a coordinator, a ledger, and workers in this process, or submits the run to the service.
 //! 5. [`follow`] passes the events on until the run ends or is stopped.
-//! 6. [`collect`] writes the result files, and keeps the durations and the API coverage.
+//! 6. [`collect`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
 //! 7. [`clean_up`] removes worker pods and closes the ledger, also after an error.
 //! 8. [`Stage::run`] runs the plugins, if there are any. Without a suite, steps 4 to 7 are left out.
 //!
@@ -46,7 +46,8 @@ use crate::services::directory::{self, Claim};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
 use crate::shards::{Job, Settings};
-use crate::suites::{releases, selection};
+use crate::snapshot::{self, Planned};
+use crate::suites::{releases, repo_list, selection};
 
 /// A run whose description has been read.
 #[derive(Debug)]
@@ -64,6 +65,7 @@ pub struct Resolved {
     shards: Settings,
     /// The plugins of a new run.
     plugins: Option<Plan>,
+    snapshot: Option<Planned>,
     location: Location,
     is_detached: bool,
     notices: Notices,
@@ -147,7 +149,11 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
         }
     };
     let (status, summary) = match &mut plugins {
-        Some(plugins) => plugins.run(ended, front.control.end_requested(), &run.notices).await?,
+        Some(plugins) => {
+            let ended = plugins.run(ended, front.control.end_requested(), &run.notices).await?;
+            snapshot::after_run(&directory, &ended.1, front.control.next_request(), &run.notices).await;
+            ended
+        }
         None => ended,
     };
     let page = page::add(directory.path(), directory.results(), place(&run), &run.notices);
@@ -156,7 +162,7 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
     let Run { source, mut location, mode, seed, in_cluster, probe, .. } = run;
-    let Run { mut report_dir, sharding, plugins, is_detached, notices, .. } = run;
+    let Run { mut report_dir, sharding, plugins, snapshot, is_detached, notices, .. } = run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let shards =
         sharding.for_run(matches!(source, Source::Described(..) | Source::Spec(_)), &notices)?;
@@ -199,8 +205,11 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
             Start::Resume { force }
         }
     };
+    let (is_here, mut planned) = (location.endpoint.is_none(), None);
     if let Start::New(spec) = &mut start {
         shards.apply(spec, &location)?;
+        is_here.then(|| repo_list::adopt(spec, &notices)).transpose()?;
+        planned = snapshot.map(|journals| Planned::new(spec, journals, is_here)).transpose()?;
     }
     scrub::scrub(location.results(), &notices);
     let plugins = match &start {
@@ -221,6 +230,7 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
         report_dir,
         shards,
         plugins,
+        snapshot: planned,
         location,
         is_detached,
         notices,
@@ -262,6 +272,7 @@ async fn prepare(run: &Resolved) -> Result<Prepared, Error> {
             let saved = saved.and(run.shards.save(spec, &directory));
             let saved =
                 saved.and_then(|()| stage::save(run.plugins.as_ref(), spec, &directory, notices));
+            let saved = saved.and(run.snapshot.as_ref().map_or(Ok(()), |it| it.save(&directory)));
             saved.inspect_err(|_| directory::remove(&directory))?;
             Prepared::InThisProcess(run.start.clone(), directory, claim)
         }

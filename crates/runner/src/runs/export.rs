@@ -1,39 +1,18 @@
 //! Writing results in the formats of other tools.
 
-use std::io::{self, BufReader, Write as _};
+mod sonobuoy;
+
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_results::export::{Subject, sonobuoy, testgrid};
-use multibeam_results::layout::{JUNIT, LOG, REPORT};
-use multibeam_results::{ExportError, Input, TargetJson};
+use multibeam_results::export::{Subject, testgrid};
+use multibeam_results::{ExportError, TargetJson};
+pub use sonobuoy::{sonobuoy_archive, sonobuoy_results};
 
 use super::read::RunResults;
 use crate::error::Error;
 use crate::files::write_whole;
 use crate::notice::Notices;
-
-/// Writes the results of a target as a Sonobuoy archive in the directory `to`, and gives its path.
-///
-/// # Errors
-/// When its files cannot be read, or the archive cannot be written.
-pub fn sonobuoy_archive(
-    found: &RunResults,
-    target: &TargetJson,
-    subject: &Subject,
-    to: &Path,
-) -> Result<PathBuf, Error> {
-    let (report, _) = found.file(target, REPORT)?;
-    let (mut log, log_bytes) = found.file(target, LOG)?;
-    let (mut junit, junit_bytes) = found.file(target, JUNIT)?;
-    let files = sonobuoy::Files {
-        report: &mut BufReader::new(report),
-        log: Input { name: LOG, bytes: log_bytes, content: &mut log },
-        junit: Input { name: JUNIT, bytes: junit_bytes, content: &mut junit },
-    };
-    let path = to.join(format!("{}.tar.gz", target.dir));
-    write_whole(&path, |out| sonobuoy::write(subject, files, out))?;
-    Ok(path)
-}
 
 /// Writes the results of a target as a build for TestGrid and Prow below `to`, and gives its directory.
 ///

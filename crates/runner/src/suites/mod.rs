@@ -8,5 +8,6 @@ pub mod images;
 pub mod pulls;
 pub(crate) mod questions;
 pub mod releases;
+pub mod repo_list;
 pub mod required;
 pub mod selection;

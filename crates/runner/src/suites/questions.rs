@@ -27,8 +27,17 @@ pub(super) struct Answer {
 
 /// Starts a suite with a flag that makes it print something and end.
 pub(super) async fn ask(suite: &Path, flag: &str) -> Result<Answer, Error> {
+    ask_with(suite, flag, &[]).await
+}
+
+/// The same with more variables in its environment.
+pub(super) async fn ask_with(
+    suite: &Path,
+    flag: &str,
+    env: &[(&str, &str)],
+) -> Result<Answer, Error> {
     let name = clean(&suite.to_string_lossy());
-    let answer = tokio::time::timeout(ANSWER, printed(suite, &[flag])).await;
+    let answer = tokio::time::timeout(ANSWER, printed(suite, &[flag], env)).await;
     if !matches!(&answer, Ok(Ok(Some(answer))) if answer.is_success)
         && let Some(Finding { what, todo, .. }) = Needs::of(suite).unloadable()
     {
@@ -45,18 +54,20 @@ pub(super) async fn ask(suite: &Path, flag: &str) -> Result<Answer, Error> {
 
 /// Whether a suite has a flag. A Go program ends well at `-h`, unless it has refused a flag before.
 pub(crate) async fn has_flag(suite: &Path, name: &str) -> bool {
-    let answer = tokio::time::timeout(ANSWER, printed(suite, &[&format!("--{name}="), "-h"])).await;
+    let answer =
+        tokio::time::timeout(ANSWER, printed(suite, &[&format!("--{name}="), "-h"], &[])).await;
     matches!(answer, Ok(Ok(Some(answer))) if answer.is_success)
 }
 
 /// `None` if it prints too much.
-async fn printed(suite: &Path, flags: &[&str]) -> io::Result<Option<Answer>> {
+async fn printed(suite: &Path, flags: &[&str], env: &[(&str, &str)]) -> io::Result<Option<Answer>> {
     // A plain name would be looked for in PATH.
     let mut command = Command::new(std::path::absolute(suite)?);
     // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
     command.args(flags).arg("--ginkgo.parallel.total=0").kill_on_drop(true);
     // With a mirror in the environment, it would print the names that the images have there.
     command.env_remove("KUBE_TEST_REPO_LIST").env_remove("KUBE_TEST_REPO");
+    command.envs(env.iter().copied());
     let mut child =
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
     let mut bytes = Vec::new();

@@ -77,6 +77,10 @@ const TABLE: &[(&str, &[&str])] = &[
     ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner"]),
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
+        "multibeam-switching",
+        &["model", "ginkgo", "results", "conformance", "images", "kubernetes", "runner"],
+    ),
+    (
         "multibeam",
         &[
             "model",
@@ -104,6 +108,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "runner",
             "web",
             "certification",
+            "switching",
         ],
     ),
 ];

@@ -1,0 +1,23 @@
+//! Commands that stand in for other programs. They are also chosen by the name of this program, and read their
+//! arguments themselves.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+/// The arguments of such a command, as they were given.
+#[derive(Args, Debug)]
+#[command(disable_help_flag = true, disable_version_flag = true)]
+pub struct RawArgs {
+    /// The arguments of the program that it stands in for.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    pub args: Vec<OsString>,
+}
+
+/// The names that may choose such a command, each with the arguments that it would get: that of the program, and
+/// its first argument.
+pub(super) fn candidates(args: &[OsString]) -> impl Iterator<Item = (&str, RawArgs)> {
+    let program = args.first().and_then(|path| std::path::Path::new(path).file_name());
+    let names = [program, args.get(1).map(OsString::as_os_str)].into_iter().zip(1..);
+    names.filter_map(|(name, at)| Some((name?.to_str()?, RawArgs { args: args[at..].to_vec() })))
+}

@@ -1,0 +1,19 @@
+//! Flags for the snapshots of `run` and `doctor`.
+
+use clap::Args;
+use multibeam_runner::snapshot::Journals;
+
+/// How a snapshot gets the journals of nodes.
+#[derive(Args, Clone, Debug, Default)]
+pub struct JournalArgs {
+    /// With --snapshot: start a privileged pod on each node whose kubelet does not offer its journal. IMAGE needs
+    /// `chroot`. Default: the suite's busybox.
+    #[arg(long, value_name = "IMAGE", require_equals = true, requires = "snapshot")]
+    pub journal_pod: Option<Option<String>>,
+}
+
+impl From<&JournalArgs> for Journals {
+    fn from(args: &JournalArgs) -> Self {
+        args.journal_pod.clone().map_or(Self::KubeletOnly, Self::Pod)
+    }
+}

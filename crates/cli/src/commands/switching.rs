@@ -1,0 +1,40 @@
+//! `multibeam sonobuoy` and `multibeam hydrophone`
+
+use std::io;
+
+use multibeam_rt::drain::Signals;
+use multibeam_runner::files::read_text;
+use multibeam_switching::{Tool, failed_specs, perform, translate};
+
+use crate::args::RawArgs;
+use crate::error::{CliError, Exit, OrFail as _};
+use crate::notices::notices;
+
+/// Both tools have the exit status 1 for whatever goes wrong.
+pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
+    let has_succeeded = carry_out(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
+    Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })
+}
+
+async fn carry_out(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
+    let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
+    let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
+    let request = match tool {
+        Tool::Sonobuoy => {
+            translate::sonobuoy(&args, &std::env::current_dir().unwrap_or_default(), failed_specs)
+        }
+        Tool::Hydrophone => {
+            translate::hydrophone(&args, &std::env::var("HOME").unwrap_or_default(), read_text)
+        }
+    }?;
+    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    let (mut out, notices) = (io::stdout(), notices());
+    tokio::select! {
+        done = perform(request, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(done?),
+        _ = signals.asked() => {
+            let ends = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
+            Err(CliError::environment("interrupted")
+                .hint(format!("a run that has started goes on; `{ends}` ends it")))
+        }
+    }
+}

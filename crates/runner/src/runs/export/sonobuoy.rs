@@ -1,0 +1,128 @@
+//! A target as an archive of Sonobuoy: its suite, its plugins, and the snapshots of its clusters.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use multibeam_results::export::Subject;
+use multibeam_results::export::sonobuoy::{E2E, Files, HEALTH, Item, Tarball};
+use multibeam_results::layout::{JUNIT, LOG, REPORT};
+use multibeam_results::{ExportError, Input, TargetJson};
+use serde_json::json;
+
+use crate::error::Error;
+use crate::files::write_whole;
+use crate::runs::read::RunResults;
+use crate::snapshot;
+
+/// The plugin with which Sonobuoy collects journals.
+const JOURNALS: &str = "systemd-logs";
+
+/// Writes the results of a target as a Sonobuoy archive in the directory `to`, and gives its path.
+///
+/// # Errors
+/// When its files cannot be read, or the archive cannot be written.
+pub fn sonobuoy_archive(
+    found: &RunResults,
+    target: &TargetJson,
+    subject: &Subject,
+    to: &Path,
+) -> Result<PathBuf, Error> {
+    let open = |name| found.file(target, name);
+    let suite = match target.suite {
+        Some(_) => Some((open(REPORT)?, open(LOG)?, open(JUNIT)?)),
+        None => None,
+    };
+    let snapshots = snapshot::of_target(&found.directory, target);
+    let first = snapshots.first().map(|(_, directory)| directory.as_path());
+    let journals = first.map(snapshot::journals).unwrap_or_default();
+    let mut names = Vec::from_iter(suite.is_some().then_some(E2E));
+    names.extend((!journals.is_empty()).then_some(JOURNALS));
+
+    let path = to.join(format!("{}.tar.gz", target.dir));
+    write_whole(&path, |out| {
+        let has_health = first.is_some_and(|directory| directory.join(HEALTH).is_file());
+        let mut tarball = Tarball::begin(subject, &names, has_health, out)?;
+        if let Some(((report, _), (mut log, log_bytes), (mut junit, junit_bytes))) = suite {
+            tarball.suite(Files {
+                report: &mut BufReader::new(report),
+                log: Input { name: LOG, bytes: log_bytes, content: &mut log },
+                junit: Input { name: JUNIT, bytes: junit_bytes, content: &mut junit },
+            })?;
+        }
+        add_journals(&mut tarball, &journals)?;
+        for (index, (cluster, directory)) in snapshots.iter().enumerate() {
+            // Sonobuoy's layout has room for one cluster.
+            let place = if index == 0 { String::new() } else { format!("clusters/{cluster}/") };
+            add_tree(&mut tarball, directory, &place, &|file| {
+                journals.iter().all(|it| it.1 != file)
+            })?;
+        }
+        tarball.archive.end()
+    })?;
+    Ok(path)
+}
+
+/// Reads a `sonobuoy_results.yaml`.
+///
+/// # Errors
+/// When it is something else, or is beyond the limits of YAML files.
+pub fn sonobuoy_results(bytes: &[u8]) -> Result<Item, Error> {
+    // Ours are JSON, which is much faster to read.
+    serde_json::from_slice(bytes).or_else(|_| serde_saphyr::from_slice(bytes)).map_err(|error| {
+        let why = error.to_string();
+        Error::input(format!("cannot read the results: {}", why.lines().next().unwrap_or_default()))
+    })
+}
+
+fn add_journals(
+    tarball: &mut Tarball<'_, impl Write>,
+    journals: &[(String, PathBuf)],
+) -> Result<(), ExportError> {
+    if journals.is_empty() {
+        return Ok(());
+    }
+    tarball.definition(JOURNALS, "DaemonSet", "raw", json!({"name": JOURNALS}))?;
+    let mut nodes = Vec::new();
+    for (node, journal) in journals {
+        let file = format!("results/{node}/systemd_logs");
+        add_file(tarball, journal, &format!("plugins/{JOURNALS}/{file}"))?;
+        let item = Item::new("systemd_logs", "passed").with("file", &file).with("type", "file");
+        nodes.push(Item::over(node, vec![item]).with("type", "node"));
+    }
+    tarball.results(JOURNALS, nodes)
+}
+
+/// Adds the wanted files below a directory, if it exists. `place` is empty, or ends with a slash. Links are left out.
+fn add_tree(
+    tarball: &mut Tarball<'_, impl Write>,
+    directory: &Path,
+    place: &str,
+    is_wanted: &dyn Fn(&Path) -> bool,
+) -> Result<(), ExportError> {
+    let mut entries: Vec<_> = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?.collect::<Result<_, _>>()?,
+    };
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let (kind, path) = (entry.file_type()?, entry.path());
+        let name = format!("{place}{}", entry.file_name().to_string_lossy());
+        if kind.is_dir() {
+            add_tree(tarball, &path, &format!("{name}/"), is_wanted)?;
+        } else if kind.is_file() && is_wanted(&path) {
+            add_file(tarball, &path, &name)?;
+        }
+    }
+    Ok(())
+}
+
+fn add_file(
+    tarball: &mut Tarball<'_, impl Write>,
+    path: &Path,
+    name: &str,
+) -> Result<(), ExportError> {
+    let mut file = File::open(path)?;
+    let bytes = file.metadata()?.len();
+    tarball.archive.file(name, Input { name: "a file of the run", bytes, content: &mut file })
+}

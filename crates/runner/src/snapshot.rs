@@ -1,0 +1,196 @@
+//! Snapshots of clusters: at the end of a run, or without one.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use futures::FutureExt as _;
+use futures::future::join_all;
+use jiff::Timestamp;
+use multibeam_kubernetes::snapshot::{INDEX, JOURNAL, Settings};
+use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_results::layout::{RunDirectory, is_plain_name};
+use multibeam_results::{RunJson, TargetJson};
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{MOST_TEXT, read, unwritten, write_file};
+use crate::notice::Notices;
+use crate::suites::repo_list::busybox;
+
+/// In the directory of a run, with a directory for each cluster. No target can have this name.
+const FOLDER: &str = "_snapshot";
+
+/// In the hidden directory of a run: what to take at its end.
+const SAVED: &str = "snapshot.json";
+
+/// The version of that file.
+const FORMAT: u32 = 1;
+
+/// How many of the things that a snapshot lacks are printed.
+const MOST_SHOWN: usize = 5;
+
+/// What a snapshot may do to get the journals of nodes whose kubelets do not offer them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Journals {
+    /// Nothing: they are left out.
+    #[default]
+    KubeletOnly,
+    /// It may start a privileged pod with this image, or else with the suite's busybox.
+    Pod(Option<String>),
+}
+
+/// The snapshots that a run is to take.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Planned {
+    format: u32,
+    clusters: Vec<ClusterSpec>,
+    journals: Journals,
+    /// The suite's list of registries, which says where its busybox is.
+    repo_list: Option<String>,
+}
+
+impl Journals {
+    async fn settings(
+        &self,
+        cluster: &Cluster,
+        since: Timestamp,
+        repo_list: Option<&str>,
+    ) -> Settings {
+        let journal_image = match self {
+            Self::KubeletOnly => None,
+            Self::Pod(Some(image)) => Some(image.clone()),
+            Self::Pod(None) => {
+                Some(busybox(cluster.identify().await.ok().and_then(|it| it.minor()), repo_list))
+            }
+        };
+        Settings { since, journal_image }
+    }
+}
+
+impl Planned {
+    /// Those of a new run.
+    ///
+    /// # Errors
+    /// When this host cannot reach its clusters.
+    pub(crate) fn new(run: &RunSpec, journals: Journals, is_here: bool) -> Result<Self, Error> {
+        let mut clusters = run.clusters.clone();
+        clusters.retain(|cluster| is_here && cluster.kubeconfig.is_some());
+        if clusters.is_empty() {
+            return Err(Error::input(
+                "--snapshot needs a cluster with a kubeconfig on this machine",
+            )
+            .hint("`multibeam doctor --snapshot DIR` takes a snapshot without a run"));
+        }
+        let repo_list = run.targets.iter().find_map(|target| target.suite.images.repo_list.clone());
+        Ok(Self { format: FORMAT, clusters, journals, repo_list })
+    }
+
+    /// Saves them, for whichever program sees the end of the run.
+    pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
+        let bytes = serde_json::to_vec(self).or_fail(ErrorKind::Environment)?;
+        write_file(&run.hidden().join(SAVED), &bytes)
+    }
+}
+
+/// Takes the snapshots of a run that has ended, if it is to have some. What goes wrong does not change its result.
+pub(crate) async fn after_run(
+    run: &RunDirectory,
+    summary: &RunJson,
+    stop: impl Future<Output = ()>,
+    notices: &Notices,
+) {
+    let Ok(saved) = read(&run.hidden().join(SAVED), MOST_TEXT) else { return };
+    if summary.ended.is_none() || summary.cancelled_by.is_some() {
+        return;
+    }
+    let planned = serde_json::from_slice::<Planned>(&saved).ok().filter(|it| it.format == FORMAT);
+    let Some(Planned { clusters, journals, repo_list, .. }) = planned else {
+        return notices.warn("no snapshot was taken: another version has started this run");
+    };
+    let since = Timestamp::from_second(summary.started.to_unix().0).unwrap_or_default();
+    let folder = run.path().join(FOLDER);
+    // An earlier end of a resumed run has left them.
+    let _ = fs::remove_dir_all(&folder);
+    let stop = stop.shared();
+    let all = clusters.iter().map(|spec| async {
+        let opened = Cluster::open(&Access::from(&*spec), Timeouts::default()).await;
+        let cluster = opened.or_fail(ErrorKind::Environment)?;
+        let settings = journals.settings(&cluster, since, repo_list.as_deref()).await;
+        take_one(&cluster, &folder.join(&spec.name), &settings, stop.clone(), notices).await
+    });
+    for error in join_all(all).await.into_iter().filter_map(Result::err) {
+        notices.warn(format_args!("cannot take a snapshot: {}", error.message()));
+    }
+}
+
+/// Takes the snapshot of one cluster into a directory, or those of several into directories below it. The journals
+/// are those of the last hour. Gives whether `stop` has let it finish.
+///
+/// # Errors
+/// When the directory is not empty, or cannot be written.
+pub async fn take(
+    clusters: &[&Cluster],
+    are_several: bool,
+    directory: &Path,
+    journals: &Journals,
+    stop: impl Future<Output = ()>,
+    notices: &Notices,
+) -> Result<bool, Error> {
+    if fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some()) {
+        return Err(Error::input(format!("{} is not empty", directory.display()))
+            .hint("each snapshot needs a directory of its own"));
+    }
+    let since = Timestamp::now() - jiff::SignedDuration::from_hours(1);
+    let stop = stop.shared();
+    let all = clusters.iter().map(|cluster| async {
+        let place = if are_several { directory.join(cluster.name()) } else { directory.to_owned() };
+        let settings = journals.settings(cluster, since, None).await;
+        take_one(cluster, &place, &settings, stop.clone(), notices).await
+    });
+    join_all(all).await.into_iter().try_for_each(|taken| taken)?;
+    Ok(stop.peek().is_none())
+}
+
+async fn take_one(
+    cluster: &Cluster,
+    directory: &Path,
+    settings: &Settings,
+    stop: impl Future<Output = ()>,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let (name, shown) = (cluster.name(), directory.display());
+    let work = multibeam_kubernetes::snapshot::take(cluster, directory, settings, stop);
+    let gaps = notices.while_waiting(&format!("taking a snapshot of {name}"), work).await;
+    let gaps = gaps.map_err(|error| unwritten(directory, error))?;
+    notices.info(format_args!("the snapshot of {name} is in {shown}"));
+    for gap in gaps.iter().take(MOST_SHOWN) {
+        notices.note(format_args!("it lacks {}: {}", gap.what, gap.why));
+    }
+    if gaps.len() > MOST_SHOWN {
+        notices
+            .note(format_args!("it lacks {} more, see {shown}/{INDEX}", gaps.len() - MOST_SHOWN));
+    }
+    Ok(())
+}
+
+/// The finished snapshots of a target's clusters, with their names.
+pub(crate) fn of_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str, PathBuf)> {
+    let names = target.clusters.iter().map(String::as_str).filter(|name| is_plain_name(name));
+    let places = names.map(|name| (name, run.join(FOLDER).join(name)));
+    places.filter(|(_, directory)| directory.join(INDEX).is_file()).collect()
+}
+
+/// The journals in a snapshot, with the names of their nodes.
+pub(crate) fn journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
+    let nodes = fs::read_dir(snapshot.join("hosts")).into_iter().flatten().flatten();
+    let all =
+        nodes.map(|it| (it.file_name().to_string_lossy().into_owned(), it.path().join(JOURNAL)));
+    let mut found = Vec::from_iter(
+        all.filter(|(_, file)| file.symlink_metadata().is_ok_and(|it| it.is_file())),
+    );
+    found.sort();
+    found
+}

@@ -1,0 +1,170 @@
+//! Registries of the user's own, as Kubernetes' suite takes them: a list in the file `KUBE_TEST_REPO_LIST`, or one
+//! repository for all images in `KUBE_TEST_REPO`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use multibeam_images::{PlannedCopy, in_repo_list};
+use multibeam_model::run::RunSpec;
+use multibeam_text::count;
+
+use super::questions::ask_with;
+use crate::error::Error;
+use crate::files::read_text;
+use crate::notice::Notices;
+
+/// The variable that names the file with the list.
+pub const LIST: &str = "KUBE_TEST_REPO_LIST";
+
+/// The variable that names the one repository.
+pub const REPO: &str = "KUBE_TEST_REPO";
+
+/// How much of an image's name the suite keeps in its tag in the one repository.
+const NAME_IN_TAG: usize = 95;
+
+/// The length of the hash that follows it, with the dash before it.
+const HASH_IN_TAG: usize = 17;
+
+/// Where the suite looks for its images.
+#[derive(Debug)]
+pub enum Registries {
+    /// The entries of a list.
+    List(BTreeMap<String, String>),
+    /// The repository that has all of them.
+    Repository(String),
+}
+
+impl Registries {
+    /// Those that the environment names.
+    ///
+    /// # Errors
+    /// Unless exactly one of the variables is set, and can be used.
+    pub fn of_environment() -> Result<Self, Error> {
+        match (inherited(LIST), inherited(REPO)) {
+            (Some(file), None) => {
+                let list = serde_saphyr::from_str(&read_text(Path::new(&file))?);
+                list.map(Self::List).map_err(|_| {
+                    Error::input(format!("expected a list of registries in {file}"))
+                        .hint("each line is like `gcRegistry: registry.example.com/k8s`")
+                })
+            }
+            (None, Some(repository)) => check(&repository).map(|()| Self::Repository(repository)),
+            (Some(_), Some(_)) => Err(Error::input(format!("expected {LIST} or {REPO}, not both"))),
+            (None, None) => Err(Error::input("expected a place for the images")
+                .hint(format!("name a registry, a directory, or an archive, or set {LIST}"))),
+        }
+    }
+
+    /// Where the images of a suite have to go. Those that keep their names are left out, with a note.
+    ///
+    /// # Errors
+    /// When the names in a repository are needed, and the suite does not tell them.
+    pub async fn plan(
+        &self,
+        images: &[String],
+        suite: Option<&Path>,
+        notices: &Notices,
+    ) -> Result<Vec<PlannedCopy>, Error> {
+        let names: Vec<String> = match self {
+            Self::List(list) => images.iter().map(|image| in_repo_list(image, list)).collect(),
+            Self::Repository(repository) => {
+                // The tags have numbers that only the suite knows.
+                let suite = suite.ok_or_else(|| {
+                    Error::input(format!("{REPO} needs the suite")).hint("use --release or --suite")
+                })?;
+                let answer = ask_with(suite, "--list-images", &[(REPO, repository)]).await?;
+                let listed = String::from_utf8_lossy(&answer.bytes);
+                images.iter().map(|image| tagged(image, &listed).to_owned()).collect()
+            }
+        };
+        let all = images.iter().cloned().zip(names).map(|(image, to)| PlannedCopy { image, to });
+        let (stay, moved): (Vec<_>, Vec<_>) = all.partition(|it| it.image == it.to);
+        if let Some(PlannedCopy { image, .. }) = stay.first() {
+            let number = count(stay.len(), "image");
+            notices.note(format_args!(
+                "not copied, for lack of another name: {number}, such as {image}"
+            ));
+        }
+        Ok(moved)
+    }
+}
+
+/// Puts the user's registries into a run of this host, so that they also hold in worker pods, in the working
+/// directory of the suite, and after a resume.
+pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
+    for suite in run.targets.iter_mut().map(|target| &mut target.suite) {
+        // A mirror in the run file goes before the environment.
+        let has_mirror = suite.images.repo_list.is_some();
+        for name in [LIST, REPO].into_iter().filter(|name| *name == REPO || !has_mirror) {
+            if let Some(value) = inherited(name) {
+                suite.env.entry(name.to_owned()).or_insert(value);
+            }
+        }
+        if let Some(repository) = suite.env.get(REPO).filter(|it| !it.is_empty()) {
+            check(repository)?;
+        }
+        // The suite downloads a URL itself.
+        let file = suite.env.get_mut(LIST).filter(|it| !it.is_empty() && !it.contains("://"));
+        let Some(file) = file else { continue };
+        match read_text(Path::new(file)) {
+            Ok(list) => suite.images.repo_list = Some(list),
+            // The path may be one in the image of the pods, or begin at the suite's working directory.
+            Err(error) => {
+                notices.warn(format_args!("{LIST} is left to the suite: {}", error.message()));
+                continue;
+            }
+        }
+        if run.pods.is_some() {
+            suite.env.remove(LIST);
+        } else if let Ok(path) = std::path::absolute(&*file) {
+            *file = path.to_string_lossy().into_owned();
+        }
+    }
+    Ok(())
+}
+
+/// The busybox that the suite of a minor release uses, so that a mirror has it. `list` is the text of a list.
+pub(crate) fn busybox(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
+    let tag = if minor.is_some_and(|it| it < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
+    let list = list.and_then(|list| serde_saphyr::from_str(list).ok()).unwrap_or_default();
+    in_repo_list(&format!("registry.k8s.io/e2e-test-images/busybox:{tag}"), &list)
+}
+
+fn inherited(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// The suite would panic without a path.
+fn check(repository: &str) -> Result<(), Error> {
+    repository.contains('/').then_some(()).ok_or_else(|| {
+        Error::input(format!("expected a repository in {REPO}, got {repository:?}"))
+            .hint(format!("add a path, such as {repository}/e2e"))
+    })
+}
+
+/// The line of `listed` that stands for an image, or else its own name. A tag is `e2e-NUMBER-NAME-HASH`.
+fn tagged<'a>(image: &'a str, listed: &'a str) -> &'a str {
+    let words = image.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+    let name = &name[name.len().saturating_sub(NAME_IN_TAG)..];
+    let name_in = |line: &'a str| {
+        let (_, rest) = line.rsplit_once(":e2e-")?.1.split_once('-')?;
+        rest.get(..rest.len().checked_sub(HASH_IN_TAG)?)
+    };
+    listed.lines().find(|line| name_in(line) == Some(name)).unwrap_or(image)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_image_is_found_by_its_name_in_the_tag() {
+        let listed = "r.example/all:e2e-27-registry-k8s-io-pause-3-10-1-a6__nK-VRxiifU0Z\n\
+                      r.example/all:e2e-28-registry-k8s-io-pause-3-10-b3MYAwZ_MelO9baY\n";
+        let lines: Vec<&str> = listed.lines().collect();
+        assert_eq!(tagged("registry.k8s.io/pause:3.10.1", listed), lines[0]);
+        assert_eq!(tagged("registry.k8s.io/pause:3.10", listed), lines[1]);
+        assert_eq!(tagged("k8s.io/pause:3.10", listed), "k8s.io/pause:3.10");
+    }
+}

@@ -1,0 +1,152 @@
+//! Reads archives of Sonobuoy, whichever tool has written them, with the limits of `verify`.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Component, Path, PathBuf};
+
+use multibeam_conformance::input::archive_files;
+use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
+use multibeam_runner::Error;
+use multibeam_runner::files::read_start;
+use multibeam_runner::runs::export::sonobuoy_results;
+use serde_json::Value;
+
+/// The size of all files that sum up the results of an archive.
+const MOST_BYTES: usize = 256 << 20;
+
+/// What an archive says about its plugins and its cluster.
+pub(super) struct Summaries(BTreeMap<String, Vec<u8>>);
+
+fn results_of(plugin: &str) -> String {
+    format!("plugins/{plugin}/{RESULTS}")
+}
+
+impl Summaries {
+    /// Reads an archive, or a directory with its files.
+    pub(super) fn read(archive: &Path) -> Result<Self, Error> {
+        let (mut files, mut room) = (BTreeMap::new(), MOST_BYTES);
+        let mut keep = |name: &str, content: &mut dyn Read| {
+            let bytes = read_start(content, room)?;
+            let too_much = || {
+                io::Error::other(format!("expected at most {} MiB of results", MOST_BYTES >> 20))
+            };
+            room = room.checked_sub(bytes.len()).ok_or_else(too_much)?;
+            files.insert(name.to_owned(), bytes);
+            Ok(())
+        };
+        if archive.is_dir() {
+            let plugins = fs::read_dir(archive.join("plugins")).into_iter().flatten().flatten();
+            let names = plugins.map(|plugin| results_of(&plugin.file_name().to_string_lossy()));
+            for name in names.chain([INFO, HEALTH].map(str::to_owned)) {
+                with_file(archive, &name, &mut |content| keep(&name, content))?;
+            }
+        } else {
+            each_file(archive, &mut |name, content| {
+                let is_results = name.split('/').nth(1).is_some_and(|it| name == results_of(it));
+                if is_results || [INFO, HEALTH].contains(&name) {
+                    keep(name, content)
+                } else {
+                    Ok(())
+                }
+            })?;
+        }
+        Ok(Self(files))
+    }
+
+    pub(super) fn file(&self, name: &str) -> Result<&[u8], Error> {
+        self.0
+            .get(name)
+            .map(Vec::as_slice)
+            .ok_or_else(|| Error::input(format!("the archive has no {name}")))
+    }
+
+    pub(super) fn json(&self, name: &str) -> Result<Value, Error> {
+        serde_json::from_slice(self.file(name)?)
+            .map_err(|error| Error::input(format!("{name}: {error}")))
+    }
+
+    pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
+        let names = serde_json::from_value(self.json(INFO)?["plugins"].take()).ok();
+        names
+            .filter(|it: &Vec<String>| !it.is_empty())
+            .ok_or_else(|| Error::input("the archive names no plugins"))
+    }
+
+    pub(super) fn results_file(&self, plugin: &str) -> Result<&[u8], Error> {
+        self.file(&results_of(plugin))
+    }
+
+    pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
+        sonobuoy_results(self.results_file(plugin)?)
+            .map_err(|error| error.within(results_of(plugin)))
+    }
+}
+
+/// The names of the specs that have failed in an archive.
+///
+/// # Errors
+/// When it cannot be read, or has no results of the plugin e2e.
+pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
+    let results = Summaries::read(archive)?.results("e2e")?;
+    let failed = results.leaves().into_iter().filter(|test| test.has_failed());
+    Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())
+}
+
+/// Shows one file of an archive or directory to a function, and gives whether there is one.
+pub(super) fn with_file(
+    archive: &Path,
+    name: &str,
+    take: &mut dyn FnMut(&mut dyn Read) -> io::Result<()>,
+) -> Result<bool, Error> {
+    let mut is_there = false;
+    if archive.is_dir() {
+        // The name may be from the results, and links may lead anywhere.
+        let real = |path: &Path| fs::canonicalize(path).ok();
+        let is_inside = |path: &PathBuf| real(archive).is_some_and(|it| path.starts_with(it));
+        let Some(path) = real(&archive.join(name)).filter(|it| is_inside(it) && it.is_file())
+        else {
+            return Ok(false);
+        };
+        let read = File::open(&path).and_then(|mut file| take(&mut file));
+        return read
+            .map(|()| true)
+            .map_err(|error| Error::input(format!("{}: {error}", path.display())));
+    }
+    let wanted = Path::new(name).components().filter(|part| *part != Component::CurDir);
+    let wanted = PathBuf::from_iter(wanted);
+    each_file(archive, &mut |found, content| {
+        if is_there || Path::new(found) != wanted {
+            return Ok(());
+        }
+        is_there = true;
+        take(content)
+    })?;
+    Ok(is_there)
+}
+
+pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
+    each_file(archive, &mut |name, content| {
+        let path = directory.join(name);
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        io::copy(content, &mut File::create(path)?).map(drop)
+    })
+}
+
+/// No name leads out of the archive.
+fn each_file(
+    archive: &Path,
+    take: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
+) -> Result<(), Error> {
+    let shown = archive.display().to_string();
+    let file = File::open(archive)
+        .map_err(|error| Error::input(format!("cannot read {shown}: {error}")))?;
+    let mut taken = Ok(());
+    let is_archive = archive_files(file, &shown, &mut |name, content| {
+        if taken.is_ok() {
+            taken =
+                take(name, content).map_err(|error| Error::environment(format!("{name}: {error}")));
+        }
+    })?;
+    if is_archive { taken } else { Err(Error::input(format!("{shown} is not an archive"))) }
+}

@@ -1,0 +1,66 @@
+//! Calls of the `multibeam` program, and output of our own.
+
+use std::io::{self, Write};
+use std::process::Stdio;
+
+use multibeam_kubernetes::host::Executable;
+use multibeam_runner::{Error, Notices};
+use multibeam_text::ci::as_text;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::io::AsyncReadExt as _;
+use tokio::process::{Child, Command};
+
+use crate::native::Native;
+
+/// A command that is asked to end if nobody waits for it any more.
+struct Called(Child);
+
+impl Drop for Called {
+    fn drop(&mut self) {
+        if let Some(process) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
+            let _ = kill(Pid::from_raw(process), Signal::SIGTERM);
+        }
+    }
+}
+
+/// Shows a command and calls it. Gives whether it has succeeded.
+pub(super) async fn call(native: &Native, notices: &Notices) -> Result<bool, Error> {
+    show(native, notices);
+    Ok(start(native, Stdio::inherit()).await?.is_some())
+}
+
+pub(super) fn show(native: &Native, notices: &Notices) {
+    notices.info(format_args!("+ {native}"));
+}
+
+/// Calls a command. Gives `None` if it has failed, and else its output if that is piped.
+pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<String>, Error> {
+    let mut command = Command::from(Executable::running().command());
+    command.arg0("multibeam").args(native.args()).envs(native.env.clone());
+    // These runs are always on this machine.
+    command.env_remove("MULTIBEAM_ENDPOINT").stdout(output);
+    let ended = async {
+        let (mut called, mut text) = (Called(command.spawn()?), String::new());
+        if let Some(mut output) = called.0.stdout.take() {
+            output.read_to_string(&mut text).await?;
+        }
+        io::Result::Ok(called.0.wait().await?.success().then_some(text))
+    };
+    ended.await.map_err(|error| Error::environment(format!("cannot call multibeam: {error}")))
+}
+
+/// Prints a text, in which a CI runner finds no command. Gives success.
+pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
+    printed(out.write_all(as_text(text).as_bytes()).and_then(|()| out.flush())).map(|()| true)
+}
+
+/// It is no error if the reader is gone, as with `| head`.
+fn printed(outcome: io::Result<()>) -> Result<(), Error> {
+    match outcome {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Error::environment(format!("cannot write the output: {error}")))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,155 @@
+//! The current run of a cluster. The two tools find it in the cluster. Here a link in the user's state directory leads
+//! to it, so that commands find it from any working directory.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use multibeam_kubernetes::Access;
+use multibeam_kubernetes::kubeconfig::look_up;
+use multibeam_model::status::RunStatus;
+use multibeam_results::export::Subject;
+use multibeam_results::layout::RunDirectory;
+use multibeam_runner::files::unwritten;
+use multibeam_runner::run_file::clusters::without_cluster;
+use multibeam_runner::runs::export::sonobuoy_archive;
+use multibeam_runner::runs::find::{Found, look};
+use multibeam_runner::runs::paste::{RunAt, command};
+use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::status;
+use multibeam_runner::suites::cache;
+use multibeam_runner::{Error, Location, Notices};
+use sha2::{Digest as _, Sha256};
+
+use crate::native::Native;
+use crate::request::{Place, Tool};
+
+/// How often to look whether a run's program has ended.
+const POLL: Duration = Duration::from_millis(200);
+
+/// The link to the current run of a place.
+pub(super) struct Current {
+    link: PathBuf,
+    /// The directory for new runs. It is not `./results`, which scripts make for themselves.
+    pub(super) results: PathBuf,
+    pub(super) tool: Tool,
+    notices: Notices,
+}
+
+/// A run.
+pub(super) struct Run {
+    pub(super) directory: RunDirectory,
+    notices: Notices,
+}
+
+pub(super) fn access(place: &Place) -> Access {
+    let kubeconfig = place.kubeconfig.as_ref().map(PathBuf::from);
+    Access { cluster: String::new(), kubeconfig, context: place.context.clone() }
+}
+
+impl Current {
+    pub(super) fn of(place: &Place, notices: &Notices) -> Result<Self, Error> {
+        let entry = look_up(&access(place)).map_err(|it| Error::input(without_cluster(&it, "")))?;
+        let key = Sha256::digest(format!("{:?} {} {}", place.tool, entry.server, place.namespace));
+        let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let state = path("XDG_STATE_HOME").or_else(|| Some(path("HOME")?.join(".local/state")));
+        let state = state.map(|it| it.join("multibeam")).filter(|it| it.is_absolute());
+        // In many containers the user has no home.
+        let state = state.filter(|it| fs::create_dir_all(it).is_ok());
+        let state = state.unwrap_or_else(|| cache::directory(notices));
+        let results = path("MULTIBEAM_RESULTS").and_then(|it| std::path::absolute(it).ok());
+        Ok(Self {
+            link: state.join("current").join(hex::encode(&key[..16])),
+            results: results.unwrap_or_else(|| state.join("results")),
+            tool: place.tool,
+            notices: notices.clone(),
+        })
+    }
+
+    pub(super) fn get(&self) -> Option<Run> {
+        let path = fs::read_link(&self.link).ok().filter(|path| path.is_dir())?;
+        Some(Run { directory: RunDirectory::at(&path), notices: self.notices.clone() })
+    }
+
+    pub(super) fn require(&self) -> Result<Run, Error> {
+        self.get().ok_or_else(|| {
+            Error::input("there is no run for this cluster and namespace")
+                .hint("only the machine and the user that have started a run know it")
+        })
+    }
+
+    pub(super) fn set(&self, run: &str) -> Result<(), Error> {
+        let made = self.link.parent().map_or(Ok(()), fs::create_dir_all);
+        let linked = made.and_then(|()| symlink(self.results.join(run), &self.link));
+        linked.map_err(|error| unwritten(&self.link, error))
+    }
+
+    /// The results of the run stay.
+    pub(super) fn forget(&self) -> Result<(), Error> {
+        match fs::remove_file(&self.link) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(unwritten(&self.link, error))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Run {
+    /// A native command about it.
+    pub(super) fn native(&self, command: &str) -> Native {
+        let results = self.directory.results().to_string_lossy();
+        Native::new(&[command, &self.directory.name(), "--results", &results])
+    }
+
+    /// Whether a program works on it.
+    pub(super) fn is_under_way(&self) -> bool {
+        File::open(self.directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
+    }
+
+    pub(super) async fn until_over(&self) {
+        while self.is_under_way() {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// How far its suite is, while that is served.
+    pub(super) async fn status(&self) -> Option<RunStatus> {
+        let results = Some(self.directory.results().to_owned());
+        let location = Location { results, ..Location::default() };
+        match look(&location, Some(&self.directory.name()), &self.notices).await.ok()? {
+            Found::Served(served) => status::current(&served).await.ok(),
+            Found::Left(_) => None,
+        }
+    }
+
+    /// Its results, once no program works on it.
+    pub(super) fn results(&self) -> Result<RunResults, Error> {
+        let found = RunResults::of(self.directory.path());
+        found.filter(|found| found.summary.ended.is_some()).ok_or_else(|| {
+            let place = RunAt::Here(self.directory.results());
+            let resume = command(&["run", "--resume", &self.directory.name()], place);
+            Error::environment("the run has stopped before its end")
+                .hint(format!("`{resume}` continues it"))
+        })
+    }
+}
+
+/// The archive of a run that has ended, and the name that Sonobuoy would give it. It is made when it is first needed.
+pub(super) fn archive(found: &RunResults) -> Result<(PathBuf, String), Error> {
+    let no_target = || Error::input("the run has no target");
+    let target = found.summary.targets.first().ok_or_else(no_target)?;
+    let subject = Subject::of_any(&found.summary, target);
+    let directory = found.directory.join("sonobuoy");
+    let path = directory.join(format!("{}.tar.gz", target.dir));
+    let written = |path: &Path| fs::metadata(path).and_then(|it| it.modified()).ok();
+    // A resumed run has a newer summary.
+    if written(&path) <= written(&RunDirectory::at(&found.directory).summary()) {
+        sonobuoy_archive(found, target, &subject, &directory)?;
+    }
+    let started = jiff::Timestamp::from_second(subject.started).unwrap_or_default();
+    let uuid = multibeam_results::export::sonobuoy::uuid(&subject);
+    Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
+}

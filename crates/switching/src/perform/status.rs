@@ -1,0 +1,195 @@
+//! `sonobuoy status`
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{Read as _, Write};
+use std::path::Path;
+
+use multibeam_model::outcome::Verdict;
+use multibeam_model::status::RunStatus;
+use multibeam_results::export::sonobuoy::Item;
+use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::{Error, ErrorKind};
+use multibeam_text::clean;
+use serde::Serialize;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use super::archive::Summaries;
+use super::call::say;
+use super::current::{Current, archive};
+
+const RUNNING: &str = "running";
+const COMPLETE: &str = "complete";
+const FAILED: &str = "failed";
+
+/// The node of a plugin that runs once.
+const GLOBAL: &str = "global";
+
+#[derive(Serialize)]
+#[serde(rename_all = "kebab-case")]
+struct Status {
+    plugins: Vec<Plugin>,
+    status: &'static str,
+    tar_info: Value,
+}
+
+/// A plugin on a node.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "kebab-case")]
+struct Plugin {
+    plugin: String,
+    node: String,
+    status: &'static str,
+    result_status: String,
+    result_counts: Option<BTreeMap<String, usize>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    progress: Option<Progress>,
+}
+
+#[derive(Serialize)]
+struct Progress {
+    name: &'static str,
+    node: &'static str,
+    msg: &'static str,
+    total: usize,
+    /// Without those that have failed.
+    completed: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failures: Vec<String>,
+}
+
+pub(super) async fn show(
+    current: &Current,
+    json: bool,
+    show_all: bool,
+    out: &mut dyn Write,
+) -> Result<bool, Error> {
+    let run = current.require()?;
+    let tar_info = json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
+    let (status, error) = if run.is_under_way() {
+        let plugins = run.status().await.iter().filter_map(e2e).collect();
+        (Status { plugins, status: RUNNING, tar_info }, None)
+    } else {
+        match run.results() {
+            Ok(found) => (ended(&found)?, None),
+            Err(error) => (Status { plugins: Vec::new(), status: FAILED, tar_info }, Some(error)),
+        }
+    };
+    match json && !show_all {
+        true => say(out, &format!("{}\n", serde_json::to_string(&status).unwrap_or_default()))?,
+        false => say(out, &table(&status, show_all))?,
+    };
+    error.map_or(Ok(status.status != FAILED), Err)
+}
+
+/// How far the suite is.
+fn e2e(status: &RunStatus) -> Option<Plugin> {
+    let target = status.targets.first()?;
+    let failures = Vec::from_iter(target.failures.iter().map(|failure| failure.spec.clone()));
+    let (total, done) = (target.selected as usize, target.done as usize);
+    Some(Plugin {
+        plugin: "e2e".to_owned(),
+        node: GLOBAL.to_owned(),
+        status: if target.verdict.is_some() { COMPLETE } else { RUNNING },
+        progress: Some(Progress::new(total, done, failures)),
+        ..Plugin::default()
+    })
+}
+
+impl Progress {
+    fn new(total: usize, done: usize, failures: Vec<String>) -> Self {
+        let completed = done.saturating_sub(failures.len());
+        Self { name: "e2e", node: GLOBAL, msg: "", total, completed, failures }
+    }
+
+    fn text(&self) -> String {
+        let (passed, failed) = (self.completed, self.failures.len());
+        let remaining = self.total.saturating_sub(passed + failed);
+        format!("Passed:{passed:3}, Failed:{failed:3}, Remaining:{remaining:3}")
+    }
+}
+
+fn ended(found: &RunResults) -> Result<Status, Error> {
+    let (path, name) = archive(found)?;
+    let summaries = Summaries::read(&path)?;
+    let mut plugins = Vec::new();
+    for plugin in summaries.plugins()? {
+        let results = summaries.results(&plugin)?;
+        let is_node = |item: &&Item| item.meta.get("type").is_some_and(|it| it == "node");
+        let mut nodes =
+            Vec::from_iter(results.items.iter().filter(is_node).map(|it| (it.name.as_str(), it)));
+        if nodes.is_empty() {
+            nodes.push((GLOBAL, &results));
+        }
+        let target = found.summary.targets.first().filter(|_| plugin == "e2e");
+        plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
+            plugin: plugin.clone(),
+            node: node.to_owned(),
+            status: COMPLETE,
+            result_status: item.status.clone(),
+            result_counts: Some(item.counts()),
+            progress: target.and_then(|target| {
+                let specs = target.specs.as_ref()?;
+                let failures = target.failures.iter().map(|failure| failure.spec.clone()).collect();
+                let done = specs.selected.saturating_sub(specs.not_run);
+                Some(Progress::new(specs.selected as usize, done as usize, failures))
+            }),
+        }));
+    }
+    let (sha256, size) =
+        digest(&path).map_err(|error| Error::of(ErrorKind::Environment, &error))?;
+    let tar_info =
+        json!({"name": name, "created": found.summary.ended, "sha256": sha256, "size": size});
+    // As in Sonobuoy, failed tests are a result, and not a failure of the run.
+    let is_whole = matches!(found.summary.verdict, Some(Verdict::Passed | Verdict::Failed));
+    Ok(Status { plugins, status: if is_whole { COMPLETE } else { FAILED }, tar_info })
+}
+
+fn digest(path: &Path) -> std::io::Result<(String, usize)> {
+    let (mut file, mut digest, mut size) = (File::open(path)?, Sha256::new(), 0);
+    let mut buffer = vec![0; 64 << 10];
+    while let read @ 1.. = file.read(&mut buffer)? {
+        digest.update(&buffer[..read]);
+        size += read;
+    }
+    Ok((hex::encode(digest.finalize()), size))
+}
+
+fn table(status: &Status, show_all: bool) -> String {
+    let head = match show_all {
+        true => ["PLUGIN", "NODE", "STATUS", "RESULT", "PROGRESS"],
+        false => ["PLUGIN", "STATUS", "RESULT", "COUNT", "PROGRESS"],
+    };
+    let mut rows = vec![head.map(str::to_owned)];
+    for it in &status.plugins {
+        let progress = it.progress.as_ref().map(Progress::text).unwrap_or_default();
+        let is_alike = |other: &&Plugin| {
+            (&other.plugin, &other.result_status) == (&it.plugin, &it.result_status)
+        };
+        let count = status.plugins.iter().filter(is_alike).count().to_string();
+        let row: [&str; 5] = match show_all {
+            true => [&it.plugin, &it.node, it.status, &it.result_status, &progress],
+            false => [&it.plugin, it.status, &it.result_status, &count, &progress],
+        };
+        let row = row.map(clean);
+        if !rows.contains(&row) {
+            rows.push(row);
+        }
+    }
+    let width = |column: usize| rows.iter().map(|row| row[column].len() + 3).max().unwrap_or(0);
+    let widths = [0, 1, 2, 3, 4].map(width);
+    let line = |row: &[String; 5]| {
+        String::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}")))
+            + "\n"
+    };
+    // Scripts look for the first words.
+    let words = match status.status {
+        RUNNING => "Sonobuoy is still running (Multibeam does the work).",
+        COMPLETE => {
+            "Sonobuoy has completed (Multibeam did the work). `sonobuoy retrieve` fetches the results."
+        }
+        _ => "Sonobuoy has failed (Multibeam did the work). The run is incomplete.",
+    };
+    format!("{}\n{words}\n", String::from_iter(rows.iter().map(line)))
+}

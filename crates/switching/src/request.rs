@@ -1,0 +1,131 @@
+//! What a command line of Sonobuoy or Hydrophone asks for.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::native::Native;
+
+/// A tool whose command line is understood.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tool {
+    /// vmware-tanzu/sonobuoy
+    Sonobuoy,
+    /// kubernetes-sigs/hydrophone
+    Hydrophone,
+}
+
+/// A command line that was understood.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    /// What to do.
+    pub action: Action,
+    /// Where.
+    pub place: Place,
+    /// What the user should know, such as which flags have no effect.
+    pub notes: Vec<String>,
+}
+
+/// A cluster and a namespace. There is one current run for each, although nothing of it is in that namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// Whose run it is.
+    pub tool: Tool,
+    /// The kubeconfig, if it is not the usual one.
+    pub kubeconfig: Option<String>,
+    /// Its context, if it is not the current one.
+    pub context: Option<String>,
+    /// The namespace that the tool would use.
+    pub namespace: String,
+}
+
+/// What to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the fields are the flags of the commands")]
+pub enum Action {
+    /// Print a text.
+    Print(String),
+    /// Print the version of this program, and with a kubeconfig that of the cluster.
+    Version { short: bool },
+    /// Call a command that starts no run.
+    Call(Native),
+    /// Start a run in the background, and make it the current one.
+    Run { native: Native, wait: Option<Wait> },
+    /// Wait for the end of the current run.
+    Wait(Wait),
+    /// Show how far it is.
+    Status { json: bool, show_all: bool },
+    /// Print its log.
+    Logs { follow: bool },
+    /// Copy its archive into a directory, or unpack it there.
+    Retrieve { directory: PathBuf, filename: Option<String>, extract: bool },
+    /// Show what is in an archive.
+    Results(ResultsQuery),
+    /// End the current run and forget it. With `all`, also remove what any run has left in the cluster.
+    Delete { all: bool, dry_run: bool },
+    /// Work with the images of a release; without one, of the cluster's.
+    Images { task: Images, release: Option<String>, dry_run: bool },
+}
+
+/// How to wait for a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wait {
+    /// For how long at most. The run goes on after that.
+    pub limit: Duration,
+    /// Whether the run is not shown meanwhile.
+    pub is_silent: bool,
+    /// For Hydrophone: where `e2e.log` and `junit_01.xml` go. Then failed tests are a failure of the command.
+    pub output_dir: Option<PathBuf>,
+}
+
+/// What to do with images.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Images {
+    /// List them. The suite is in this registry, or else in the usual one.
+    List(Option<String>),
+    /// Copy them into the cache.
+    Pull,
+    /// Copy them to where this variable says, with this value.
+    Push(&'static str, String),
+    /// Copy all of them directly below this registry.
+    PushFlat(String),
+    /// Copy them into an archive.
+    Download,
+    /// Remove them from the cache.
+    Delete,
+}
+
+/// What to show of an archive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResultsQuery {
+    /// The archive, or a directory with its files.
+    pub archive: PathBuf,
+    /// Only this plugin.
+    pub plugin: Option<String>,
+    /// How.
+    pub mode: ResultsMode,
+    /// Only what is below the first item with this name.
+    pub node: Option<String>,
+    /// Whether files are printed without their names.
+    pub skip_prefix: bool,
+}
+
+/// How to show results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ResultsMode {
+    /// Counts, and the names of failed tests.
+    Report,
+    /// Each test as a line of JSON, and each raw file as it is.
+    Detailed,
+    /// The file with the results.
+    Dump,
+    /// The same, with real line breaks in its texts.
+    Readable,
+}
+
+impl Place {
+    /// Adds the flags for the cluster.
+    pub(crate) fn name_in(&self, native: &mut Native) {
+        native.flag("kubeconfig", &self.kubeconfig);
+        native.flag("context", &self.context);
+    }
+}

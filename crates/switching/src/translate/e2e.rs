@@ -1,0 +1,176 @@
+//! Both tools set variables for the conformance image, whose entry point makes Ginkgo's command line of them. Here
+//! they become Multibeam's.
+
+use std::collections::BTreeMap;
+
+use multibeam_images::release_of;
+use multibeam_runner::{Error, Mode};
+
+use super::flags::Flags;
+use crate::native::Native;
+
+pub(super) const FOCUS: &str = "E2E_FOCUS";
+pub(super) const SKIP: &str = "E2E_SKIP";
+pub(super) const PARALLEL: &str = "E2E_PARALLEL";
+pub(super) const DRY_RUN: &str = "E2E_DRYRUN";
+
+/// Variables that the entry point reads for itself.
+const WITHOUT_EFFECT: [&str; 4] =
+    ["E2E_USE_GO_RUNNER", "E2E_VERBOSITY", "RESULTS_DIR", "KUBECONFIG"];
+
+/// Flags of the suite that name something in the tool's pod.
+const OF_THE_POD: [&str; 3] = ["progress-report-url", "report-dir", "repo-root"];
+
+/// Flags of Ginkgo that select specs.
+const FILTERS: [&str; 5] = ["focus", "skip", "label-filter", "focus-file", "skip-file"];
+
+/// How the conformance image would be run.
+#[derive(Debug)]
+pub(super) struct E2e {
+    /// What selects the specs, as far as the variables do not.
+    pub(super) mode: Mode,
+    pub(super) env: BTreeMap<String, String>,
+    /// The release; without one, that of the cluster.
+    pub(super) release: Option<String>,
+    /// Another image than the official one.
+    pub(super) image: Option<String>,
+    pub(super) ginkgo_args: Vec<String>,
+    pub(super) suite_args: Vec<String>,
+}
+
+/// The registry and the release of a copy of the official image.
+pub(super) fn official(image: &str) -> Option<(&str, String)> {
+    let (registry, tag) = image.rsplit_once("/conformance:")?;
+    let host = registry.split('/').next()?;
+    let release = release_of(tag).filter(|release| release == tag)?;
+    (host == "localhost" || host.contains(['.', ':'])).then_some((registry, release))
+}
+
+impl E2e {
+    pub(super) fn new(mode: Mode) -> Self {
+        let (env, release, image, ginkgo_args, suite_args) = Default::default();
+        Self { mode, env, release, image, ginkgo_args, suite_args }
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: impl Into<String>) {
+        self.env.insert(name.to_owned(), value.into());
+    }
+
+    fn take(&mut self, name: &str) -> Option<String> {
+        self.env.remove(name).filter(|value| !value.is_empty())
+    }
+
+    /// `multibeam run`, or `multibeam list` for a dry run.
+    pub(super) fn native(mut self, flags: &mut Flags) -> Result<Native, Error> {
+        let separator = self.take("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
+        let mut split = |name| {
+            let text = self.take(name).unwrap_or_default();
+            Vec::from_iter(text.split(&separator).filter(|it| !it.is_empty()).map(str::to_owned))
+        };
+        let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split("E2E_EXTRA_ARGS"));
+        let ginkgo_args = joined([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
+        let suite_args = joined([std::mem::take(&mut self.suite_args), suite_args].concat());
+
+        let parallel = self.take(PARALLEL);
+        let is_parallel = matches!(parallel.as_deref(), Some("y" | "Y" | "true"));
+        let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
+            if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
+        });
+        let mut is_dry = self.take(DRY_RUN).is_some();
+        let mut args =
+            Vec::from_iter(self.take("E2E_PROVIDER").map(|it| format!("--provider={it}")));
+        for arg in &ginkgo_args {
+            let arg = arg.trim_start_matches('-');
+            match arg.split_once('=').unwrap_or((arg, "true")) {
+                ("procs" | "nodes", number) => processes = Some(number.to_owned()),
+                ("p", "true") => processes = None,
+                ("p", _) => {}
+                ("dry-run" | "dryRun", value) => is_dry |= value != "false",
+                _ => args.push(format!("--ginkgo.{arg}")),
+            }
+        }
+        for arg in suite_args {
+            match name_of(&arg) {
+                name if OF_THE_POD.contains(&name) => flags.has_no_effect(format!("--{name}")),
+                _ => args.push(arg),
+            }
+        }
+
+        let mut native = Native::new(&[if is_dry { "list" } else { "run" }]);
+        let filter = |arg: &String| {
+            name_of(arg).strip_prefix("ginkgo.").is_some_and(|it| FILTERS.contains(&it))
+        };
+        self.select(&mut native, is_parallel, args.iter().any(filter), flags);
+        match self.image.as_deref().map(|image| (image, official(image))) {
+            None => native.flag("suite", &self.release),
+            Some((_, Some((registry, release)))) => {
+                // --registry would also move the images of the specs.
+                native.env.push(("MULTIBEAM_REGISTRY", registry.to_owned()));
+                native.flag("suite", [release]);
+            }
+            Some((image, None)) if is_dry => {
+                return Err(Error::input(format!("a dry run cannot look into {image}")));
+            }
+            Some((image, None)) => {
+                native.words.push("--in-cluster".to_owned());
+                native.flag("pod-image", [image]);
+            }
+        }
+        native.flag("processes", processes);
+        for name in WITHOUT_EFFECT.into_iter().filter(|name| self.env.remove(*name).is_some()) {
+            flags.has_no_effect(name.to_owned());
+        }
+        let set = self.env.iter().filter(|(_, value)| !value.is_empty());
+        native.flag("env", set.map(|(name, value)| format!("{name}={value}")));
+        if is_dry {
+            flags.notes.push("a dry run lists the specs, and writes no files".to_owned());
+        }
+        Ok(Native { suite_args: args, ..native })
+    }
+
+    /// Selects the specs that the image would. `has_filters` says that the suite's arguments select as well.
+    fn select(
+        &mut self,
+        native: &mut Native,
+        is_parallel: bool,
+        has_filters: bool,
+        flags: &mut Flags,
+    ) {
+        let conformance = Mode::CertifiedConformance.focus();
+        let given = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
+        let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), given);
+        let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), given);
+        // The image has this focus if nobody sets one.
+        let focus = if focus.is_empty() { conformance } else { focus };
+        if !has_filters && focus == self.mode.focus() && skip == self.mode.skip() {
+            return native.flag("mode", [self.mode.name()]);
+        }
+        if is_parallel && skip.is_empty() {
+            skip.push(r"\[Serial\]".to_owned());
+            flags.notes.push(format!(
+                "as in Sonobuoy, {PARALLEL} without a skip leaves out the serial specs (hint: Multibeam needs no such flag)"
+            ));
+        }
+        native.flag("focus", focus);
+        native.flag("skip", skip);
+    }
+}
+
+/// The name of a flag, without dashes and value.
+pub(super) fn name_of(arg: &str) -> &str {
+    arg.trim_start_matches('-').split('=').next().unwrap_or_default()
+}
+
+/// Arguments in which `--flag value` has become `--flag=value`. Neither Ginkgo nor the suite gets anything but flags.
+fn joined(args: Vec<String>) -> Vec<String> {
+    let mut flags: Vec<String> = Vec::new();
+    for arg in args {
+        match flags.last_mut() {
+            Some(flag) if !arg.starts_with('-') && !flag.contains('=') => {
+                *flag += &format!("={arg}")
+            }
+            _ => flags.push(arg),
+        }
+    }
+    flags
+}

@@ -1,0 +1,147 @@
+//! Command lines as Go's pflag reads them: flags anywhere, `--flag=false`, and the last value counts.
+//!
+//! A translation takes the flags that it understands. What is left at its end is refused.
+
+use multibeam_runner::Error;
+use multibeam_text::list;
+
+/// How a tool's flags are written. Any other flag needs a value.
+pub(super) struct Syntax {
+    /// Flags that can stand alone, and the value that they have then.
+    pub(super) switches: &'static [(&'static str, &'static str)],
+    /// The long name of a letter, by the words before it.
+    pub(super) short: fn(&[String], char) -> Option<&'static str>,
+}
+
+/// A command line.
+#[derive(Debug, Default)]
+pub(super) struct Flags {
+    /// What is not a flag.
+    pub(super) words: Vec<String>,
+    /// The flags that nobody has taken yet, in their order. The value of the last one may be missing.
+    left: Vec<(String, Option<String>)>,
+    without_effect: Vec<String>,
+    pub(super) notes: Vec<String>,
+}
+
+impl Flags {
+    pub(super) fn parse(args: &[String], syntax: &Syntax) -> Result<Self, Error> {
+        let (mut flags, mut args) = (Self::default(), args.iter());
+        let alone = |name: &str| syntax.switches.iter().find(|it| it.0 == name).map(|it| it.1);
+        while let Some(arg) = args.next() {
+            let mut add = |flags: &mut Self, name: &str, value: Option<&str>| {
+                let value = value.or(alone(name)).or_else(|| args.next().map(String::as_str));
+                flags.left.push((name.to_owned(), value.map(str::to_owned)));
+            };
+            if arg == "--" {
+                flags.words.extend(args.by_ref().cloned());
+            } else if let Some(long) = arg.strip_prefix("--") {
+                let (name, value) =
+                    long.split_once('=').map_or((long, None), |(a, b)| (a, Some(b)));
+                add(&mut flags, name, value);
+            } else if let Some(letters) = arg.strip_prefix('-').filter(|it| !it.is_empty()) {
+                for (at, letter) in letters.char_indices() {
+                    let name = (syntax.short)(&flags.words, letter)
+                        .ok_or_else(|| Error::input(format!("unknown flag -{letter}")))?;
+                    let rest = &letters[at + letter.len_utf8()..];
+                    let is_value = !rest.is_empty() && alone(name).is_none();
+                    let value = rest.strip_prefix('=').or(is_value.then_some(rest));
+                    add(&mut flags, name, value);
+                    if value.is_some() {
+                        break;
+                    }
+                }
+            } else {
+                flags.words.push(arg.clone());
+            }
+        }
+        Ok(flags)
+    }
+
+    /// Adds a value that those of the command line replace.
+    pub(super) fn default_to(&mut self, name: &str, values: Vec<String>) {
+        if !self.has(name) {
+            self.left.splice(..0, values.into_iter().map(|value| (name.to_owned(), Some(value))));
+        }
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.left.iter().any(|(given, _)| given == name)
+    }
+
+    /// Takes these flags with their values, in their order.
+    pub(super) fn take_all(&mut self, names: &[&str]) -> Vec<(String, String)> {
+        let is_wanted =
+            |it: &mut (String, Option<String>)| names.contains(&&*it.0) && it.1.is_some();
+        self.left
+            .extract_if(.., is_wanted)
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect()
+    }
+
+    /// Takes all values of a flag.
+    pub(super) fn values(&mut self, name: &str) -> Vec<String> {
+        self.take_all(&[name]).into_iter().map(|(_, value)| value).collect()
+    }
+
+    /// Takes the last value of a flag. An empty one is none.
+    pub(super) fn value(&mut self, name: &str) -> Option<String> {
+        self.values(name).pop().filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn is_on(&mut self, name: &str) -> Result<bool, Error> {
+        match self.value(name).as_deref() {
+            None | Some("0" | "f" | "F" | "false" | "False" | "FALSE") => Ok(false),
+            Some("1" | "t" | "T" | "true" | "True" | "TRUE") => Ok(true),
+            Some(other) => Err(expected("true or false", name, other)),
+        }
+    }
+
+    pub(super) fn number(&mut self, name: &str) -> Result<Option<u32>, Error> {
+        let read = |value: String| value.parse().map_err(|_| expected("a number", name, &value));
+        self.value(name).map(read).transpose()
+    }
+
+    /// Takes flags that mean nothing here.
+    pub(super) fn have_no_effect(&mut self, names: &[&str]) {
+        for (name, _) in self.take_all(names) {
+            self.has_no_effect(format!("--{name}"));
+        }
+    }
+
+    pub(super) fn has_no_effect(&mut self, what: String) {
+        if !self.without_effect.contains(&what) {
+            self.without_effect.push(what);
+        }
+    }
+
+    /// Refuses a flag that would change what happens.
+    pub(super) fn refuse(&self, name: &str, hint: &str) -> Result<(), Error> {
+        if self.has(name) { Err(refused(&format!("--{name}"), hint)) } else { Ok(()) }
+    }
+
+    /// Gives the notes for the user, unless a flag is left.
+    pub(super) fn end(mut self) -> Result<Vec<String>, Error> {
+        match self.left.first() {
+            Some((name, Some(_))) => return Err(Error::input(format!("unknown flag --{name}"))),
+            Some((name, None)) => {
+                return Err(Error::input(format!("--{name} is unknown, or needs a value")));
+            }
+            None => {}
+        }
+        if !self.without_effect.is_empty() {
+            let verb = if self.without_effect.len() == 1 { "has" } else { "have" };
+            self.notes
+                .push(format!("{} {verb} no effect in Multibeam", list(&self.without_effect)));
+        }
+        Ok(self.notes)
+    }
+}
+
+pub(super) fn expected(what: &str, flag: &str, value: &str) -> Error {
+    Error::input(format!("expected {what} for --{flag}, got {value:?}"))
+}
+
+pub(super) fn refused(what: &str, hint: &str) -> Error {
+    Error::input(format!("Multibeam does not support {what}")).hint(hint)
+}

@@ -1,0 +1,188 @@
+//! `hydrophone`
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use multibeam_runner::suites::repo_list::{LIST, REPO};
+use multibeam_runner::{Error, Mode};
+use serde_json::Value;
+
+use super::e2e::{DRY_RUN, E2e, FOCUS, PARALLEL, SKIP, official};
+use super::flags::{Flags, Syntax, expected, refused};
+use crate::request::{Action, Images, Place, Request, Tool, Wait};
+
+const HELP: &str = "\
+Hydrophone's command line, carried out by Multibeam. See docs/switching.md.
+
+Usage: hydrophone [--conformance | --focus REGEX | --cleanup | --list-images | --continue] [flags]
+
+Flags: --skip, -p/--parallel, -o/--output-dir, --kubeconfig, -n/--namespace, -c/--config, --dry-run,
+       --conformance-image, --test-repo-list, --test-repo, --extra-args, --extra-ginkgo-args,
+       -v/--verbosity, --version
+";
+
+const SYNTAX: Syntax = Syntax {
+    switches: &[
+        ("cleanup", "true"),
+        ("conformance", "true"),
+        ("continue", "true"),
+        ("disable-progress-status", "true"),
+        ("dry-run", "true"),
+        ("help", "true"),
+        ("list-images", "true"),
+        ("version", "true"),
+    ],
+    short: |_, letter| {
+        let names = ["config", "help", "namespace", "output-dir", "parallel", "verbosity"];
+        names.into_iter().find(|name| name.starts_with(letter))
+    },
+};
+
+/// The flags that its configuration file can set as well, with keys such as `outputDir`.
+const IN_CONFIG: [&str; 11] = [
+    "conformance-image",
+    "dry-run",
+    "extra-args",
+    "extra-ginkgo-args",
+    "kubeconfig",
+    "namespace",
+    "output-dir",
+    "parallel",
+    "skip",
+    "test-repo",
+    "test-repo-list",
+];
+
+const WITHOUT_EFFECT: [&str; 5] = [
+    "busybox-image",
+    "disable-progress-status",
+    "progress-status-interval",
+    "skip-preflight",
+    "startup-timeout",
+];
+
+/// From this verbosity on, Ginkgo is verbose.
+const VERBOSE: u32 = 6;
+
+/// Translates the arguments of `hydrophone`. `read` gives the text of a configuration file, and `home` stands for `~`.
+///
+/// # Errors
+/// When they are wrong, or ask for something that Multibeam cannot do.
+pub fn hydrophone(
+    args: &[String],
+    home: &str,
+    read: impl Fn(&Path) -> Result<String, Error>,
+) -> Result<Request, Error> {
+    let mut flags = Flags::parse(args, &SYNTAX)?;
+    if let Some(word) = flags.words.first() {
+        return Err(Error::input(format!("expected only flags, got {word:?}")));
+    }
+    if let Some(file) = flags.value("config") {
+        configure(&mut flags, &read(Path::new(&file))?).map_err(|error| error.within(file))?;
+    }
+    let kubeconfig = flags.value("kubeconfig");
+    let place = Place {
+        tool: Tool::Hydrophone,
+        kubeconfig: kubeconfig
+            .map(|it| it.strip_prefix('~').map_or(it.clone(), |rest| home.to_owned() + rest)),
+        context: None,
+        namespace: flags.value("namespace").unwrap_or_else(|| "conformance".to_owned()),
+    };
+    let action = action(&mut flags, &place)?;
+    flags.have_no_effect(&WITHOUT_EFFECT);
+    Ok(Request { action, place, notes: flags.end()? })
+}
+
+fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
+    let tasks = ["conformance", "focus", "cleanup", "list-images"];
+    if let [first, second, ..] = Vec::from_iter(tasks.iter().filter(|it| flags.has(it)))[..] {
+        return Err(Error::input(format!("expected either --{first} or --{second}")));
+    }
+    let (is_help, is_version) = (flags.is_on("help")?, flags.is_on("version")?);
+    let (cleanup, list, resume) =
+        (flags.is_on("cleanup")?, flags.is_on("list-images")?, flags.is_on("continue")?);
+    let output_dir = Some(flags.value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
+    let wait = Wait { limit: Duration::MAX, is_silent: false, output_dir };
+    let e2e = e2e(flags)?;
+    Ok(match () {
+        () if is_help => Action::Print(HELP.to_owned()),
+        () if is_version => Action::Version { short: false },
+        () if cleanup => Action::Delete { all: false, dry_run: false },
+        () if list => {
+            let other =
+                || refused("--list-images of such an image", "use `multibeam images list --suite`");
+            let image =
+                e2e.image.as_deref().map(|it| official(it).ok_or_else(other)).transpose()?;
+            let (registry, release) = image.map(|(at, release)| (at.to_owned(), release)).unzip();
+            Action::Images { task: Images::List(registry), release, dry_run: false }
+        }
+        () if resume => Action::Wait(wait),
+        () => {
+            let mut native = e2e.native(flags)?;
+            place.name_in(&mut native);
+            match native.words[0].as_str() {
+                "run" => Action::Run { native, wait: Some(wait) },
+                _ => Action::Call(native),
+            }
+        }
+    })
+}
+
+fn e2e(flags: &mut Flags) -> Result<E2e, Error> {
+    let mut e2e = E2e::new(Mode::CertifiedConformance);
+    // That is the default.
+    flags.is_on("conformance")?;
+    let variables =
+        [("focus", FOCUS), ("skip", SKIP), ("test-repo-list", LIST), ("test-repo", REPO)];
+    for (flag, variable) in variables {
+        e2e.env.extend(flags.value(flag).map(|value| (variable.to_owned(), value)));
+    }
+    match flags.number("parallel")? {
+        Some(0) => return Err(expected("at least 1", "parallel", "0")),
+        Some(processes) => e2e.set(PARALLEL, processes.to_string()),
+        None => {}
+    }
+    if flags.is_on("dry-run")? {
+        e2e.set(DRY_RUN, "true");
+    }
+    let mut list = |name| {
+        let values = flags.values(name);
+        let items = values.iter().flat_map(|value| value.split(',')).filter(|it| !it.is_empty());
+        // What follows a comma and is no flag is more of the value before it.
+        items.fold(Vec::<String>::new(), |mut args, item| {
+            match args.last_mut().filter(|_| !item.starts_with('-')) {
+                Some(last) => *last += &format!(",{item}"),
+                None => args.push(item.to_owned()),
+            }
+            args
+        })
+    };
+    (e2e.suite_args, e2e.ginkgo_args) = (list("extra-args"), list("extra-ginkgo-args"));
+    match flags.number("verbosity")? {
+        Some(VERBOSE..) => e2e.ginkgo_args.push("-v".to_owned()),
+        Some(_) => flags.has_no_effect("--verbosity".to_owned()),
+        None => {}
+    }
+    e2e.image = flags.value("conformance-image");
+    Ok(e2e)
+}
+
+/// Makes the settings of a configuration file the defaults of their flags.
+fn configure(flags: &mut Flags, text: &str) -> Result<(), Error> {
+    let settings: BTreeMap<String, Value> = serde_saphyr::from_str(text)
+        .map_err(|_| Error::input("expected a map of settings in YAML"))?;
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    for (key, value) in settings.iter().filter(|(_, value)| !value.is_null()) {
+        let mut known = IN_CONFIG.iter().chain(&WITHOUT_EFFECT).chain(&["verbosity"]);
+        let values = value
+            .as_array()
+            .map_or_else(|| vec![text(value)], |all| all.iter().map(text).collect());
+        match known.find(|flag| flag.replace('-', "").eq_ignore_ascii_case(key)) {
+            Some(flag) => flags.default_to(flag, values),
+            // Hydrophone does not read it either.
+            None => flags.has_no_effect(format!("the key {key}")),
+        }
+    }
+    Ok(())
+}

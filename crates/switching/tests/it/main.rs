@@ -1,0 +1,160 @@
+//! Command lines of Sonobuoy and Hydrophone, and what they become.
+
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+use std::path::Path;
+use std::time::Duration;
+
+use multibeam_switching::{Action, Request, translate};
+
+const CONFIG: &str =
+    "parallel: 3\nskip: Slow\nkubeconfig: ~/k\nextraArgs: [--num-nodes=2]\nfocus: x\n";
+
+fn request(line: &str) -> Result<Request, String> {
+    let words = shlex::split(line).unwrap();
+    let failed = |_: &Path| Ok(vec!["[sig-a] x".to_owned(), "y".to_owned()]);
+    let request = match words[0].as_str() {
+        "sonobuoy" => translate::sonobuoy(&words[1..], Path::new("/here"), failed),
+        _ => translate::hydrophone(&words[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
+    };
+    request.map_err(|error| error.message().to_owned())
+}
+
+#[test]
+fn runs_select_what_the_tools_select() {
+    let cases = [
+        ("sonobuoy run", "run --mode non-disruptive-conformance --snapshot --journal-pod"),
+        (
+            "sonobuoy run --mode=certified-conformance --kubernetes-version=v1.36.2+k0s --e2e-repo-config c.yaml \
+             --sonobuoy-image=X --systemd-logs-image=Y --timeout 600",
+            "run --mode certified-conformance --suite v1.36.2 --env KUBE_TEST_REPO_LIST=c.yaml --timeout 600s \
+             --snapshot --journal-pod=Y",
+        ),
+        // The default skip stays beside a focus, and an empty focus is that of the image.
+        (
+            "sonobuoy --context c run -pe2e --e2e-focus DNS",
+            r"run --focus DNS --skip '\[Disruptive\]' --skip NoExecuteTaintManager --context c --snapshot",
+        ),
+        (
+            "sonobuoy run -p e2e --e2e-focus= --e2e-skip= --e2e-parallel false",
+            r"run --focus '\[Conformance\]' --processes 1 --snapshot",
+        ),
+        (
+            "sonobuoy run -p e2e --e2e-focus a --e2e-skip= --e2e-parallel=true",
+            r"run --focus a --skip '\[Serial\]' --snapshot",
+        ),
+        // A certified run does not lose its serial specs.
+        (
+            "sonobuoy run -p e2e -m certified-conformance --e2e-parallel=y",
+            "run --mode certified-conformance --snapshot",
+        ),
+        (
+            "sonobuoy run -p e2e --plugin-env e2e.E2E_FOCUS=a -m Quick",
+            "run --mode quick --snapshot",
+        ),
+        ("sonobuoy run -p e2e -m quick --plugin-env e2e.E2E_FOCUS=a", "run --focus a --snapshot"),
+        (
+            "sonobuoy run -p e2e --timeout 9 --plugin-env=e2e.E2E_PARALLEL=true --plugin-env=e2e.E2E_SKIP=b \
+             '--plugin-env=e2e.E2E_EXTRA_GINKGO_ARGS=-v --timeout 90m --procs=2'",
+            r"run --focus '\[Conformance\]' --skip b --processes 2 --snapshot -- --ginkgo.v --ginkgo.timeout=90m",
+        ),
+        (
+            "sonobuoy run -p e2e -m quick --e2e-docker-config-file d.json --plugin-env e2e.E2E_EXTRA_ARGS_SEP=@ \
+             --plugin-env 'e2e.E2E_EXTRA_ARGS=--progress-report-url=u@--ginkgo.skip=a b'",
+            "run --focus 'Pods should be submitted and removed' --snapshot -- --e2e-docker-config-file=/here/d.json \
+             '--ginkgo.skip=a b'",
+        ),
+        (
+            "sonobuoy run -p e2e --rerun-failed r.tar.gz",
+            r"run --focus '\[sig-a\] x$|y$' --snapshot",
+        ),
+        (
+            "sonobuoy run -p mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B --timeout 5",
+            "run --plugin-timeout 5s --plugin mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B= --snapshot",
+        ),
+        (
+            "hydrophone --conformance --parallel 8 -o out",
+            "run --mode certified-conformance --processes 8",
+        ),
+        (
+            "hydrophone --focus=Conformance --skip='Serial|Flaky' -v 2 -p 2 --kubeconfig k",
+            "run --focus Conformance --skip 'Serial|Flaky' --processes 2 --kubeconfig k",
+        ),
+        (
+            "hydrophone -c h.yaml -p 5 -v6",
+            r"run --focus '\[Conformance\]' --skip Slow --processes 5 --kubeconfig /home/me/k -- --ginkgo.v --num-nodes=2",
+        ),
+        (
+            "hydrophone --extra-args --non-blocking-taints=a,b,--num-nodes=3 --conformance-image my/e2e:1",
+            "run --mode certified-conformance --in-cluster --pod-image my/e2e:1 -- --non-blocking-taints=a,b --num-nodes=3",
+        ),
+        (
+            "hydrophone --dry-run --focus a --test-repo r/e",
+            "list --focus a --env KUBE_TEST_REPO=r/e",
+        ),
+    ];
+    for (line, expected) in cases {
+        let (Action::Run { native, .. } | Action::Call(native)) = request(line).unwrap().action
+        else {
+            panic!("{line}")
+        };
+        assert_eq!(native.args(), shlex::split(expected).unwrap(), "{line}");
+    }
+}
+
+#[test]
+fn what_cannot_be_honoured_is_refused_by_name() {
+    for (line, named) in [
+        ("sonobuoy run --config c.json", "--config"),
+        ("sonobuoy run -f gen.yaml", "--file"),
+        ("sonobuoy run --mode quick --e2e-focus a", "--e2e-focus"),
+        ("sonobuoy run --mode fast", "fast"),
+        ("sonobuoy run -p https://example.com/p.yaml", "--plugin https://"),
+        ("sonobuoy run -p e2e@second", "--plugin e2e@second"),
+        ("sonobuoy run -p p.yaml --plugin-image p:other", "--plugin-image"),
+        ("sonobuoy run -p p.yaml --existing-service-account", "--existing-service-account"),
+        ("sonobuoy run --aggregator-permissions clusterRead", "--aggregator-permissions"),
+        ("sonobuoy run --kubernetes-version latest", "--kubernetes-version"),
+        ("sonobuoy run --e2e-fokus a", "--e2e-fokus"),
+        ("sonobuoy run --e2e-focus", "--e2e-focus"),
+        ("sonobuoy status --follow", "--follow"),
+        ("sonobuoy images pull --e2e-repo r/e", "--e2e-repo"),
+        ("sonobuoy images push", "--e2e-repo-config"),
+        ("sonobuoy gen plugin", "gen plugin"),
+        ("hydrophone --conformance --focus a", "--focus"),
+        ("hydrophone -p 0", "--parallel"),
+        ("hydrophone -ü", "-ü"),
+    ] {
+        let message = request(line).unwrap_err();
+        assert!(message.contains(named), "{line}: {message}");
+    }
+}
+
+#[test]
+fn flags_without_effect_are_named_once() {
+    let line =
+        "sonobuoy run --rbac Enable --skip-preflight --rbac Detect --wait=2 --wait-output silent";
+    let Request { action: Action::Run { wait: Some(wait), .. }, notes, .. } =
+        request(line).unwrap()
+    else {
+        panic!("it does not wait")
+    };
+    assert_eq!(notes, ["--rbac and --skip-preflight have no effect in Multibeam"]);
+    assert_eq!((wait.limit, wait.is_silent), (Duration::from_secs(120), true));
+}
+
+#[test]
+fn the_native_command_is_shown_without_secrets() {
+    let line = "sonobuoy run -m quick -p e2e -p p.yaml --kube-conformance-image r.example/k/conformance:v1.36.2 \
+                --plugin-env e2e.API_TOKEN=sesame --plugin-env p.PASSWORD=sesame \
+                --plugin-env e2e.E2E_EXTRA_ARGS=--token=sesame";
+    let Action::Run { native, .. } = request(line).unwrap().action else { panic!("it is no run") };
+    let shown = native.to_string();
+    assert!(
+        shown.starts_with(
+            "MULTIBEAM_REGISTRY=r.example/k multibeam run --mode quick --suite v1.36.2 "
+        )
+    );
+    assert_eq!(shown.matches("[redacted]").count(), 3, "{shown}");
+    assert_eq!(native.args().concat().matches("sesame").count(), 3);
+}

@@ -1,0 +1,183 @@
+//! `doctor --snapshot` against a stand-in for the API server.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use multibeam_apiserver::Reply;
+use multibeam_e2e::{Ended, Scratch};
+use serde_json::{Value, json};
+
+use crate::support::lab::{Cluster, Lab};
+
+/// Gives a cluster two nodes, of which `open` offers its journal, a system pod, and secrets in several places. Widgets
+/// may not be listed. A journal pod ends at once, unless its image is `missing`.
+pub(crate) fn furnish(cluster: &Cluster<'_>) {
+    cluster.server.objects(|objects| {
+        let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
+        for node in ["open", "closed"] {
+            objects.put(&format!("/api/v1/nodes/{node}"), json!({"status": status}));
+        }
+        let container = json!({"name": "dns", "image": "i", "imageID": "", "ready": true, "restartCount": 1,
+            "state": {"running": {}}, "lastState": {"terminated": {"exitCode": 1}}});
+        let spec = json!({"containers": [{"name": "dns", "env": [{"name": "TOKEN", "value": "hunter2"}]}]});
+        let pod = json!({"spec": spec, "status": {"phase": "Running", "containerStatuses": [container]}});
+        objects.put("/api/v1/namespaces/kube-system/pods/dns", pod);
+        objects.put("/api/v1/namespaces/a/secrets/s", json!({"data": {"a": "hunter2"}}));
+    });
+    cluster.server.on(|asked, objects| {
+        let path = asked.path.as_str();
+        let is_journal_pod = path.contains("/multibeam-journal-") && path.contains("/pods/");
+        Some(match path.rsplit('/').find(|part| !part.is_empty())? {
+            "widgets" => Reply::failure(403, "Forbidden", "not for you"),
+            "healthz" => Reply::text(200, "ok"),
+            "configz" => {
+                Reply::json(200, &json!({"kubeletconfig": {"enableSystemLogQuery": path.contains("/open/")}}))
+            }
+            "logs" => Reply::text(200, &format!("from the kubelet {}\n", asked.query)),
+            "log" if is_journal_pod => Reply::text(200, "TIME from a pod, password=hunter2\n"),
+            "log" => Reply::text(200, "login with password=hunter2\n"),
+            _ if is_journal_pod => {
+                let mut pod = objects.all.get(path)?.clone();
+                let waiting = json!({"name": "journal", "image": "", "imageID": "", "ready": false, "restartCount": 0,
+                    "state": {"waiting": {"reason": "ErrImagePull", "message": "no such image"}}});
+                pod["status"] = match pod["spec"]["containers"][0]["image"] == "missing" {
+                    true => json!({"phase": "Pending", "containerStatuses": [waiting]}),
+                    false => json!({"phase": "Succeeded"}),
+                };
+                Reply::json(200, &pod)
+            }
+            _ => return None,
+        })
+    });
+}
+
+fn doctor(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Ended {
+    let kubeconfig = cluster.kubeconfig.to_str().unwrap();
+    scratch.run([&["doctor", "--kubeconfig", kubeconfig, "--snapshot"], args].concat())
+}
+
+fn json_in(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+fn add_pods(cluster: &Cluster<'_>, numbers: std::ops::Range<usize>, pod: &Value) {
+    cluster.server.objects(|objects| {
+        for number in numbers {
+            objects.put(&format!("/api/v1/namespaces/n{}/pods/p{number}", number % 2), pod.clone());
+        }
+    });
+}
+
+#[test]
+fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
+    let lab = Lab::new();
+    let (east, scratch) = (lab.cluster("east"), Scratch::new());
+    furnish(&east);
+    add_pods(&east, 0..600, &json!({"status": {"phase": "Running"}}));
+    east.server.objects(|objects| {
+        let lease = json!({"metadata": {"name": "l", "namespace": "../../../out"}});
+        objects.all.insert("/apis/coordination.k8s.io/v1/namespaces/x/leases/l".to_owned(), lease);
+    });
+    let ended = doctor(&scratch, &east, &["s"]);
+    let here = scratch.path().join("s");
+    let text = |name: &str| {
+        fs::read_to_string(here.join(name)).unwrap_or_else(|_| panic!("{name}: {}", ended.stderr))
+    };
+    assert!(
+        text("podlogs/kube-system/dns/logs/dns.previous.txt").starts_with("login with password=")
+    );
+    assert!(text("hosts/open/journal.txt").contains("sinceTime="));
+    assert!(text("hosts/closed/configz.json").contains("kubeletconfig"));
+    assert!(text("servergroups.json").contains("vendor.example/v1"));
+    // The second namespace goes on in the second page.
+    let pods = json_in(&here.join("resources/ns/n1/core_v1_pods.json"));
+    assert_eq!(
+        (pods["kind"].as_str(), pods["items"].as_array().unwrap().len()),
+        (Some("PodList"), 300)
+    );
+    assert_eq!(json_in(&here.join("meta/clusterhealth.json"))["pod_health"]["healthy_nodes"], 601);
+
+    let index = json_in(&here.join("meta/snapshot.json"));
+    let missing = Vec::from_iter(
+        index["missing"].as_array().unwrap().iter().map(|it| it["what"].as_str().unwrap()),
+    );
+    let leases = "resources/ns/../../../out/coordination.k8s.io_v1_leases.json";
+    assert_eq!(missing, [leases, "the journals of closed", "widgets of vendor.example/v1"]);
+    assert!(ended.stderr.contains("it lacks widgets") && !scratch.path().join("out").exists());
+    assert_eq!(
+        Command::new("grep").args(["-r", "hunter2"]).arg(&here).status().unwrap().code(),
+        Some(1)
+    );
+    assert!(
+        east.server
+            .log()
+            .iter()
+            .all(|asked| asked.method == "GET" || asked.path.ends_with("reviews"))
+    );
+
+    assert!(doctor(&scratch, &east, &["s"]).expect(3).stderr.contains("s is not empty"));
+}
+
+#[test]
+fn a_pod_reads_the_journals_that_kubelets_do_not_offer() {
+    let lab = Lab::new();
+    let (east, scratch) = (lab.cluster("east"), Scratch::new());
+    furnish(&east);
+    let _ = doctor(&scratch, &east, &["s", "--journal-pod"]);
+    let journal = fs::read_to_string(scratch.path().join("s/hosts/closed/journal.txt")).unwrap();
+    assert_eq!(journal, "from a pod, password=[redacted]\n");
+    let ended = doctor(&scratch, &east, &["t", "--journal-pod=missing"]);
+    assert!(
+        ended.stderr.contains("closed/journal.txt: its pod cannot start: no such image"),
+        "{}",
+        ended.stderr
+    );
+
+    let made = east
+        .server
+        .log()
+        .into_iter()
+        .filter(|asked| asked.method == "POST" && asked.path.ends_with("/pods"));
+    let made =
+        Vec::from_iter(made.map(|asked| (asked.path, asked.body["spec"]["nodeName"].clone())));
+    assert_eq!(made.len(), 2);
+    for (path, node) in made {
+        assert!(node == "closed" && !east.has(path.split('/').nth(4).unwrap()), "{path}");
+    }
+}
+
+#[test]
+#[ignore = "it takes long, and needs GNU time"]
+fn memory_does_not_grow_with_the_cluster() {
+    let lab = Lab::new();
+    let (east, scratch) = (lab.cluster("east"), Scratch::new());
+    let env = Vec::from_iter(
+        (0..40).map(|it| json!({"name": format!("V{it}"), "value": "some words ".repeat(6)})),
+    );
+    let pod = json!({"spec": {"nodeName": "a", "containers": [{"name": "c", "env": env}]}, "status": {"phase": "Running"}});
+    let peaks = [0..1_000, 1_000..10_000].map(|numbers| {
+        let directory = numbers.end.to_string();
+        add_pods(&east, numbers, &pod);
+        // A child of this program would start with the peak of this program, which has all the pods.
+        let mut command = Command::new("time");
+        command
+            .args(["-f", "%M", "-qo", "peak"])
+            .arg(multibeam_e2e::program_path())
+            .current_dir(scratch.path());
+        command
+            .args(["doctor", "--snapshot", &directory, "--kubeconfig"])
+            .arg(&east.kubeconfig)
+            .status()
+            .unwrap();
+        let peak =
+            fs::read_to_string(scratch.path().join("peak")).unwrap().trim().parse::<u64>().unwrap();
+        println!("{directory} pods: {peak} KiB");
+        peak
+    });
+    assert_eq!(
+        json_in(&scratch.path().join("10000/meta/clusterhealth.json"))["pod_health"]["total_nodes"],
+        10_000
+    );
+    assert!(peaks[1] < peaks[0] + peaks[0] / 4, "{peaks:?}");
+}

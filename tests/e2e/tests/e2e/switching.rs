@@ -1,0 +1,154 @@
+//! Scripts for Sonobuoy and Hydrophone, with a program that has their names.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
+
+use multibeam_e2e::{Ended, Program, Scratch, program_path, suites};
+use serde_json::Value;
+
+use crate::snapshot::furnish;
+use crate::support::lab::{Cluster, Lab};
+
+/// A directory with both names, and with the suite of the cluster's release, which notes its list of registries.
+fn prepared(cluster: &Cluster<'_>) -> Scratch {
+    furnish(cluster);
+    let scratch = Scratch::new();
+    fs::create_dir(scratch.path().join("bin")).unwrap();
+    for name in ["sonobuoy", "hydrophone"] {
+        symlink(program_path(), scratch.path().join("bin").join(name)).unwrap();
+    }
+    let script = format!(
+        r#"#!/bin/sh
+[ "$1" = --list-images ] && exec echo registry.k8s.io/pause:3.10
+[ -z "$KUBE_TEST_REPO_LIST" ] || cat "$KUBE_TEST_REPO_LIST" >> {}/lists || exit
+exec {} "$@"
+"#,
+        scratch.path().display(),
+        suites::shaped(suites::KUBERNETES).display()
+    );
+    fs::set_permissions(scratch.write("bin/e2e.test", &script), Permissions::from_mode(0o755))
+        .unwrap();
+    scratch
+}
+
+fn sh(scratch: &Scratch, cluster: &Cluster<'_>, script: &str) -> Ended {
+    let bin = scratch.path().join("bin");
+    let mut command = scratch.multibeam_at(Path::new("sh"), ["-ec", script]);
+    command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
+    command
+        .env("KUBECONFIG", &cluster.kubeconfig)
+        .env("MULTIBEAM_REGISTRY", bin)
+        .env("SHAPED_SCALE", "5000");
+    Program::start(command).wait()
+}
+
+#[test]
+fn the_lines_of_the_guides_work_in_their_order() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = "
+        sonobuoy gen default-image-config | sed 's|registry.k8s.io|localhost:1/mine|' > custom-repo-config.yaml
+        sonobuoy images pull --dry-run
+        sonobuoy images push --e2e-repo-config custom-repo-config.yaml --dry-run
+        sonobuoy run --mode=quick --kubernetes-version=v1.36.2 --e2e-repo-config custom-repo-config.yaml \
+            --sonobuoy-image=X --systemd-logs-image=Y
+        sonobuoy status --json > early.json
+        sonobuoy logs -f
+        outfile=$(sonobuoy retrieve); mkdir ./results; tar xzf $outfile -C ./results
+        sha256sum $outfile > sum
+        (cd /; sonobuoy status --json) > late.json
+        sonobuoy results $outfile
+        sonobuoy results results --plugin systemd-logs --mode detailed --node closed
+        sonobuoy delete --wait
+        ! sonobuoy status";
+    let Ended { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
+    for expected in [
+        "registry.k8s.io/pause:3.10 -> localhost:1/mine/pause:3.10\n",
+        "passed [sig-node] Pods should be submitted and removed",
+        "Plugin: e2e\nStatus: passed\n",
+        "\nPlugin: systemd-logs\nStatus: passed\nTotal: 2\n",
+        "API Server version: v1.36.2\nNode health: 2/2 (100%)\n",
+        "closed|systemd_logs from a pod",
+    ] {
+        assert!(stdout.contains(expected), "{expected}: {stdout}");
+    }
+    assert!(stderr.contains("+ multibeam run --mode quick --suite v1.36.2 "), "{stderr}");
+    assert_eq!(stderr.matches("--sonobuoy-image has no effect").count(), 1, "{stderr}");
+    let text = |name: &str| fs::read_to_string(scratch.path().join(name)).expect(name);
+    assert!(text("lists").contains("gcRegistry: localhost:1/mine\n"));
+    assert!(text("results/plugins/e2e/definition.json").contains("Run by Multibeam"));
+    for name in [
+        "plugins/e2e/results/global/e2e.log",
+        "plugins/e2e/results/global/junit_01.xml",
+        "hosts/open/configz.json",
+        "resources/cluster/core_v1_nodes.json",
+        "podlogs/kube-system/dns/logs/dns.txt",
+        "serverversion.json",
+    ] {
+        assert!(!text(&format!("results/{name}")).is_empty(), "{name}");
+    }
+    let [early, late] =
+        ["early.json", "late.json"].map(|it| serde_json::from_str::<Value>(&text(it)).unwrap());
+    assert!(early["status"] == "running" || early["status"] == "complete", "{early}");
+    assert!(
+        late["status"] == "complete"
+            && late["plugins"][0]["result-counts"]["passed"].as_u64() >= Some(1)
+    );
+    let [sum, name] = ["sha256", "name"].map(|key| late["tar-info"][key].as_str().unwrap());
+    assert_eq!(text("sum"), format!("{sum}  {name}\n"));
+}
+
+/// As the scripts of Antrea, k0s, and k3s find their verdicts.
+#[test]
+fn failed_tests_are_found_where_scripts_look() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = r#"
+        export SHAPED_FAIL='Kubectl diff'
+        sonobuoy delete --wait=10
+        sonobuoy run --wait --e2e-parallel=true --e2e-focus 'Kubectl (diff|version)' --e2e-skip '\[Slow\]' \
+            --image-pull-policy Always --plugin-env=e2e.E2E_EXTRA_GINKGO_ARGS='-v --timeout=90m --procs=2' >&2
+        archive=$(sonobuoy retrieve)
+        sonobuoy results $archive --mode=report | grep -Fx -A1 'Failed tests:'
+        sonobuoy results $archive -p=e2e --mode=detailed | grep -c '"status":"failed"'
+        sonobuoy run --rerun-failed $archive --plugin-env e2e.E2E_DRYRUN=true > again
+        hydrophone --focus='Kubectl diff' --skip='Serial|Flaky' -v 2 -p 1 --output-dir out >&2 || echo "status $?"
+        hydrophone --focus='Kubectl version' >&2"#;
+    let stdout = sh(&scratch, &east, script).expect(0).stdout;
+    assert!(
+        stdout.starts_with("Failed tests:\n [sig-cli] Kubectl client Kubectl diff "),
+        "{stdout}"
+    );
+    assert!(stdout.ends_with("\n1\nstatus 1\n"), "{stdout}");
+    let text = |name: &str| fs::read_to_string(scratch.path().join(name)).expect(name);
+    assert!(text("again").contains("Kubectl diff") && !text("again").contains("Kubectl version"));
+    assert!(text("out/junit_01.xml").contains("<failure") && text("out/e2e.log").contains("FAIL!"));
+    assert!(text("e2e.log").contains("SUCCESS!"));
+}
+
+#[test]
+fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = r#"
+        SHAPED_SCALE=0.001 sonobuoy run -p e2e --mode quick
+        sonobuoy run --mode quick || echo "second $?"
+        sonobuoy retrieve || echo "retrieve $?"
+        sonobuoy status | grep -c 'Sonobuoy is still running'
+        sonobuoy delete
+        for run in state/multibeam/results/2*; do
+            sonobuoy results -p e2e $("$0" export --format sonobuoy $run)
+        done"#;
+    let script = script.replace("$0", program_path().to_str().unwrap());
+    let stdout = sh(&scratch, &east, &script).expect(0).stdout;
+    assert!(
+        stdout.starts_with("second 1\nretrieve 1\n1\nPlugin: e2e\nStatus: failed\n"),
+        "{stdout}"
+    );
+    assert!(stdout.ends_with("\nthe run is incomplete\n"), "{stdout}");
+    assert_eq!(east.holder(), None);
+}
