@@ -26,6 +26,7 @@ fuzz_target!(|data: &[u8]| {
         let text = String::from_utf8_lossy(data);
         let _ = cause(Failed { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
     }
+    let _ = multibeam_reader::sonobuoy_results(data).map(|tree| tree.counts());
     let home = tempfile::tempdir().unwrap();
     for name in ["junit.xml", "tests.json", "finished.json"] {
         let path = home.path().join(name);

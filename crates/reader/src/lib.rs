@@ -50,6 +50,7 @@ pub mod own;
 mod place;
 pub mod plugins;
 mod search;
+mod sonobuoy;
 mod time;
 pub mod trend;
 
@@ -62,3 +63,4 @@ pub use outcomes::Outcome;
 pub use own::RunResults;
 pub use place::{Place, PlaceKind, read, read_observed};
 pub use search::{Found, find};
+pub use sonobuoy::sonobuoy_results;

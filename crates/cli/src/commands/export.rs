@@ -2,6 +2,7 @@
 
 use multibeam_results::TargetJson;
 use multibeam_results::export::Subject;
+use multibeam_results::plugins::PLUGINS;
 use multibeam_runner::runs::export::{sonobuoy_archive, testgrid_build};
 use multibeam_runner::runs::read::RunResults;
 
@@ -22,7 +23,12 @@ pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
     // Printed at the end, so that all files are written even if the reader goes away.
     let mut written = String::new();
     for target in targets {
-        match Subject::of(&found.summary, target) {
+        let has_plugins = found.directory.join(&target.dir).join(PLUGINS).is_dir();
+        let subject = match args.format {
+            ExportFormat::Sonobuoy if has_plugins => Some(Subject::of_any(&found.summary, target)),
+            _ => Subject::of(&found.summary, target),
+        };
+        match subject {
             Some(subject) => {
                 let path = match args.format {
                     ExportFormat::Sonobuoy => sonobuoy_archive(&found, target, &subject, &to)?,

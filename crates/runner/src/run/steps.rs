@@ -151,7 +151,8 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     let (status, summary) = match &mut plugins {
         Some(plugins) => {
             let ended = plugins.run(ended, front.control.end_requested(), &run.notices).await?;
-            snapshot::after_run(&directory, &ended.1, front.control.next_request(), &run.notices).await;
+            snapshot::after_run(&directory, &ended.1, front.control.next_request(), &run.notices)
+                .await;
             ended
         }
         None => ended,

@@ -1,5 +1,6 @@
 //! Writing results in the formats of other tools.
 
+mod plugins;
 mod sonobuoy;
 
 use std::io::{self, Write as _};
@@ -7,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::export::{Subject, testgrid};
 use multibeam_results::{ExportError, TargetJson};
-pub use sonobuoy::{sonobuoy_archive, sonobuoy_results};
+pub use sonobuoy::sonobuoy_archive;
 
 use super::read::RunResults;
 use crate::error::Error;

@@ -6,10 +6,10 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use multibeam_conformance::input::archive_files;
+use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
 use multibeam_runner::files::read_start;
-use multibeam_runner::runs::export::sonobuoy_results;
 use serde_json::Value;
 
 /// The size of all files that sum up the results of an archive.
@@ -79,7 +79,7 @@ impl Summaries {
 
     pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
         sonobuoy_results(self.results_file(plugin)?)
-            .map_err(|error| error.within(results_of(plugin)))
+            .map_err(|error| Error::input(format!("{}: {error}", results_of(plugin))))
     }
 }
 

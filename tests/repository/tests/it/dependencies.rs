@@ -78,7 +78,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
         "multibeam-switching",
-        &["model", "ginkgo", "results", "conformance", "images", "kubernetes", "runner"],
+        &["model", "ginkgo", "results", "reader", "conformance", "images", "kubernetes", "runner"],
     ),
     (
         "multibeam",

@@ -4,12 +4,15 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
+use multibeam_reader::plugins::records;
 use multibeam_results::export::Subject;
 use multibeam_results::export::sonobuoy::{E2E, Files, HEALTH, Item, Tarball};
 use multibeam_results::layout::{JUNIT, LOG, REPORT};
+use multibeam_results::plugins::{LOGS, PLUGINS, PluginJson, RESULTS};
 use multibeam_results::{ExportError, Input, TargetJson};
 use serde_json::json;
 
+use super::plugins::{error_file, items};
 use crate::error::Error;
 use crate::files::write_whole;
 use crate::runs::read::RunResults;
@@ -35,8 +38,18 @@ pub fn sonobuoy_archive(
     };
     let snapshots = snapshot::of_target(&found.directory, target);
     let first = snapshots.first().map(|(_, directory)| directory.as_path());
-    let journals = first.map(snapshot::journals).unwrap_or_default();
+    let directory = found.directory.join(&target.dir);
+    let plugins = records(&directory)?;
+    // The user's plugins may have the names of those that Sonobuoy has built in.
+    let name = |plugin: &'_ PluginJson| match plugin.name.as_str() {
+        E2E if suite.is_some() => format!("{E2E}-plugin"),
+        name => name.to_owned(),
+    };
+    let own = Vec::from_iter(plugins.iter().map(name));
+    let journals = first.filter(|_| !own.iter().any(|name| name == JOURNALS));
+    let journals = journals.map(snapshot::journals).unwrap_or_default();
     let mut names = Vec::from_iter(suite.is_some().then_some(E2E));
+    names.extend(own.iter().map(String::as_str));
     names.extend((!journals.is_empty()).then_some(JOURNALS));
 
     let path = to.join(format!("{}.tar.gz", target.dir));
@@ -49,6 +62,9 @@ pub fn sonobuoy_archive(
                 log: Input { name: LOG, bytes: log_bytes, content: &mut log },
                 junit: Input { name: JUNIT, bytes: junit_bytes, content: &mut junit },
             })?;
+        }
+        for (name, plugin) in own.iter().zip(&plugins) {
+            add_plugin(&mut tarball, &directory, name, plugin)?;
         }
         add_journals(&mut tarball, &journals)?;
         for (index, (cluster, directory)) in snapshots.iter().enumerate() {
@@ -63,16 +79,32 @@ pub fn sonobuoy_archive(
     Ok(path)
 }
 
-/// Reads a `sonobuoy_results.yaml`.
-///
-/// # Errors
-/// When it is something else, or is beyond the limits of YAML files.
-pub fn sonobuoy_results(bytes: &[u8]) -> Result<Item, Error> {
-    // Ours are JSON, which is much faster to read.
-    serde_json::from_slice(bytes).or_else(|_| serde_saphyr::from_slice(bytes)).map_err(|error| {
-        let why = error.to_string();
-        Error::input(format!("cannot read the results: {}", why.lines().next().unwrap_or_default()))
-    })
+/// `target` is the directory of its target, and `name` its name in the archive.
+fn add_plugin(
+    tarball: &mut Tarball<'_, impl Write>,
+    target: &Path,
+    name: &str,
+    plugin: &PluginJson,
+) -> Result<(), ExportError> {
+    let (directory, place) = (target.join(PLUGINS).join(&plugin.name), format!("plugins/{name}"));
+    let [driver, format] = [format!("{:?}", plugin.driver), format!("{:?}", plugin.result_format)];
+    tarball.definition(
+        name,
+        &driver,
+        &format.to_lowercase(),
+        json!({"name": "plugin", "image": plugin.image}),
+    )?;
+    for pod in &plugin.pods {
+        if let Some(error) = &pod.error {
+            tarball
+                .archive
+                .json(&format!("{place}/{}", error_file(pod)), &json!({"error": error}))?;
+        }
+    }
+    for part in [RESULTS, LOGS] {
+        add_tree(tarball, &directory.join(part), &format!("{place}/{part}/"), &|_| true)?;
+    }
+    tarball.results(name, items(&directory, plugin))
 }
 
 fn add_journals(
