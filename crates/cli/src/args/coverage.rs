@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Arg, ArgAction, Args, Subcommand, ValueEnum};
 use multibeam_conformance::Minor;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 
@@ -287,6 +287,8 @@ pub enum GateFormat {
 
 /// `multibeam coverage html`
 #[derive(Args, Debug)]
+// Other commands take their file after `-o`, so it may stand there here too.
+#[command(arg(Arg::new("o").short('o').long("output").action(ArgAction::SetTrue).hide(true)))]
 pub struct HtmlArgs {
     /// File to write.
     #[arg(value_name = "FILE")]
