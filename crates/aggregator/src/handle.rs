@@ -1,93 +1,26 @@
 //! How the rest of the process uses the ledger.
 
-use std::error::Error;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use multibeam_ledger::Ledger;
-use multibeam_ledger::node::disk::{LogEntry, NodeId, ReadLog};
+use multibeam_ledger::node::Status;
+use multibeam_ledger::node::disk::NodeId;
+use multibeam_ledger::node::disk::ReadLog as _;
 use multibeam_ledger::node::io::Answer;
 use multibeam_ledger::node::members::MemberChange;
-use multibeam_ledger::node::{Node, Status};
 use multibeam_model::command::{Change, Command, Decision, Reply};
 use multibeam_model::record::{PayloadRef, RunLine, RunRecord};
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::actor::{Limits, Message, Question, is_large};
+use crate::actor::shared::Shared;
+use crate::actor::{Message, Question, is_large};
 use crate::metrics::{Writes, commit_times};
-use crate::store::SharedReader;
 use crate::{Leader, LedgerError};
-
-/// The node of this member.
-pub(crate) type LocalNode = Node<LogReader>;
-
-/// Reads the log until the ledger stops. Then the storage is released, even if somebody still has a handle.
-#[derive(Clone)]
-pub(crate) struct LogReader(Arc<RwLock<Option<SharedReader>>>);
-
-impl LogReader {
-    pub(crate) fn new(reader: SharedReader) -> Self {
-        Self(Arc::new(RwLock::new(Some(reader))))
-    }
-
-    fn close(&self) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = None;
-    }
-}
-
-impl ReadLog for LogReader {
-    fn entry(&self, index: u64) -> Result<Option<LogEntry>, Box<dyn Error + Send + Sync>> {
-        let reader = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
-        reader.ok_or(LedgerError::Stopped)?.entry(index)
-    }
-}
-
-/// What the owner thread and the handles share.
-pub(crate) struct Shared {
-    node: RwLock<LocalNode>,
-    reader: LogReader,
-    pub(crate) budget: Arc<Semaphore>,
-    pub(crate) limits: Limits,
-    pub(crate) writes: Writes,
-    /// Whether the disk is nearly full.
-    pub(crate) short: AtomicBool,
-}
-
-impl Shared {
-    pub(crate) fn new(
-        node: LocalNode,
-        reader: LogReader,
-        budget: Arc<Semaphore>,
-        limits: Limits,
-    ) -> Self {
-        Self {
-            node: RwLock::new(node),
-            reader,
-            budget,
-            limits,
-            writes: Writes::default(),
-            short: AtomicBool::new(false),
-        }
-    }
-
-    // Only a panic of the owner can poison it, and the owner is gone then.
-
-    pub(crate) fn write_node(&self) -> RwLockWriteGuard<'_, LocalNode> {
-        self.node.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn read_node(&self) -> RwLockReadGuard<'_, LocalNode> {
-        self.node.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn close_reader(&self) {
-        self.reader.close();
-    }
-}
 
 /// How the ledger ended, once it has.
 pub(crate) type End = Option<Result<(), Arc<LedgerError>>>;

@@ -4,86 +4,21 @@
 use std::sync::Arc;
 
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
-use multibeam_model::event::What;
-use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::record::RunRecord;
-use multibeam_model::{Epoch, RunId, WorkerId};
+use multibeam_model::{Epoch, RunId};
 use multibeam_rt::backoff::{Backoff, random, retry};
-use multibeam_sched::Input;
 use tokio::sync::mpsc;
-use tokio::task::AbortHandle;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
 
+use crate::effects::Effect;
+use crate::effects::Performed;
 use crate::ledger::Ledger;
 use crate::messages::ToHub;
 use crate::reconcile::{self, LedgerReplies};
-use crate::workers::Farewell;
 
 /// How many decisions go into one request. With more, the first ones would only have to wait.
 const BATCH: usize = 256;
-
-/// Something that a run wants done. Effects are performed in order.
-#[derive(Debug, Default)]
-pub(crate) struct Effect {
-    /// Records for the ledger, sent first. Nothing depends on whether it accepts them.
-    pub(crate) records: Vec<Command>,
-    /// Decisions that have to be durable before anything else.
-    pub(crate) decisions: Vec<Decision>,
-    /// Messages to send once all of them have taken effect.
-    pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
-    /// Events to show after that.
-    pub(crate) events: Vec<What>,
-    /// Held back until then, too.
-    pub(crate) farewell: Option<Arc<Farewell>>,
-    /// The span that it is traced under.
-    pub(crate) span: Option<Span>,
-}
-
-/// Where a run's effects go.
-#[derive(Debug)]
-pub(crate) struct Effects {
-    to: mpsc::UnboundedSender<Effect>,
-    committer: AbortHandle,
-}
-
-impl Effects {
-    pub(crate) fn new(to: mpsc::UnboundedSender<Effect>, committer: AbortHandle) -> Self {
-        Self { to, committer }
-    }
-
-    pub(crate) fn send(&self, effect: Effect) {
-        // The committer ends only when this coordinator is no longer active.
-        let _ = self.to.send(effect);
-    }
-
-    /// Ends the committer, even while it waits for the ledger.
-    pub(crate) fn stop(&self) {
-        self.committer.abort();
-    }
-}
-
-/// The result of a batch of [`Effect`]s.
-#[derive(Debug, Default)]
-pub(crate) struct Performed {
-    /// Messages to send now.
-    pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
-    /// Events to show now.
-    pub(crate) events: Vec<What>,
-    /// Inputs for the scheduler, in order: losses and returns that had no effect, those that took effect, and
-    /// assignments that were refused, whose orders are not sent.
-    pub(crate) answers: Vec<Input>,
-    /// The ledger's record of the run, if it was read.
-    pub(crate) record: Option<Arc<RunRecord>>,
-    /// Losses and returns that took effect.
-    pub(crate) ended: Vec<Decision>,
-    /// How many assignments took effect.
-    pub(crate) handed_out: u64,
-    /// The epoch of a newer coordinator, if there is one.
-    pub(crate) newest: Option<Epoch>,
-    /// Why the aggregator permanently refuses this coordinator, if it does.
-    pub(crate) refused_for_good: Option<String>,
-}
 
 /// Commits the effects of a run until the run is forgotten.
 pub(crate) async fn run(

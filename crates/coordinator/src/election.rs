@@ -20,6 +20,7 @@ use tonic::Status;
 
 use crate::hub::{Task, Until};
 use crate::ledger::Ledger;
+use crate::messages::ActiveHub;
 use crate::messages::ToHub;
 use crate::metrics::CoordinatorMetrics;
 use crate::takeover;
@@ -62,13 +63,6 @@ enum Role {
     Active(ActiveHub),
     /// A standby. The text names the active one, or says why that is not known.
     Standby(String),
-}
-
-/// The hub of the active coordinator, for one epoch.
-#[derive(Clone, Debug)]
-pub(crate) struct ActiveHub {
-    pub(crate) epoch: Epoch,
-    pub(crate) inbox: mpsc::Sender<ToHub>,
 }
 
 impl Hub {
@@ -199,27 +193,6 @@ impl Hub {
     ) -> Result<T, Status> {
         self.active()?.ask(make).await
     }
-}
-
-impl ActiveHub {
-    /// Asks the hub something.
-    pub(crate) async fn ask<T>(
-        &self,
-        make: impl FnOnce(oneshot::Sender<T>) -> ToHub,
-    ) -> Result<T, Status> {
-        let (reply, answer) = oneshot::channel();
-        self.tell(make(reply)).await?;
-        answer.await.map_err(|_| inactive())
-    }
-
-    /// Tells the hub something.
-    pub(crate) async fn tell(&self, message: ToHub) -> Result<(), Status> {
-        self.inbox.send(message).await.map_err(|_| inactive())
-    }
-}
-
-fn inactive() -> Status {
-    Status::unavailable("this coordinator is no longer active")
 }
 
 /// A coordinator that wants to be the active one.

@@ -15,9 +15,11 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use crate::clock::Clock;
-use crate::committer::{self, Effects, Performed};
-use crate::election::ActiveHub;
+use crate::committer::{self};
+use crate::effects::Effects;
+use crate::effects::Performed;
 use crate::ledger::Ledger;
+use crate::messages::ActiveHub;
 use crate::messages::ToHub;
 use crate::metrics::CoordinatorMetrics;
 use crate::run::{ActiveRun, Begin};

@@ -10,6 +10,7 @@
 
 mod clock;
 mod committer;
+mod effects;
 mod election;
 mod expected;
 #[cfg(test)]

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::priority;
+use multibeam_model::Epoch;
 use multibeam_model::event::Event;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::load::Load;
@@ -15,10 +16,11 @@ use multibeam_model::status::RunStatus;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{GroupId, RunId, TargetId, WorkerId};
 use multibeam_rt::packed::unpack;
+use tokio::sync::mpsc;
 use tokio::sync::{broadcast, oneshot};
 use tonic::Status;
 
-use crate::committer::Performed;
+use crate::effects::Performed;
 use crate::run::{Begin, Forecast};
 use crate::survivors::Survivors;
 use crate::workers::ToStream;
@@ -104,6 +106,34 @@ pub(crate) fn read_admission(packed: &[u8]) -> Result<Admission, String> {
 pub(crate) struct Watched {
     pub(crate) status: RunStatus,
     pub(crate) events: broadcast::Receiver<Event>,
+}
+
+/// The hub of the active coordinator, for one epoch.
+#[derive(Clone, Debug)]
+pub(crate) struct ActiveHub {
+    pub(crate) epoch: Epoch,
+    pub(crate) inbox: mpsc::Sender<ToHub>,
+}
+
+impl ActiveHub {
+    /// Asks the hub something.
+    pub(crate) async fn ask<T>(
+        &self,
+        make: impl FnOnce(oneshot::Sender<T>) -> ToHub,
+    ) -> Result<T, Status> {
+        let (reply, answer) = oneshot::channel();
+        self.tell(make(reply)).await?;
+        answer.await.map_err(|_| inactive())
+    }
+
+    /// Tells the hub something.
+    pub(crate) async fn tell(&self, message: ToHub) -> Result<(), Status> {
+        self.inbox.send(message).await.map_err(|_| inactive())
+    }
+}
+
+fn inactive() -> Status {
+    Status::unavailable("this coordinator is no longer active")
 }
 
 #[cfg(test)]

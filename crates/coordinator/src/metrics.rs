@@ -8,7 +8,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::committer::Performed;
+use crate::effects::Performed;
 use crate::run::ActiveRun;
 
 /// The metrics of a coordinator over all epochs in which it is active. Cheap to clone.

@@ -11,7 +11,7 @@ use multibeam_model::record::{AttemptRecord, GroupRecord, RunRecord, SessionReco
 use multibeam_model::{AttemptId, TargetId};
 use multibeam_sched::Input;
 
-use crate::committer::Effect;
+use crate::effects::Effect;
 
 /// Replies of the ledger that the scheduler needs to know.
 #[derive(Debug, Default)]

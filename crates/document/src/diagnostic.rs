@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
 use crate::place::Place;
-use crate::render::{self, Styles};
+use crate::place::printable;
 use crate::yaml::Span;
 
 /// How serious a finding is. With an error, a command does not start; with warnings it does.
@@ -159,22 +159,10 @@ impl Diagnostics {
         self.items.is_empty()
     }
 
-    /// The findings as text for a terminal, in colour with [`Styles::ANSI`], without it with
-    /// [`Styles::PLAIN`].
-    pub fn render(&self, styles: &Styles) -> String {
-        render::render(self, styles)
-    }
-
     /// The findings for scripts: `{"file", "items": [{"severity", "code", "line", ...}],
     /// "omitted"}`.
     pub fn to_json(&self) -> serde_json::Value {
         serde_json::to_value(self).expect("plain structs with string keys always serialize")
-    }
-}
-
-impl fmt::Display for Diagnostics {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.render(&Styles::PLAIN))
     }
 }
 
@@ -246,7 +234,7 @@ impl<'a> Sink<'a> {
             line: span.start.line,
             column,
             length: end.min(width + 1).saturating_sub(column).max(1),
-            source: render::printable(&multibeam_model::secrets::mask_line(line)),
+            source: printable(&multibeam_model::secrets::mask_line(line)),
         }
     }
 
@@ -263,5 +251,23 @@ impl<'a> Sink<'a> {
     /// All findings.
     pub fn finish(self) -> Diagnostics {
         Diagnostics::new(self.file, self.items)
+    }
+}
+
+impl Place {
+    /// A finding about the text at this position.
+    #[must_use]
+    pub fn finding(
+        &self,
+        severity: Severity,
+        code: Code,
+        message: &str,
+        hint: Option<&str>,
+    ) -> Diagnostic {
+        let Self { line, column, length, source } = self.clone();
+        // Both may quote the file.
+        let (message, hint) = (printable(message), hint.map(printable));
+        let detail = Vec::new();
+        Diagnostic { severity, code, line, column, length, message, hint, detail, source }
     }
 }

@@ -1,8 +1,7 @@
 //! Positions in a file, for callers that check what this crate cannot: for example, whether a
 //! kubeconfig that the file names can be read.
 
-use crate::diagnostic::{Code, Diagnostic, Severity};
-use crate::render::printable;
+use multibeam_text::is_unsafe;
 
 /// A position in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,20 +16,14 @@ pub struct Place {
     pub source: String,
 }
 
-impl Place {
-    /// A finding about the text at this position.
-    #[must_use]
-    pub fn finding(
-        &self,
-        severity: Severity,
-        code: Code,
-        message: &str,
-        hint: Option<&str>,
-    ) -> Diagnostic {
-        let Self { line, column, length, source } = self.clone();
-        // Both may quote the file.
-        let (message, hint) = (printable(message), hint.map(printable));
-        let detail = Vec::new();
-        Diagnostic { severity, code, line, column, length, message, hint, detail, source }
-    }
+/// Makes text safe for a terminal. Each control character becomes one visible character: no escape
+/// sequence of the file reaches the terminal, and the columns stay the same.
+pub fn printable(text: &str) -> String {
+    text.chars()
+        .map(|c| match c {
+            '\t' => '→',
+            c if is_unsafe(c) => '\u{fffd}',
+            c => c,
+        })
+        .collect()
 }

@@ -1,10 +1,12 @@
 //! Findings as text: the position, the message, the line with carets, and the hint.
 
+use std::fmt;
 use std::fmt::Write as _;
 
-use multibeam_text::{is_unsafe, shorten};
+use multibeam_text::shorten;
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Severity};
+pub use crate::place::printable;
 
 /// How much of a long source line is shown, in characters.
 const WINDOW: usize = 110;
@@ -112,22 +114,24 @@ fn window(line: &str, column: usize) -> (String, usize) {
     (format!("{head}{cut}{tail}"), column - from + head.chars().count())
 }
 
-/// Makes text safe for a terminal. Each control character becomes one visible character: no escape
-/// sequence of the file reaches the terminal, and the columns stay the same.
-pub fn printable(text: &str) -> String {
-    text.chars()
-        .map(|c| match c {
-            '\t' => '→',
-            c if is_unsafe(c) => '\u{fffd}',
-            c => c,
-        })
-        .collect()
-}
-
 /// A user's text for a message: in quotes, printable, and not too long.
 pub fn quote(text: &str) -> String {
     let shown = printable(&shorten(text, QUOTE));
     format!("\"{shown}\"")
+}
+
+impl Diagnostics {
+    /// The findings as text for a terminal, in colour with [`Styles::ANSI`], without it with
+    /// [`Styles::PLAIN`].
+    pub fn render(&self, styles: &Styles) -> String {
+        render(self, styles)
+    }
+}
+
+impl fmt::Display for Diagnostics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.render(&Styles::PLAIN))
+    }
 }
 
 #[cfg(test)]

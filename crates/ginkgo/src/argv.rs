@@ -3,6 +3,7 @@
 //! If a flag is repeated, Go's flag package uses the last value, and it stops at the first word that is not
 //! a flag. So our own flags come first, and users cannot set them again.
 
+mod filters;
 mod flake;
 pub mod given;
 mod patterns;
@@ -12,10 +13,10 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::catalog::Filters;
-
 pub use flake::flake_attempts;
 pub use patterns::{quote_meta, skip_exactly};
+
+pub use self::filters::Filters;
 
 /// Most bytes of an argument. Linux accepts 128 KiB, including the final zero byte; this leaves some room.
 pub const MAX_ARGUMENT: usize = 100 * 1024;

@@ -9,12 +9,12 @@ use thiserror::Error;
 use crate::argv::{ArgvError, skip_exactly};
 use crate::dryrun::{DryRun, PreRunStats, Selection};
 use crate::probe::ProbeOutcome;
-use crate::report::SuiteConfig;
 use crate::serial::{self, Neighbours};
 use crate::spec::{CodeLocation, SpecHeader, SpecKey, full_text, match_text};
 use crate::version::GinkgoVersion;
 
 pub use self::stored::ReadError;
+pub use crate::argv::Filters;
 
 /// Version of the stored format. Readers refuse any other.
 pub const FORMAT: u32 = 1;
@@ -33,37 +33,6 @@ pub struct GroupIndex(pub u32);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SerialIndex(pub u32);
-
-/// The filters that decide which specs run, with those that the suite adds itself. All processes of a run get
-/// exactly these.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Filters {
-    /// For `--ginkgo.focus`.
-    pub focus: Vec<String>,
-    /// For `--ginkgo.skip`.
-    pub skip: Vec<String>,
-    /// For `--ginkgo.focus-file`.
-    pub focus_files: Vec<String>,
-    /// For `--ginkgo.skip-file`.
-    pub skip_files: Vec<String>,
-    /// For `--ginkgo.label-filter`; empty for none.
-    pub label_filter: String,
-    /// For `--ginkgo.sem-ver-filter`; empty for none.
-    pub sem_ver_filter: String,
-}
-
-impl From<&SuiteConfig> for Filters {
-    fn from(config: &SuiteConfig) -> Self {
-        Self {
-            focus: config.focus_strings.clone(),
-            skip: config.skip_strings.clone(),
-            focus_files: config.focus_files.clone(),
-            skip_files: config.skip_files.clone(),
-            label_filter: config.label_filter.clone(),
-            sem_ver_filter: config.sem_ver_filter.clone(),
-        }
-    }
-}
 
 /// How a spec is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

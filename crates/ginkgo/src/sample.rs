@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use crate::admission::Admission;
-use crate::catalog::{Catalog, FORMAT, Filters, GroupIndex, Placement, Spec, SpecIndex};
+use crate::argv::Filters;
+use crate::catalog::{Catalog, FORMAT, GroupIndex, Placement, Spec, SpecIndex};
 use crate::dryrun::{PreRunStats, Selection};
 use crate::spec::CodeLocation;
 use crate::version::{GinkgoVersion, Version};

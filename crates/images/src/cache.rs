@@ -8,10 +8,27 @@ use crate::error::ImageError;
 use crate::manifest::{Digest, Platform};
 use crate::release::Release;
 use crate::scratch::Scratch;
-use crate::suite::{E2E_TEST, KUBECTL, SuiteFiles};
 
 /// The file with the names that an image was found under, one per line.
 const NAMES: &str = "images";
+
+/// The programs of a suite.
+pub(crate) const E2E_TEST: &str = "e2e.test";
+
+pub(crate) const KUBECTL: &str = "kubectl";
+
+/// The programs of a suite.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SuiteFiles {
+    /// The suite.
+    pub e2e_test: PathBuf,
+    /// The `kubectl` of the same release, which some specs start.
+    pub kubectl: Option<PathBuf>,
+    /// Where they are from: the name of the image, or a path.
+    pub image: String,
+    /// Whether they were there before, so that nothing was downloaded or unpacked.
+    pub cached: bool,
+}
 
 /// The suites of one release for this machine: a folder for each image, named by its digest.
 pub(crate) struct Cache {

@@ -6,17 +6,34 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
+use crate::cache::E2E_TEST;
+use crate::cache::KUBECTL;
 use crate::error::ImageError;
 use crate::files::Piece;
 use crate::layers::{self, Found, Layer, Stopped};
 use crate::limits::{JSON, LOOKUPS, SUITE_LAYERS};
 use crate::manifest::{Content, Descriptor, Manifest, Platform, other_platform};
 use crate::store::Image;
-use crate::suite::{E2E_TEST, KUBECTL, Progress};
 use crate::unpack::Budget;
 
 /// The folder of the image that has them.
 const WITHIN: &str = "usr/local/bin";
+
+/// What takes time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The image is looked up.
+    Looking,
+    /// Its layers are downloaded. Not all of them may be needed.
+    Downloading {
+        /// Bytes that have arrived.
+        done: u64,
+        /// Bytes of all layers.
+        total: u64,
+    },
+    /// The programs are taken out of the layers.
+    Unpacking,
+}
 
 /// Takes the programs out of an image, and writes them to a new folder.
 pub(crate) async fn take(

@@ -23,7 +23,9 @@ mod store;
 mod suite;
 mod unpack;
 
+pub use cache::SuiteFiles;
 pub use error::ImageError;
+pub use extract::Progress;
 #[doc(hidden)]
 pub use fuzzing::read_as_anything;
 pub use mirror::{
@@ -34,4 +36,4 @@ pub use names::{in_repo_list, repo_list, stays, usual_repo_list};
 pub use registry::RegistryAccess;
 pub use release::release_of;
 pub use source::SuiteSource;
-pub use suite::{Progress, SuiteFiles, suite, suite_with};
+pub use suite::{suite, suite_with};

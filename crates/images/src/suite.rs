@@ -2,10 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use crate::cache::E2E_TEST;
+use crate::cache::SuiteFiles;
 use crate::cache::{Cache, programs};
 use crate::error::ImageError;
+use crate::extract::Progress;
 use crate::extract::take;
 use crate::layout::{INDEX_FILE, Layout, Listed};
 use crate::manifest::{Content, Manifest, Platform, choose};
@@ -15,41 +18,8 @@ use crate::release::{Release, nearest};
 use crate::source::SuiteSource;
 use crate::store::Image;
 
-/// The programs of a suite.
-pub(crate) const E2E_TEST: &str = "e2e.test";
-pub(crate) const KUBECTL: &str = "kubectl";
-
 /// How many releases are named instead of one that does not exist.
 const NEAREST: usize = 3;
-
-/// The programs of a suite.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SuiteFiles {
-    /// The suite.
-    pub e2e_test: PathBuf,
-    /// The `kubectl` of the same release, which some specs start.
-    pub kubectl: Option<PathBuf>,
-    /// Where they are from: the name of the image, or a path.
-    pub image: String,
-    /// Whether they were there before, so that nothing was downloaded or unpacked.
-    pub cached: bool,
-}
-
-/// What takes time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// The image is looked up.
-    Looking,
-    /// Its layers are downloaded. Not all of them may be needed.
-    Downloading {
-        /// Bytes that have arrived.
-        done: u64,
-        /// Bytes of all layers.
-        total: u64,
-    },
-    /// The programs are taken out of the layers.
-    Unpacking,
-}
 
 /// Gets the suite of a release, such as v1.36.2, for this machine.
 ///

@@ -18,30 +18,8 @@ use crate::error::ClusterError;
 use crate::explain::{Facts, message};
 use crate::kubeconfig::Access;
 use crate::repeat::{Failed, Patience, Repeat};
+use crate::session::Timeouts;
 use crate::session::{Limit, Sessions};
-
-/// How long to wait for an API server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timeouts {
-    /// For a connection, TLS included.
-    pub connect: Duration,
-    /// For one request, from sending it to the end of the response. Temporary problems are retried for as
-    /// long, and for twice as long while the server says that it is busy.
-    pub request: Duration,
-    /// For an exec plugin to print a credential, and for an identity provider to renew one.
-    pub exec_plugin: Duration,
-}
-
-impl Default for Timeouts {
-    fn default() -> Self {
-        Self {
-            connect: Duration::from_secs(10),
-            request: Duration::from_secs(30),
-            // Some plugins start a cloud provider's command line tool, which can be slow.
-            exec_plugin: Duration::from_secs(60),
-        }
-    }
-}
 
 /// A complete response of the API server.
 pub(crate) struct Answer {

@@ -10,10 +10,11 @@ use kube::{Api, ResourceExt};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Connection, Timeouts};
+use crate::client::Connection;
 use crate::error::ClusterError;
 use crate::kubeconfig::Access;
 use crate::repeat::Patience;
+use crate::session::Timeouts;
 
 /// How often a new cluster is checked for its namespaces.
 const AGAIN: Duration = Duration::from_millis(200);

@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::repeat::Tries;
-
 /// A failed operation on the cluster under test.
 ///
 /// Every variant names the cluster as the run file does. No variant contains an error of the client library,
@@ -326,4 +324,22 @@ fn place(line: Option<u64>, column: Option<u64>) -> String {
 
 fn said(stderr: &str) -> String {
     if stderr.is_empty() { String::new() } else { format!(", it said: {stderr}") }
+}
+
+/// How often a request was sent before it was given up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tries {
+    /// How often; 0 and 1 mean that it was not repeated.
+    pub count: u32,
+    /// Over which time.
+    pub over: Duration,
+}
+
+impl fmt::Display for Tries {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.count < 2 {
+            return Ok(());
+        }
+        write!(f, ", asked {} times within {} s", self.count, self.over.as_secs().max(1))
+    }
 }

@@ -1,18 +1,21 @@
 //! Turns errors of the client library into [`ClusterError`]s that tell users what to do.
 
 use std::error::Error;
+use std::fmt;
 use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
+use http::StatusCode;
 use jiff::Timestamp;
 use rustls::{AlertDescription, CertificateError};
 use serde::Deserialize;
 use tower::BoxError;
 
+use crate::error::Tries;
 use crate::error::{ClusterError, Obstacle};
 use crate::redact::redact;
-use crate::repeat::{GaveUp, Last, Tries};
 
 /// What is known about a cluster when one of its requests fails.
 pub(crate) struct Facts {
@@ -237,3 +240,28 @@ fn without_password(server: &str) -> String {
         None => server.to_owned(),
     }
 }
+
+/// A request that failed in spite of retries.
+#[derive(Debug)]
+pub(crate) struct GaveUp {
+    pub(crate) tries: Tries,
+    pub(crate) last: Last,
+}
+
+/// The result of the last try.
+#[derive(Debug)]
+pub(crate) enum Last {
+    Answer { status: StatusCode, body: Bytes },
+    Error(BoxError),
+}
+
+impl fmt::Display for GaveUp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.last {
+            Last::Answer { status, .. } => write!(f, "the answer is {status}{}", self.tries),
+            Last::Error(error) => write!(f, "{error}{}", self.tries),
+        }
+    }
+}
+
+impl std::error::Error for GaveUp {}

@@ -54,12 +54,11 @@ mod waiting;
 pub mod watch;
 
 pub use cleanup::{Baseline, CleanupReport, Scope};
-pub use client::Timeouts;
 pub use cluster::{Cluster, Identity, Readiness};
 pub use doctor::{Diagnosis, Facts, Finding, Severity, Wanted, diagnose};
-pub use error::{ClusterError, Obstacle};
+pub use error::{ClusterError, Obstacle, Tries};
 pub use kubeconfig::{Access, Server};
 pub use lock::{LockError, LockSettings, Member, Policy, RunLock};
 pub use mark::{InvalidMark, SuiteMark};
 pub use pull_secret::PullSecret;
-pub use repeat::Tries;
+pub use session::Timeouts;

@@ -4,7 +4,6 @@
 //! breaks. This module retries after every temporary problem. But it sends a request that may have been
 //! carried out again only if it is idempotent.
 
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +16,9 @@ use tower::retry::backoff::{Backoff, ExponentialBackoff, ExponentialBackoffMaker
 use tower::util::rng::HasherRng;
 use tracing::warn;
 
+use crate::error::Tries;
+use crate::explain::GaveUp;
+use crate::explain::Last;
 use crate::explain::{is_refused_for_good, words};
 
 const FIRST_WAIT: Duration = Duration::from_millis(250);
@@ -33,51 +35,8 @@ pub(crate) enum Patience {
     Full,
 }
 
-/// How often a request was sent before it was given up.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tries {
-    /// How often; 0 and 1 mean that it was not repeated.
-    pub count: u32,
-    /// Over which time.
-    pub over: Duration,
-}
-
-impl fmt::Display for Tries {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.count < 2 {
-            return Ok(());
-        }
-        write!(f, ", asked {} times within {} s", self.count, self.over.as_secs().max(1))
-    }
-}
-
-/// A request that failed in spite of retries.
-#[derive(Debug)]
-pub(crate) struct GaveUp {
-    pub(crate) tries: Tries,
-    pub(crate) last: Last,
-}
-
 /// An upper limit for waits that a server asks for, so that adding them to a time cannot overflow.
 const A_DAY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// The result of the last try.
-#[derive(Debug)]
-pub(crate) enum Last {
-    Answer { status: StatusCode, body: Bytes },
-    Error(BoxError),
-}
-
-impl fmt::Display for GaveUp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.last {
-            Last::Answer { status, .. } => write!(f, "the answer is {status}{}", self.tries),
-            Last::Error(error) => write!(f, "{error}{}", self.tries),
-        }
-    }
-}
-
-impl std::error::Error for GaveUp {}
 
 /// An error instead of a response.
 #[derive(Debug)]

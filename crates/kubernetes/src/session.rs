@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use tower::{BoxError, ServiceBuilder, ServiceExt};
 use tracing::{info, warn};
 
-use crate::client::Timeouts;
 use crate::credentials::{Credentials, Renewed, Source};
 use crate::error::{ClusterError, Obstacle};
 use crate::explain::{Facts, is_tls};
@@ -314,5 +313,28 @@ fn is_denied(outcome: &Result<Response<Bytes>, BoxError>) -> bool {
     match outcome {
         Ok(answer) => answer.status() == StatusCode::UNAUTHORIZED,
         Err(error) => is_tls(error.as_ref()),
+    }
+}
+
+/// How long to wait for an API server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timeouts {
+    /// For a connection, TLS included.
+    pub connect: Duration,
+    /// For one request, from sending it to the end of the response. Temporary problems are retried for as
+    /// long, and for twice as long while the server says that it is busy.
+    pub request: Duration,
+    /// For an exec plugin to print a credential, and for an identity provider to renew one.
+    pub exec_plugin: Duration,
+}
+
+impl Default for Timeouts {
+    fn default() -> Self {
+        Self {
+            connect: Duration::from_secs(10),
+            request: Duration::from_secs(30),
+            // Some plugins start a cloud provider's command line tool, which can be slow.
+            exec_plugin: Duration::from_secs(60),
+        }
     }
 }

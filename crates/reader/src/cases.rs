@@ -12,7 +12,7 @@ use crate::end::Stated;
 use crate::error::{FileError, Warning};
 use crate::limits::{CASE_BYTES, CASES};
 use crate::model::{Role, Test};
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
 
 /// So many cases may lie between the end of a subtest and that of the test above it.
 const NEWEST: usize = 1000;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use multibeam_ginkgo::report::SuiteHeader;
 
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
 
 /// How a run of a target ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,8 @@ use multibeam_model::Timestamp;
 use crate::end::End;
 use crate::error::{ReadError, Warning};
 use crate::order::{self, Slot};
-use crate::outcomes::{self, Outcome};
+use crate::outcome::Outcome;
+use crate::outcomes::{self};
 
 /// A run.
 #[derive(Debug, Default)]

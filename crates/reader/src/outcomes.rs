@@ -8,6 +8,7 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
 
 use crate::end::{End, Stated};
+pub use crate::outcome::Outcome;
 
 /// A run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,26 +35,6 @@ pub struct Target {
     pub suite_nodes: BTreeSet<String>,
     /// How long they ran, as far as it is known. The comparison ignores this.
     pub took: BTreeMap<String, Duration>,
-}
-
-/// The outcome of a spec.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// It passed.
-    Passed,
-    /// It passed, but only after failed attempts.
-    Flaked,
-    /// It failed.
-    Failed {
-        /// The state that fails a suite: failed, panicked, timed out, interrupted, or aborted.
-        state: SpecState,
-        /// The failure message.
-        message: String,
-    },
-    /// It skipped itself, is pending, or was not run. This counts neither as passed nor as failed.
-    Skipped,
-    /// A cancel interrupted it. This says nothing about it either.
-    Interrupted,
 }
 
 /// The specs that were lost with a process, worker, or cluster, and had no attempt left. They have single spaces.
@@ -97,38 +78,6 @@ impl Run {
         });
         let started = timestamp(&summary.started).0;
         Self { id: summary.run.clone(), started, targets: targets.collect() }
-    }
-}
-
-// === impl Outcome ===
-
-impl Outcome {
-    /// Whether it failed; `None` if it neither failed nor passed.
-    #[must_use]
-    pub fn failed(&self) -> Option<bool> {
-        match self {
-            Self::Passed | Self::Flaked => Some(false),
-            Self::Failed { .. } => Some(true),
-            Self::Skipped | Self::Interrupted => None,
-        }
-    }
-
-    /// The combined outcome of two specs with the same text. A failure has priority over a pass, and a pass
-    /// over a skip.
-    #[must_use]
-    pub fn and(self, other: Self) -> Self {
-        if other.rank() > self.rank() { other } else { self }
-    }
-
-    /// The worse it is, the higher.
-    pub(crate) fn rank(&self) -> u8 {
-        match self {
-            Self::Skipped => 0,
-            Self::Interrupted => 1,
-            Self::Passed => 2,
-            Self::Flaked => 3,
-            Self::Failed { .. } => 4,
-        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
 
 /// The numbers that decide what is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -3,6 +3,7 @@
 mod compacting;
 mod intake;
 mod perform;
+pub(crate) mod shared;
 mod space;
 mod start;
 mod watchdog;
@@ -23,7 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::LedgerError;
-use crate::handle::Shared;
+use crate::actor::shared::Shared;
 use crate::peers::{PeerEvent, Peers};
 use crate::store::Disk;
 

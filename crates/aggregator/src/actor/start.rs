@@ -11,11 +11,14 @@ use multibeam_ledger::node::{Level, Node, NodeConfig, founding};
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::shared::LocalNode;
+use super::shared::LogReader;
+use super::shared::Shared;
 use super::space::Space;
 use super::watchdog::{self, Looks, STANDSTILL};
 use super::{Compacting, Limits, Owner};
 use crate::LedgerError;
-use crate::handle::{End, Handle, LocalNode, LogReader, Shared};
+use crate::handle::{End, Handle};
 use crate::peers::{PeerEvent, Peers};
 use crate::store::{Disk, Identity};
 

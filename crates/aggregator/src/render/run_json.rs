@@ -20,7 +20,7 @@ use multibeam_shards::Shard;
 
 use super::incidents::{cluster_name, cut_output, over_limit, refused_workers};
 use super::processes::failed_processes;
-use super::source::go_time;
+use super::suite::go_time;
 use super::{FileError, catalog};
 use crate::Handle;
 

@@ -9,8 +9,9 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_ledger::merge::{Item, Merge, merge, not_run_text};
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
-use multibeam_model::{LossCause, TargetId, Timestamp};
+use multibeam_model::{LossCause, TargetId};
 
+use super::suite::go_time;
 use super::{FileError, PayloadError, admission, dialect, payload, suite};
 use crate::Handle;
 
@@ -165,10 +166,6 @@ impl ReportSource for TargetReport {
     fn load(&self, index: usize) -> Result<Vec<u8>, PayloadError> {
         self.bytes(&self.entries[index].1)
     }
-}
-
-pub(super) fn go_time(at: Timestamp) -> GoTime {
-    GoTime::from_unix_nanos(at.0)
 }
 
 fn interrupted(cause: &LossCause, process: u32, end: GoTime) -> Substitute {

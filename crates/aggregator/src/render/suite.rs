@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader, parse_reports};
 use multibeam_ledger::merge::Merge;
+use multibeam_model::Timestamp;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, ProcessNumber, TargetId};
 use serde_json::Value;
 
 use super::FileError;
-use super::source::go_time;
 
 /// What the dry run says about the suite, with what only the run knows.
 pub(super) fn header(
@@ -77,4 +77,8 @@ fn parallel_total(record: &RunRecord, target: TargetId) -> i64 {
     }
     let total: usize = clusters.values().sum();
     i64::try_from(total.max(1)).unwrap_or(i64::MAX)
+}
+
+pub(super) fn go_time(at: Timestamp) -> GoTime {
+    GoTime::from_unix_nanos(at.0)
 }

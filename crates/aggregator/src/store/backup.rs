@@ -13,8 +13,8 @@ use super::content::Content;
 use super::dir::io_error;
 use super::disk::{Disk, Identity};
 use super::durable::Store;
-use super::engine;
-use super::layout::{self, FIRST};
+use super::engine::{self, Batch};
+use super::layout::FIRST;
 use super::places::Places;
 use super::stream::{self, End, Frame, Header, bad};
 
@@ -176,7 +176,7 @@ impl Store {
 
     fn place(&mut self, mut content: Content) -> Result<(), StoreError> {
         self.lists(&mut content)?;
-        self.switch(content, layout::empty_slots(), true)?;
+        self.switch(content, Batch::empty_slots(), true)?;
         self.dir.sync_mark()
     }
 

@@ -14,12 +14,22 @@ use super::disk::{Disk, Identity, SharedReader};
 use super::engine::{Batch, Found, PIECE, Writer};
 use super::layout::{self, FIRST, PARTS};
 use super::places::Places;
-use super::prepare::Prepared;
 use super::reader::Reader;
 use super::{Room, StoreError};
 
 /// Bytes that are staged between two flushes: as many as a large object writes between two of its own.
 const STAGE: usize = PIECE;
+
+/// A state that is in the store before anything refers to it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Prepared {
+    /// Its base. A node has one state for each.
+    pub(super) base: u64,
+    /// The part's number.
+    pub(super) number: u64,
+    /// The first of its values that still has to be written.
+    pub(super) next: u32,
+}
 
 /// A node's disk, in a directory of its own.
 #[derive(Debug)]
@@ -253,7 +263,7 @@ impl Disk for Store {
             if base.index > 0 {
                 content.record.state = Some(store.part(state)?);
             }
-            store.switch(content, layout::empty_slots(), true)?;
+            store.switch(content, Batch::empty_slots(), true)?;
             // From now on, an empty log means lost data. Without the mark, nobody would notice.
             store.dir.sync_mark()?;
             store.show(false);

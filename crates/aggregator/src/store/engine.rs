@@ -94,6 +94,11 @@ impl Failure {
 // === impl Batch ===
 
 impl Batch {
+    /// The empty values around the record.
+    pub(super) fn empty_slots() -> Self {
+        Self { changes: layout::empty_slots().map(|key| (key, Some(Vec::new()))).collect() }
+    }
+
     pub(super) fn insert(&mut self, key: Key, value: Vec<u8>) {
         self.changes.push((key, Some(value)));
     }

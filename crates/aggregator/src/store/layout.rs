@@ -11,7 +11,6 @@
 use std::ops::RangeInclusive;
 
 use super::content::Record;
-use super::engine::Batch;
 use sha2::{Digest, Sha256};
 
 /// Bytes of one stored value. A leaf of sled's tree has at most 17 values before it is split, and a leaf of
@@ -61,13 +60,9 @@ pub(super) fn record_key() -> Key {
     key(RECORD.0, RECORD.1, 0)
 }
 
-/// The empty values around the record.
-pub(super) fn empty_slots() -> Batch {
-    let mut batch = Batch::default();
-    for slot in (0..SLOTS).filter(|&slot| slot != RECORD.1) {
-        batch.insert(key(RECORD.0, slot, 0), Vec::new());
-    }
-    batch
+/// The keys of the empty values around the record.
+pub(super) fn empty_slots() -> impl Iterator<Item = Key> {
+    (0..SLOTS).filter(|&slot| slot != RECORD.1).map(|slot| key(RECORD.0, slot, 0))
 }
 
 pub(super) fn encode_record(record: &Record) -> Vec<u8> {

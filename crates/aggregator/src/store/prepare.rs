@@ -4,23 +4,13 @@
 use multibeam_ledger::node::disk::Compact;
 
 use super::StoreError;
+use super::durable::Prepared;
 use super::durable::Store;
 use super::engine::Batch;
 use super::layout::{self, CHUNK, PARTS};
 
 /// Bytes of one slice. A commit that comes meanwhile waits for it, and also writes it.
 const SLICE: usize = 64 << 10;
-
-/// A state that is in the store before anything refers to it.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Prepared {
-    /// Its base. A node has one state for each.
-    base: u64,
-    /// The part's number.
-    pub(super) number: u64,
-    /// The first of its values that still has to be written.
-    next: u32,
-}
 
 impl Store {
     /// Writes one slice; true while there is more.

@@ -20,7 +20,7 @@ use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
 use super::events::specs_of;
-use crate::committer::Effect;
+use crate::effects::Effect;
 use crate::plan::{target_hints, target_spread};
 
 /// How often the rest of a run is forecast.

@@ -9,7 +9,7 @@ use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::ActiveRun;
 use super::events::specs_of;
-use crate::committer::Effect;
+use crate::effects::Effect;
 use crate::plan::limit;
 
 impl ActiveRun {

@@ -43,7 +43,8 @@ use suite::Found;
 use tokio::sync::broadcast;
 use unconfirmed::Unconfirmed;
 
-use crate::committer::{Effect, Effects};
+use crate::effects::Effect;
+use crate::effects::Effects;
 use crate::expected::Expected;
 use crate::messages::{SentCatalog, Watched};
 use crate::plan::{conditions, scene};

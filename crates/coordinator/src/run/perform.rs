@@ -9,7 +9,7 @@ use multibeam_sched::{Order, Output};
 
 use super::ActiveRun;
 use crate::clock::wall;
-use crate::committer::Effect;
+use crate::effects::Effect;
 
 impl ActiveRun {
     /// Performs one output. Everything whose order matters goes through the committer.

@@ -14,7 +14,7 @@ use multibeam_model::{ClusterId, Moment, TargetId, Timestamp, WorkerId};
 use super::ActiveRun;
 use super::suite::Found;
 use crate::clock::wall;
-use crate::committer::Effect;
+use crate::effects::Effect;
 use crate::messages::SentCatalog;
 
 /// About how many processes `auto` keeps busy, for the first estimate.

@@ -11,7 +11,7 @@ use multibeam_model::{ClusterId, Moment, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
-use crate::committer::Effect;
+use crate::effects::Effect;
 use crate::workers::Farewell;
 
 impl ActiveRun {

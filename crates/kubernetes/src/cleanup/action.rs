@@ -2,9 +2,12 @@
 
 use std::fmt;
 
+use kube::Api;
+use kube::Client;
+use kube::api::ApiResource;
+use kube::api::DynamicObject;
 use serde::{Deserialize, Serialize};
 
-use super::others::Collection;
 use super::state::Taint;
 use crate::mark::SuiteMark;
 
@@ -164,4 +167,30 @@ pub struct Step {
     pub action: Action,
     /// Why.
     pub why: Why,
+}
+
+/// A kind and, if it is namespaced, the namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Collection {
+    /// The kind.
+    pub kind: ApiResource,
+    /// The namespace.
+    pub namespace: Option<&'static str>,
+}
+
+impl Collection {
+    pub(super) fn api(&self, client: Client) -> Api<DynamicObject> {
+        match self.namespace {
+            Some(namespace) => Api::namespaced_with(client, namespace, &self.kind),
+            None => Api::all_with(client, &self.kind),
+        }
+    }
+
+    /// The name of an object there, for people.
+    pub(crate) fn name(&self, name: &str) -> String {
+        match self.namespace {
+            Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),
+            None => format!("{} {name}", self.kind.kind),
+        }
+    }
 }

@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 use futures::stream;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use kube::api::{ApiResource, DynamicObject, ListParams};
+use kube::api::ListParams;
 use kube::core::discovery::{Scope as Reach, verbs};
 use kube::discovery::Discovery;
-use kube::{Api, Client};
 
+pub use super::action::Collection;
 use super::action::{Action, Step, Why};
 use super::owner::other_writer;
 use super::plan::Scope;
@@ -54,32 +54,6 @@ pub(crate) struct Other {
     pub(crate) has_kubelet: bool,
     /// A client that has written to it, and is neither a suite nor a controller.
     pub(crate) other_writer: Option<String>,
-}
-
-/// A kind and, if it is namespaced, the namespace.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Collection {
-    /// The kind.
-    pub kind: ApiResource,
-    /// The namespace.
-    pub namespace: Option<&'static str>,
-}
-
-impl Collection {
-    pub(super) fn api(&self, client: Client) -> Api<DynamicObject> {
-        match self.namespace {
-            Some(namespace) => Api::namespaced_with(client, namespace, &self.kind),
-            None => Api::all_with(client, &self.kind),
-        }
-    }
-
-    /// The name of an object there, for people.
-    pub(crate) fn name(&self, name: &str) -> String {
-        match self.namespace {
-            Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),
-            None => format!("{} {name}", self.kind.kind),
-        }
-    }
 }
 
 /// Finds everything that can be deleted and that Kubernetes itself serves. Custom resources are deleted with

@@ -13,8 +13,8 @@ use kube::{Api, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::action::Collection;
 use super::action::{Action, Kind};
-use super::others::Collection;
 use super::state::Taint;
 use crate::cluster::Cluster;
 use crate::error::ClusterError;

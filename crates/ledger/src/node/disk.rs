@@ -12,24 +12,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::fmt;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use super::id::NodeId;
 use super::members::Member;
-
-/// A member of the group of aggregators, from 1.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Default,
-)]
-pub struct NodeId(pub u64);
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -93,7 +93,7 @@ impl<L: ReadLog> Node<L> {
     pub(super) fn leave(&mut self, ticket: Ticket, epoch: Epoch) {
         let answer = self.in_office(epoch);
         if answer == Answer::InOffice(Ok(())) {
-            self.office.leave();
+            self.incumbent.leave();
         }
         self.answers.push((ticket, answer));
     }
@@ -102,7 +102,7 @@ impl<L: ReadLog> Node<L> {
         if !self.leads() {
             return Answer::NotLeader(self.leader());
         }
-        match self.office.attend(&self.ledger, epoch, self.now) {
+        match self.incumbent.attend(&self.ledger, epoch, self.now) {
             Some(answer) => Answer::InOffice(answer),
             None => Answer::Busy,
         }

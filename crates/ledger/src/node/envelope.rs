@@ -8,7 +8,7 @@ use bytes::Bytes;
 use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
-use super::disk::NodeId;
+use super::id::NodeId;
 
 /// A message from another member, checked and parsed.
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@ use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use serde::{Deserialize, Serialize};
 
-use super::disk::NodeId;
 use super::envelope::check_change;
+use super::id::NodeId;
 
 /// A member in the ledger's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -22,10 +22,11 @@ mod convert;
 pub mod disk;
 mod duties;
 pub mod envelope;
+mod id;
+mod incumbent;
 pub mod io;
 mod logger;
 pub mod members;
-mod office;
 mod propose;
 mod questions;
 mod status;
@@ -41,8 +42,8 @@ use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 use crate::{Ledger, SnapshotError};
 use disk::{Install, NodeId, ReadLog, Recovered, Write};
 use envelope::Received;
+use incumbent::Incumbent;
 use io::{Answer, Done, Input, Outcome, Outgoing, SnapshotOrder, Ticket, Work};
-use office::Incumbent;
 use propose::Gathered;
 use questions::{Proposals, Reads};
 use storage::LogStore;
@@ -92,7 +93,7 @@ pub struct Node<L: ReadLog> {
     /// Proposals that are not in the log yet.
     gathered: Gathered,
     reads: Reads,
-    office: Incumbent,
+    incumbent: Incumbent,
     /// Coordinators that say that they are alive. They are answered once a majority has confirmed that this
     /// node leads.
     attending: BTreeMap<Ticket, Epoch>,
@@ -147,7 +148,7 @@ impl<L: ReadLog> Node<L> {
             proposals: Proposals::default(),
             gathered: Gathered::default(),
             reads: Reads::default(),
-            office: Incumbent::new(config.office_silence),
+            incumbent: Incumbent::new(config.office_silence),
             attending: BTreeMap::new(),
             last_active: BTreeSet::new(),
             formats: BTreeMap::new(),
@@ -383,7 +384,7 @@ impl<L: ReadLog> Node<L> {
         self.raising = 0;
         self.last_active.clear();
         if self.leads() {
-            self.office.begin(self.now);
+            self.incumbent.begin(self.now);
             return;
         }
         let leader = self.leader();

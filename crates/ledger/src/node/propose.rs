@@ -43,7 +43,7 @@ impl<L: ReadLog> Node<L> {
         // Whether the next claim is accepted depends on whether this one is in the log.
         if !claims.is_empty() && self.put_gathered() {
             for (coordinator, at) in claims {
-                self.office.put(coordinator, at, self.now);
+                self.incumbent.put(coordinator, at, self.now);
             }
         }
     }
@@ -85,7 +85,8 @@ impl<L: ReadLog> Node<L> {
             if self.raw.store().applied().1 != self.raw.raft.term {
                 return Some(Answer::Busy);
             }
-            let admitted = self.office.admits(&self.ledger, coordinator, *at, *take_over, self.now);
+            let admitted =
+                self.incumbent.admits(&self.ledger, coordinator, *at, *take_over, self.now);
             if let Err(refusal) = admitted {
                 return Some(Answer::Replies(vec![Reply::Refused(refusal); commands.len()]));
             }

@@ -13,7 +13,8 @@ use crate::cases::Content;
 use crate::end::{Reason, Stated};
 use crate::error::FileError;
 use crate::model::{Role, Test};
-use crate::outcomes::{Outcome, Target};
+use crate::outcome::Outcome;
+use crate::outcomes::Target;
 
 /// Reads the outcomes in a report into a target without a name. Nothing else of the report stays in memory.
 /// Specs that were not selected are left out. Suite nodes such as BeforeSuite have their type in brackets

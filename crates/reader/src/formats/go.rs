@@ -14,7 +14,7 @@ use crate::cases::{self, Content};
 use crate::end::{Reason, Stated};
 use crate::error::{FileError, Warning};
 use crate::limits::{CASE_BYTES, LINE};
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
 use crate::time;
 
 /// The test that stands for a package that fails without a failed test, for example because it does not compile.

@@ -13,7 +13,7 @@ use super::message;
 use crate::cases::{self, Content};
 use crate::end::{Reason, Stated};
 use crate::error::{FileError, Warning};
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
 use crate::time;
 
 /// The names that Jest, Vitest, and Mocha give their files. They write one case for each test, and titles may repeat.

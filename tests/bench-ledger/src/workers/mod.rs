@@ -5,7 +5,7 @@
 //! (`process`). They ask for groups in advance, like real workers, or only when they have nothing left. In
 //! the latter case, every request delays a process.
 
-mod office;
+mod active;
 mod process;
 mod suite;
 mod times;
@@ -24,7 +24,7 @@ use crate::group::{Authority, Group, security};
 use crate::processes::Meter;
 use crate::table::{Table, goal, mb, ms};
 use crate::{Outcome, note, reports};
-use office::ActiveCoordinator;
+use active::ActiveCoordinator;
 pub(crate) use process::Asks;
 use suite::Suite;
 use times::Times;

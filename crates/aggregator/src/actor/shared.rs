@@ -1,0 +1,86 @@
+//! What the owner thread and the handles share.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::sync::PoisonError;
+use std::sync::RwLock;
+use std::sync::RwLockReadGuard;
+use std::sync::RwLockWriteGuard;
+use std::sync::atomic::AtomicBool;
+
+use multibeam_ledger::node::Node;
+use multibeam_ledger::node::disk::LogEntry;
+use multibeam_ledger::node::disk::ReadLog;
+use tokio::sync::Semaphore;
+
+use super::Limits;
+use crate::LedgerError;
+use crate::metrics::Writes;
+use crate::store::SharedReader;
+
+/// The node of this member.
+pub(crate) type LocalNode = Node<LogReader>;
+
+/// Reads the log until the ledger stops. Then the storage is released, even if somebody still has a handle.
+#[derive(Clone)]
+pub(crate) struct LogReader(Arc<RwLock<Option<SharedReader>>>);
+
+impl LogReader {
+    pub(crate) fn new(reader: SharedReader) -> Self {
+        Self(Arc::new(RwLock::new(Some(reader))))
+    }
+
+    fn close(&self) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+impl ReadLog for LogReader {
+    fn entry(&self, index: u64) -> Result<Option<LogEntry>, Box<dyn Error + Send + Sync>> {
+        let reader = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
+        reader.ok_or(LedgerError::Stopped)?.entry(index)
+    }
+}
+
+/// What the owner thread and the handles share.
+pub(crate) struct Shared {
+    node: RwLock<LocalNode>,
+    pub(crate) reader: LogReader,
+    pub(crate) budget: Arc<Semaphore>,
+    pub(crate) limits: Limits,
+    pub(crate) writes: Writes,
+    /// Whether the disk is nearly full.
+    pub(crate) short: AtomicBool,
+}
+
+impl Shared {
+    pub(crate) fn new(
+        node: LocalNode,
+        reader: LogReader,
+        budget: Arc<Semaphore>,
+        limits: Limits,
+    ) -> Self {
+        Self {
+            node: RwLock::new(node),
+            reader,
+            budget,
+            limits,
+            writes: Writes::default(),
+            short: AtomicBool::new(false),
+        }
+    }
+
+    // Only a panic of the owner can poison it, and the owner is gone then.
+
+    pub(crate) fn write_node(&self) -> RwLockWriteGuard<'_, LocalNode> {
+        self.node.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn read_node(&self) -> RwLockReadGuard<'_, LocalNode> {
+        self.node.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn close_reader(&self) {
+        self.reader.close();
+    }
+}

@@ -1,0 +1,37 @@
+//! The filters of a run.
+
+use serde::Deserialize;
+use serde::Serialize;
+
+use crate::report::SuiteConfig;
+
+/// The filters that decide which specs run, with those that the suite adds itself. All processes of a run get
+/// exactly these.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Filters {
+    /// For `--ginkgo.focus`.
+    pub focus: Vec<String>,
+    /// For `--ginkgo.skip`.
+    pub skip: Vec<String>,
+    /// For `--ginkgo.focus-file`.
+    pub focus_files: Vec<String>,
+    /// For `--ginkgo.skip-file`.
+    pub skip_files: Vec<String>,
+    /// For `--ginkgo.label-filter`; empty for none.
+    pub label_filter: String,
+    /// For `--ginkgo.sem-ver-filter`; empty for none.
+    pub sem_ver_filter: String,
+}
+
+impl From<&SuiteConfig> for Filters {
+    fn from(config: &SuiteConfig) -> Self {
+        Self {
+            focus: config.focus_strings.clone(),
+            skip: config.skip_strings.clone(),
+            focus_files: config.focus_files.clone(),
+            skip_files: config.skip_files.clone(),
+            label_filter: config.label_filter.clone(),
+            sem_ver_filter: config.sem_ver_filter.clone(),
+        }
+    }
+}

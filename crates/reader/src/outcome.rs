@@ -1,0 +1,53 @@
+//! The outcome of a test.
+
+use multibeam_model::outcome::SpecState;
+
+/// The outcome of a spec.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It passed.
+    Passed,
+    /// It passed, but only after failed attempts.
+    Flaked,
+    /// It failed.
+    Failed {
+        /// The state that fails a suite: failed, panicked, timed out, interrupted, or aborted.
+        state: SpecState,
+        /// The failure message.
+        message: String,
+    },
+    /// It skipped itself, is pending, or was not run. This counts neither as passed nor as failed.
+    Skipped,
+    /// A cancel interrupted it. This says nothing about it either.
+    Interrupted,
+}
+
+impl Outcome {
+    /// Whether it failed; `None` if it neither failed nor passed.
+    #[must_use]
+    pub fn failed(&self) -> Option<bool> {
+        match self {
+            Self::Passed | Self::Flaked => Some(false),
+            Self::Failed { .. } => Some(true),
+            Self::Skipped | Self::Interrupted => None,
+        }
+    }
+
+    /// The combined outcome of two specs with the same text. A failure has priority over a pass, and a pass
+    /// over a skip.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        if other.rank() > self.rank() { other } else { self }
+    }
+
+    /// The worse it is, the higher.
+    pub(crate) fn rank(&self) -> u8 {
+        match self {
+            Self::Skipped => 0,
+            Self::Interrupted => 1,
+            Self::Passed => 2,
+            Self::Flaked => 3,
+            Self::Failed { .. } => 4,
+        }
+    }
+}
