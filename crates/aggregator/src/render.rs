@@ -30,6 +30,7 @@ use crate::{Handle, LedgerError};
 
 pub use follow::Follower;
 pub use source::TargetReport;
+pub use source::feed::{Feed, Piece};
 
 /// The largest payload after decompression, in bytes: workers take no larger report from a suite.
 const PAYLOAD_BYTES: usize = 256 << 20;

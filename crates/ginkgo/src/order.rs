@@ -12,7 +12,7 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use self::shuffle::permutation;
+pub use self::shuffle::permutation;
 use crate::probe::{ProbeOutcome, Told};
 use crate::serial::Neighbours;
 use crate::spec::{CodeLocation, SpecHeader};

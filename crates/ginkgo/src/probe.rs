@@ -11,6 +11,10 @@
 //! advance. If the suite captures its output in another way, or not at all, a second probe that skips
 //! everything (the *baseline*) shows how many of the requests come from reporting nodes.
 //!
+//! Ginkgo also asks by itself, half a second after its start. A quiet probe waits for that, because the request
+//! would be taken for that of a spec. A *hasty* one does not wait: a small suite is through before then, and a wrong
+//! count shows when it was not.
+//!
 //! If Ginkgo is too old for that, a *plain* probe is started with a focus that matches nothing. Neither
 //! kind runs a before-suite, so they do not touch a cluster. But in a plain probe, reporting nodes run.
 
@@ -25,6 +29,9 @@ use crate::version::Version;
 /// busy, and more do no harm.
 const INTERRUPTS: u32 = 5;
 
+/// The most specs of a suite for which a hasty probe does not wait. With more, it would usually have to be repeated.
+const FEW_SPECS: u32 = 1000;
+
 /// How often a process may ask for a group again without having reported it.
 const REPEATS: u32 = 3;
 
@@ -36,6 +43,7 @@ const QUIET_SINCE: Version = Version::new(2, 12, 0);
 #[derive(Debug)]
 pub struct Probe {
     kind: Kind,
+    is_hasty: bool,
     phase: Phase,
     parallel: Vec<Vec<Told>>,
     serial: Vec<Told>,
@@ -166,6 +174,12 @@ impl Probe {
         Self::new(Kind::Quiet)
     }
 
+    /// The same, but faster for a small suite. Its [`Told::questions`] may be one too many, and so its
+    /// [`ProbeOutcome::tells_selection`] false.
+    pub fn hasty() -> Self {
+        Self { is_hasty: true, ..Self::quiet() }
+    }
+
     /// A quiet probe whose process skips everything, for [`ProbeOutcome::select_against`].
     pub fn baseline() -> Self {
         Self::new(Kind::Baseline)
@@ -179,6 +193,7 @@ impl Probe {
     fn new(kind: Kind) -> Self {
         Self {
             kind,
+            is_hasty: false,
             phase: Phase::Starting,
             parallel: Vec::new(),
             serial: Vec::new(),
@@ -242,7 +257,8 @@ impl Probe {
             // The Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
-        self.phase = Phase::Interrupting { taken: 0, told: false };
+        let told = self.is_hasty && stats.total_specs <= FEW_SPECS;
+        self.phase = Phase::Interrupting { taken: 0, told };
         Ok(Step::Hold)
     }
 
@@ -354,6 +370,11 @@ impl ProbeOutcome {
     /// All specs: the parallel groups, then the serial list.
     pub fn specs(&self) -> impl Iterator<Item = &Told> {
         self.parallel.iter().flatten().chain(&self.serial)
+    }
+
+    /// Whether a hasty probe differs from a quiet one for this suite.
+    pub fn is_of_few_specs(&self) -> bool {
+        self.suite.header.pre_run_stats.total_specs <= FEW_SPECS
     }
 
     /// Sets [`Told::selected`] again: for a selected spec, there is one request more than in the baseline,

@@ -69,6 +69,7 @@ pub mod suites;
 
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};
+pub use multibeam_aggregator::render::{Feed, Piece};
 pub use multibeam_model as model;
 pub use multibeam_probe::Mode as ProbeMode;
 pub use multibeam_runfile::Mode;

@@ -1,6 +1,8 @@
 //! A target's report in the form that the renderers need: headers in memory, and one report at a time from
 //! the ledger. This is the only place that knows both the numbering of the ledger and that of the catalog.
 
+pub(super) mod feed;
+
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
 use multibeam_ginkgo::render::{Dialect, ReportSource};

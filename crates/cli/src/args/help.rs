@@ -11,6 +11,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Run",
         &[
             ("run", "Start a run, or resume one"),
+            ("ginkgo", "Run suites with the flags of the ginkgo command"),
             ("plan, list", "Show how long a run should take; list its specs"),
             ("init, check", "Print an example of a run file; check one"),
         ],

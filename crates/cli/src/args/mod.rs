@@ -121,6 +121,8 @@ pub enum Command {
     Plan(PlanArgs),
     /// Start a run, or resume one.
     Run(Box<RunArgs>),
+    /// Run suites with the flags of the ginkgo command.
+    Ginkgo(RawArgs),
     /// Show the state of a run.
     Status(StatusArgs),
     /// Print the log of a run.
@@ -198,6 +200,7 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
     let command = front_end::candidates(args).find_map(|(name, args)| match name {
         "sonobuoy" => Some(Command::Sonobuoy(args)),
         "hydrophone" => Some(Command::Hydrophone(args)),
+        "ginkgo" => Some(Command::Ginkgo(args)),
         _ => None,
     })?;
     Some(Cli { command, color: ColorChoice::Auto, log: std::env::var("MULTIBEAM_LOG").ok() })

@@ -14,6 +14,7 @@ mod coordinator;
 mod coverage;
 mod doctor;
 mod export;
+mod ginkgo;
 mod grid;
 mod history;
 mod images;
@@ -89,6 +90,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Doctor(args) => runtime::run(log, doctor::run(args, color)),
         Command::Clean(args) => runtime::run(log, clean::run(args, color)),
         Command::Run(args) => runtime::run(log, run::run(*args, color)),
+        Command::Ginkgo(args) => runtime::run(log, ginkgo::run(args)),
         Command::Status(args) => runtime::run(log, status::run(args, color)),
         Command::Logs(args) => runtime::run(log, logs::run(args)),
         Command::Results(args) => runtime::run(log, results::run(args, color)),

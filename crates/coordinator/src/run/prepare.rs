@@ -1,5 +1,6 @@
 //! Prepares targets: every worker discovers the suite by itself, and serves a target if it has the right one.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::Catalog;
@@ -9,7 +10,7 @@ use multibeam_model::link::{ClusterIdentity, CoordinatorMessage, Prepare, Prepar
 use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::TargetSpec;
-use multibeam_model::{ClusterId, Moment, TargetId, Timestamp, WorkerId};
+use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId};
 
 use super::ActiveRun;
 use super::suite::Found;
@@ -132,8 +133,23 @@ impl ActiveRun {
         }
         let decision = Decision::AdmitCatalog { target, digest, catalog: bytes, at: wall() };
         self.effect(Effect { decisions: vec![decision], ..Effect::default() });
-        self.scheduler.set_turns(target, turns);
+        self.set_turns(target, &catalog, turns);
         self.admit(target, catalog, now);
+    }
+
+    /// Tells the scheduler which groups begin first. If a target runs one spec at a time, no order is faster than
+    /// another, so it keeps that of Ginkgo.
+    pub(super) fn set_turns(
+        &mut self,
+        target: TargetId,
+        catalog: &Catalog,
+        mut turns: BTreeMap<GroupId, u32>,
+    ) {
+        let clusters = self.spec.targets.get(target.0 as usize).map(|it| it.clusters.len());
+        if clusters == Some(1) && self.spec.limits.concurrency.per_cluster == Some(1) {
+            turns = catalog.selected_groups().map(|group| (GroupId(group.0), group.0)).collect();
+        }
+        self.scheduler.set_turns(target, turns);
     }
 
     /// Warns of settings in the suite's own code. In a certified run, only arguments should change what it

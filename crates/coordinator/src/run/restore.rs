@@ -27,9 +27,11 @@ impl ActiveRun {
             self.show_event(Event { at: end.at, what });
         }
         for (target, sent) in std::mem::take(&mut self.admitted) {
-            self.scheduler.set_turns(target, sent.turns);
             match sent.catalog {
-                Ok(catalog) => self.admit(target, catalog, now),
+                Ok(catalog) => {
+                    self.set_turns(target, &catalog, sent.turns);
+                    self.admit(target, catalog, now);
+                }
                 Err(error) => {
                     let reason = format!("the suite's catalog cannot be read: {error}");
                     self.refuse_target(target, reason, now);

@@ -63,7 +63,8 @@ impl Source {
 }
 
 /// The numbers below `length` in the order that `seed` gives.
-pub(super) fn permutation(seed: i64, length: usize) -> Vec<usize> {
+#[must_use]
+pub fn permutation(seed: i64, length: usize) -> Vec<usize> {
     let mut source = Source::new(seed);
     let mut order = vec![0; length];
     for (next, end) in (0..length).zip(1..) {

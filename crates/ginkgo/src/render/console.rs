@@ -1,14 +1,18 @@
 //! Writes `e2e.log`: the output of Ginkgo's default reporter with `-v` and without colours, if it gets a
 //! report after each spec (and is not called while the spec runs). This is a block for each spec with its
-//! captured output, the summary of failures, and the counts.
+//! captured output, the summary of failures, and the counts. [`Console`] prints the same while a suite runs,
+//! with other settings.
+
+mod live;
 
 use std::io::{BufWriter, Write};
 
+pub use self::live::Console;
 use super::location::{self, ShownLocation, component_list};
 use super::printer::Printer;
 use super::timeline::{self, Detail, Moment};
-use super::{Dialect, RenderError, ReportSource, failure, order, source};
-use crate::report::{NodeType, SpecReport, SuiteHeader, duration};
+use super::{Dialect, RenderError, ReportSource, Settings, Verbosity, failure, order, source};
+use crate::report::{EntryVisibility, NodeType, SpecReport, SuiteHeader, duration};
 use crate::spec::SpecState;
 
 /// Writes the log of a target, one spec at a time: first the specs that were not selected, then the others
@@ -21,20 +25,17 @@ pub fn write<S: ReportSource + ?Sized>(
     dialect: Dialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
-    let mut out = Printer::new(BufWriter::new(out));
+    let settings = Settings { verbosity: Verbosity::Verbose, ..Settings::default() };
+    let mut out = Printer::new(BufWriter::new(out)).with(settings);
     print_header(&mut out, source.suite(), dialect)?;
     let mut failures = Vec::new();
     for index in order::log_order(source) {
         let spec = source::load(source, index)?;
         print_spec(&mut out, &spec, dialect)?;
-        if spec.state.is_failure() {
-            // Rendered now, so that the report does not have to be loaded again for the summary.
-            let block = location::block(&spec, ShownLocation::Failure, dialect);
-            failures.push(format!("{} {block}", summary_heading(spec.state)));
-        }
+        // Rendered now, so that the report does not have to be loaded again for the summary.
+        failures.extend(summary_line(&spec, dialect));
     }
-    print_summary(&mut out, &failures)?;
-    print_counts(&mut out, source)?;
+    print_end(&mut out, &failures, source)?;
     out.into_inner().flush()?;
     Ok(())
 }
@@ -82,16 +83,43 @@ fn print_spec<W: Write>(
     spec: &SpecReport,
     dialect: Dialect,
 ) -> Result<(), RenderError> {
-    let moments = timeline::moments(spec, Detail::Verbose);
-    let with_timeline = shows_timeline(spec, &moments);
-    let with_output = !spec.captured_std_out_err.is_empty();
-    let skipped = spec.state == SpecState::Skipped;
-    let skip_message = skipped && !spec.failure.message.is_empty();
-    if skipped && !(skip_message || with_timeline || with_output) {
-        out.run_on(0, "S")?;
+    let Settings { verbosity, silence_skips, force_newlines, node_events, .. } = out.settings;
+    let (skipped, failed) = (spec.state == SpecState::Skipped, spec.state.is_failure());
+    if skipped && silence_skips {
         return Ok(());
     }
-    let mut heading = heading(spec);
+    let (verbose, very_verbose) =
+        (verbosity >= Verbosity::Verbose, verbosity == Verbosity::VeryVerbose);
+    let detail = match (very_verbose, node_events) {
+        (true, _) => Detail::VeryVerbose,
+        (_, true) => Detail::WithNodeEvents,
+        _ => Detail::Verbose,
+    };
+    let mut moments = timeline::moments(spec, detail);
+    moments
+        .retain(|it| !matches!(it, Moment::Entry(it) if it.visibility == EntryVisibility::Never));
+    let with_timeline = (verbose || failed)
+        && (shows_timeline(spec, &moments) || (very_verbose && !moments.is_empty()));
+    let entries = spec.report_entries.iter();
+    let entries: Vec<_> =
+        entries.filter(|it| !with_timeline && it.visibility == EntryVisibility::Always).collect();
+    let with_output = !spec.captured_std_out_err.is_empty();
+    let skip_message = skipped && !spec.failure.message.is_empty();
+    let with_content = very_verbose
+        || with_timeline
+        || with_output
+        || failed
+        || !entries.is_empty()
+        || (verbose && !skipped);
+    if spec.state == SpecState::Passed && spec.leaf_node_type.is_suite_level() && !with_content {
+        return Ok(());
+    }
+    let mut heading = heading(spec, verbosity);
+    // A heading that is more than one sign says something by itself.
+    if !with_content && heading.chars().count() == 1 {
+        out.run_on(0, heading)?;
+        return Ok(out.run_on(0, if force_newlines { "\n" } else { "" })?);
+    }
     if spec.state != SpecState::Pending && (!skipped || skip_message) {
         heading.push_str(&format!(" [{:.3} seconds]", duration::seconds(spec.run_time)));
     }
@@ -103,12 +131,15 @@ fn print_spec<W: Write>(
             out.block(1, &spec.captured_std_out_err)
         })?;
     }
-    if with_timeline {
-        section(out, "Timeline", |out| {
-            timeline::print(out, 1, spec, &moments, Detail::Verbose, dialect)
+    if !entries.is_empty() {
+        section(out, "Report Entries", |out| {
+            entries.iter().try_for_each(|entry| timeline::print_entry(out, 1, entry))
         })?;
     }
-    if !spec.failure.is_zero() {
+    if with_timeline {
+        section(out, "Timeline", |out| timeline::print(out, 1, spec, &moments, detail, dialect))?;
+    }
+    if !spec.failure.is_zero() && !very_verbose {
         out.block(0, "\n")?;
         failure::full(out, 1, spec.state, &spec.failure, true)?;
         if !spec.additional_failures.is_empty() {
@@ -123,8 +154,7 @@ fn print_spec<W: Write>(
     Ok(())
 }
 
-/// Whether the timeline has more than the failure at the end of the block. Report entries that are always
-/// visible are part of the timeline, so Ginkgo's separate section for them never appears with `-v`.
+/// Whether the timeline has more than the failure at the end of the block.
 fn shows_timeline(spec: &SpecReport, moments: &[Moment<'_>]) -> bool {
     if !spec.captured_ginkgo_writer_output.is_empty() {
         return true;
@@ -136,7 +166,7 @@ fn shows_timeline(spec: &SpecReport, moments: &[Moment<'_>]) -> bool {
     }
 }
 
-fn heading(spec: &SpecReport) -> String {
+fn heading(spec: &SpecReport, verbosity: Verbosity) -> String {
     let node = if spec.leaf_node_type.is_suite_level() {
         format!("[{}]", spec.leaf_node_type)
     } else {
@@ -148,9 +178,12 @@ fn heading(spec: &SpecReport) -> String {
         }
         SpecState::Passed if spec.leaf_node_type.is_suite_level() => format!("{node} PASSED"),
         SpecState::Passed => node,
+        SpecState::Pending if verbosity == Verbosity::Succinct => "P".to_owned(),
         SpecState::Pending => "P [PENDING]".to_owned(),
-        SpecState::Skipped if spec.failure.message.is_empty() => "S".to_owned(),
-        SpecState::Skipped => "S [SKIPPED]".to_owned(),
+        SpecState::Skipped => match (verbosity, spec.failure.message.is_empty()) {
+            (Verbosity::VeryVerbose, _) | (Verbosity::Verbose, false) => "S [SKIPPED]".to_owned(),
+            _ => "S".to_owned(),
+        },
         state => {
             let mut heading = format!("{node} [{}]", failure::shouted(state));
             if spec.max_must_pass_repeatedly > 1 {
@@ -167,9 +200,20 @@ fn section<W: Write>(
     body: impl FnOnce(&mut Printer<W>) -> std::io::Result<()>,
 ) -> Result<(), RenderError> {
     out.block(0, "\n")?;
+    if out.settings.github_output {
+        out.command(1, &format!("::group::{title}"))?;
+        body(out)?;
+        return Ok(out.command(1, "::endgroup::")?);
+    }
     out.block(1, format!("{title} >>"))?;
     body(out)?;
     Ok(out.block(1, format!("<< {title}"))?)
+}
+
+/// The entry of a failed spec in the summary.
+fn summary_line(spec: &SpecReport, dialect: Dialect) -> Option<String> {
+    let block = || location::block(spec, ShownLocation::Failure, dialect);
+    spec.state.is_failure().then(|| format!("{} {}", summary_heading(spec.state), block()))
 }
 
 fn summary_heading(state: SpecState) -> &'static str {
@@ -195,10 +239,12 @@ fn print_summary<W: Write>(out: &mut Printer<W>, failures: &[String]) -> Result<
     Ok(())
 }
 
-fn print_counts<W: Write, S: ReportSource + ?Sized>(
+fn print_end<W: Write, S: ReportSource + ?Sized>(
     out: &mut Printer<W>,
+    failures: &[String],
     source: &S,
 ) -> Result<(), RenderError> {
+    print_summary(out, failures)?;
     let suite = source.suite();
     let summaries = || (0..source.len()).map(|index| source.summary(index));
     let specs = || summaries().filter(|summary| summary.is_spec());

@@ -39,19 +39,23 @@ pub(super) fn full<W: Write>(
     with_additional: bool,
 ) -> io::Result<()> {
     out.block(levels, format!("[{}] {}", shouted(state), failure.message))?;
-    let place = format!(
-        "In [{}] at: {} @ {}\n",
-        failure.failure_node_type,
-        failure.location,
-        failure.timeline_location.time.console()
-    );
-    out.block(levels, place)?;
+    let (node, location) = (failure.failure_node_type, &failure.location);
+    let time = failure.timeline_location.time.console();
+    if out.settings.github_output {
+        let level = if state == SpecState::Skipped { "notice" } else { "error" };
+        let (file, line) = (&location.file_name, location.line_number);
+        out.command(levels, &format!("::{level} file={file},line={line}::{node} {time}"))?;
+    } else {
+        out.block(levels, format!("In [{node}] at: {location} @ {time}\n"))?;
+    }
     if !failure.forwarded_panic.is_empty() {
         out.block(0, "\n")?;
         out.block(levels, &failure.forwarded_panic)?;
+    }
+    if out.settings.full_trace || !failure.forwarded_panic.is_empty() {
         out.block(0, "\n")?;
         out.block(levels, "Full Stack Trace")?;
-        out.block(levels + 1, &failure.location.full_stack_trace)?;
+        out.block(levels + 1, &location.full_stack_trace)?;
     }
     if !failure.progress_report.is_zero() {
         out.block(0, "\n")?;

@@ -2,7 +2,9 @@
 //! own, and delimiters that are never repeated.
 
 use std::io::{self, Write};
+use std::ops::Range;
 
+use super::Settings;
 use super::go_text::indented;
 
 /// Writes the output of the default reporter, and keeps track of line starts and delimiters.
@@ -11,13 +13,30 @@ pub(super) struct Printer<W> {
     out: W,
     at_line_start: bool,
     after_delimiter: bool,
+    pub(super) settings: Settings,
+    /// How many bytes were written, and which of them are commands to GitHub.
+    written: usize,
+    commands: Vec<Range<usize>>,
 }
 
 // === impl Printer ===
 
+impl Printer<Vec<u8>> {
+    /// Takes what was written, with the places of the commands in it.
+    pub(super) fn take(&mut self) -> (Vec<u8>, Vec<Range<usize>>) {
+        self.written = 0;
+        (std::mem::take(&mut self.out), std::mem::take(&mut self.commands))
+    }
+}
+
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W) -> Self {
-        Self { out, at_line_start: true, after_delimiter: false }
+        let (settings, written, commands) = Default::default();
+        Self { out, at_line_start: true, after_delimiter: false, settings, written, commands }
+    }
+
+    pub(super) fn with(self, settings: Settings) -> Self {
+        Self { settings, ..self }
     }
 
     pub(super) fn into_inner(self) -> W {
@@ -32,6 +51,7 @@ impl<W: Write> Printer<W> {
         };
         self.at_line_start = *last == b'\n';
         self.after_delimiter = false;
+        self.written += text.len();
         self.out.write_all(&text)
     }
 
@@ -46,6 +66,15 @@ impl<W: Write> Printer<W> {
         self.end_line()
     }
 
+    /// Writes a command to GitHub, on exactly one line.
+    pub(super) fn command(&mut self, levels: usize, text: &str) -> io::Result<()> {
+        self.end_line()?;
+        let start = self.written;
+        self.block(levels, text.replace(char::is_control, " "))?;
+        self.commands.push(start..self.written);
+        Ok(())
+    }
+
     /// Writes a line of dashes, unless there is one directly before.
     pub(super) fn delimiter(&mut self) -> io::Result<()> {
         if !self.after_delimiter {
@@ -58,6 +87,7 @@ impl<W: Write> Printer<W> {
     fn end_line(&mut self) -> io::Result<()> {
         if !self.at_line_start {
             self.out.write_all(b"\n")?;
+            self.written += 1;
             self.at_line_start = true;
         }
         Ok(())

@@ -15,6 +15,8 @@ use crate::report::{
 pub(super) enum Detail {
     /// As with `-v`, for the log.
     Verbose,
+    /// As with `-v --show-node-events`.
+    WithNodeEvents,
     /// As with `-vv`, for the JUnit file.
     VeryVerbose,
 }
@@ -44,10 +46,12 @@ pub(super) fn moments(report: &SpecReport, detail: Detail) -> Vec<Moment<'_>> {
     moments.extend(report.progress_reports.iter().map(Moment::Progress));
     moments.extend(report.spec_events.iter().map(Moment::Event));
     moments.sort_by_key(|moment| moment.location().order);
-    if detail == Detail::Verbose {
+    if detail != Detail::VeryVerbose {
         moments.retain(|moment| match moment {
             Moment::Entry(entry) => entry.visibility != EntryVisibility::Never,
-            Moment::Event(event) => !event.spec_event_type.is_very_verbose(),
+            Moment::Event(event) => {
+                detail == Detail::WithNodeEvents || !event.spec_event_type.is_very_verbose()
+            }
             _ => true,
         });
     }

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::{Stream, StreamExt as _};
+use multibeam_aggregator::render::Feed;
 use multibeam_model::event;
 use multibeam_model::status::RunStatus;
 use tokio::sync::mpsc;
@@ -22,6 +23,9 @@ pub enum Event {
         /// The command that continues it after a stop.
         resume: String,
     },
+    /// For a run in this process: the whole reports of each target's specs. They can be read until [`Self::Ended`] is
+    /// handled, and must be dropped then.
+    Reports(Vec<Feed>),
     /// The coordinator has the run, and its events follow.
     Following,
     /// [`Handle::status`] was replaced, because events were missed.

@@ -324,6 +324,7 @@ async fn start(run: &Resolved, prepared: Prepared, front: &FrontEnd) -> Result<S
                 }
             })?;
             let served = embedded.served.clone();
+            front.send(Event::Reports(embedded.feeds())).await;
             unmark_stopped(&served.results, &directory).await;
             Ok(Started { served, directory, embedded: Some((embedded, claim)), spool })
         }

@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
+use multibeam_aggregator::render::Feed;
 use multibeam_aggregator::services::{ledger_server, results_server};
 use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
-use multibeam_model::RunId;
 use multibeam_model::lesson::Lesson;
 use multibeam_model::run::RunSpec;
+use multibeam_model::{RunId, TargetId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
@@ -117,6 +118,15 @@ impl Embedded {
             },
             panicked = self.tasks.panicked() => Error::of(ErrorKind::Environment, &panicked),
         }
+    }
+
+    /// The reports of each target, as they come.
+    pub(crate) fn feeds(&self) -> Vec<Feed> {
+        let run = RunId(self.served.run.clone());
+        let record = self.ledger.record(&run);
+        let spec = record.and_then(|record| serde_json::from_slice::<RunSpec>(&record.spec).ok());
+        let targets = (0..).map(TargetId).take(spec.map_or(0, |spec| spec.targets.len()));
+        targets.map(|target| Feed::new(&self.ledger, run.clone(), target)).collect()
     }
 
     /// The durations of specs that were measured in this run.

@@ -9,7 +9,7 @@ use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_runfile::Code;
 use multibeam_text::clean;
 use multibeam_text::count;
-use multibeam_worker::agent::discover_suite;
+use multibeam_worker::agent::{discover_suite, has_no_specs};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
@@ -112,6 +112,12 @@ pub async fn catalogs(
     let found = discover_all(run, &suites, seed, origin, notices).await?;
     let targets = suites.into_iter().map(|(_, targets)| targets);
     Ok(targets.zip(found.into_iter().map(|found| found.catalog)).collect())
+}
+
+/// Whether a suite cannot be run only because it has no specs, or none that its filters select.
+pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
+    let Ok(guard) = GuardProgram::this_program() else { return false };
+    has_no_specs(&guard, suite, &cache::directory(notices)).await
 }
 
 /// A suite in a message.

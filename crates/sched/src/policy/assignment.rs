@@ -9,7 +9,7 @@
 //! A busy process has a group queued (*prefetched*), so that it need not wait for a commit between two
 //! groups, but only when
 //! - more groups wait than the target has processes,
-//! - no group with a lower priority waits, which could overtake it,
+//! - no group with a lower priority waits, which could overtake it on another process,
 //! - what it runs is not overdue, and
 //! - it would be done with both no later than an average process with what that still has to do.
 //!
@@ -84,7 +84,8 @@ impl Run {
         // groups are to begin early.
         let may_queue = || {
             let time = self.group(session.target, group).map_or(Duration::MAX, |g| g.plan.expected);
-            time <= horizon.longest_prefetch(session.id, load) && target.turns.is_last(group)
+            let is_in_turn = target.turns.is_last(group) || horizon.processes() == 1;
+            time <= horizon.longest_prefetch(session.id, load) && is_in_turn
         };
         (!is_busy || may_queue()).then_some(group)
     }

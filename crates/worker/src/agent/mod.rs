@@ -51,7 +51,7 @@ use tokio::sync::{mpsc, watch};
 pub use cluster::{AccessMistake, Probing, check_kubeconfig};
 use link::{Link, Received};
 pub use multibeam_kubernetes::Server;
-pub use prepare::{check_binary, discover_suite};
+pub use prepare::{check_binary, discover_suite, has_no_specs};
 pub use rejoin::serve_and_rejoin;
 use runs::Runs;
 use starts::Starts;

@@ -15,7 +15,9 @@ use sha2::{Digest, Sha256};
 use super::cluster::ClusterLink;
 use super::host::{directory_of, missing_programs, unloadable};
 use super::target::{Target, options, suite_map};
-use crate::discover::{DEFAULT_TIMEOUT, DiscoverOptions, Discovery, discover, look_at};
+use crate::discover::{
+    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, discover, look_at,
+};
 use crate::suite::process::GuardProgram;
 use crate::suite::redact;
 
@@ -73,6 +75,15 @@ pub async fn discover_suite(
         let message = unloadable(suite, &options.suite).unwrap_or_else(|| explain(&error));
         Redactor::of(suite).redact(&message).into_owned()
     })
+}
+
+/// Whether a suite's filters select no spec, or it ends well without ever calling Ginkgo.
+pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path) -> bool {
+    match discover(guard, &discovery_of(suite, None, cache, 1, false)).await {
+        Err(DiscoverError::NothingSelected { .. }) => true,
+        Err(DiscoverError::NotGinkgo { exit, .. }) => exit.is_success(),
+        _ => false,
+    }
 }
 
 /// How a suite is discovered.

@@ -16,27 +16,9 @@ impl Steps<'_> {
     /// Lists the specs of a suite. `None` if that is not possible without running reporting nodes.
     pub(super) async fn quietly(&self) -> Result<Option<Found>, DiscoverError> {
         let options = &self.options.options;
-        let (mut probes, mut version) = (Vec::new(), None);
-        for number in 0.. {
-            let seed = self.options.seed.wrapping_add(number);
-            let args = |host: &str| match number {
-                0 => options.quiet_probe(host, seed),
-                _ => options.shuffled().quiet_probe(host, seed),
-            };
-            let talk = talk(self, &format!("probe-{number}.log"), Probe::quiet(), args).await?;
-            version = version.or_else(|| Version::in_output(&Self::said(&talk.handle)));
-            if matches!(talk.outcome, Err(ProbeError::NotQuiet)) && talk.exit != Exit::LeaseExpired
-            {
-                return Ok(None);
-            }
-            let mut probe = self.probed(talk)?;
-            if number == 0 && !probe.tells_selection() {
-                match self.baseline().await? {
-                    Some(baseline) => probe.select_against(&baseline),
-                    None => return Ok(None),
-                }
-            }
-            probes.push(probe);
+        let Some((first, version)) = self.first().await? else { return Ok(None) };
+        let mut probes = vec![first];
+        loop {
             match conclude(self.options.seed, &probes) {
                 Ok(Conclusion { alone, lasting }) => {
                     if version.is_some_and(priority::is_hidden)
@@ -50,11 +32,39 @@ impl Steps<'_> {
                     let dry_run = self.read(&report)?;
                     return Ok(Some(Found { report, dry_run, probe, lasting, version }));
                 }
-                Err(Gap::Open) => {}
-                Err(Gap::Unknown) => break,
+                Err(Gap::Open) => match self.shuffled(probes.len()).await {
+                    Err(DiscoverError::Probe { source: ProbeError::NotQuiet, .. }) => {
+                        return Ok(None);
+                    }
+                    probe => probes.push(probe?),
+                },
+                Err(Gap::Unknown) => return Ok(None),
             }
         }
-        Ok(None)
+    }
+
+    /// The probe with the arguments of the run, which shows the selected specs, and the version of Ginkgo.
+    async fn first(&self) -> Result<Option<(ProbeOutcome, Option<Version>)>, DiscoverError> {
+        let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
+        let mut is_hasty = true;
+        loop {
+            let probe = if is_hasty { Probe::hasty() } else { Probe::quiet() };
+            let talk = talk(self, &format!("probe-hasty-{is_hasty}.log"), probe, args).await?;
+            let version = Version::in_output(&Self::said(&talk.handle));
+            if matches!(talk.outcome, Err(ProbeError::NotQuiet)) && talk.exit != Exit::LeaseExpired
+            {
+                return Ok(None);
+            }
+            let mut probe = self.probed(talk)?;
+            if !probe.tells_selection() {
+                if std::mem::take(&mut is_hasty) && probe.is_of_few_specs() {
+                    continue;
+                }
+                let Some(baseline) = self.baseline().await? else { return Ok(None) };
+                probe.select_against(&baseline);
+            }
+            return Ok(Some((probe, version)));
+        }
     }
 
     /// Adds the priorities that Ginkgo does not report to the first probe. That may need more probes.
@@ -78,7 +88,7 @@ impl Steps<'_> {
     async fn shuffled(&self, number: usize) -> Result<ProbeOutcome, DiscoverError> {
         let seed = self.options.seed.wrapping_add_unsigned(number as u64);
         let args = |host: &str| self.options.options.shuffled().quiet_probe(host, seed);
-        self.probed(talk(self, &format!("probe-{number}.log"), Probe::quiet(), args).await?)
+        self.probed(talk(self, &format!("probe-{number}.log"), Probe::hasty(), args).await?)
     }
 
     /// The result of a first probe that skips everything.

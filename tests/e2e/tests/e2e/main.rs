@@ -17,6 +17,7 @@ mod ended_runs;
 mod evidence;
 mod faults;
 mod flags;
+mod ginkgo_command;
 mod ginkgo_features;
 mod group;
 mod history;

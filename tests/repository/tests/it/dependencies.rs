@@ -75,6 +75,7 @@ const TABLE: &[(&str, &[&str])] = &[
         ],
     ),
     ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner"]),
+    ("multibeam-ginkgo-cli", &["model", "ginkgo", "runfile", "results", "kubernetes", "runner"]),
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
         "multibeam-switching",
@@ -109,6 +110,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "web",
             "certification",
             "switching",
+            "ginkgo-cli",
         ],
     ),
 ];

@@ -1,0 +1,102 @@
+//! The spec reports of a target while it runs, each as soon as it counts.
+
+use std::collections::BTreeSet;
+
+use multibeam_ledger::merge::{Item, PlannedGroup, merge};
+use multibeam_model::record::PayloadRef;
+use multibeam_model::{RunId, TargetId};
+use tokio::sync::watch;
+
+use super::{Origin, TargetReport};
+use crate::Handle;
+use crate::render::{FileError, payload, run_spec};
+
+/// Gives each report of a target once. Its calls read the disk, and only work while the ledger is open.
+#[derive(Clone, Debug)]
+pub struct Feed {
+    ledger: Handle,
+    applied: watch::Receiver<u64>,
+    run: RunId,
+    target: TargetId,
+    /// `None` until the suite is known.
+    groups: Option<Vec<PlannedGroup>>,
+    told: BTreeSet<PayloadRef>,
+}
+
+/// What comes next.
+#[derive(Clone, Copy, Debug)]
+pub enum Piece<'a> {
+    /// The suite is known. This is the first piece.
+    Begin(&'a TargetReport),
+    /// The JSON of a spec report. Specs that are not selected come first.
+    Spec(&'a [u8]),
+}
+
+impl Feed {
+    /// The feed of a target.
+    #[must_use]
+    pub fn new(ledger: &Handle, run: RunId, target: TargetId) -> Self {
+        let (mut applied, told) = (ledger.applied(), BTreeSet::new());
+        applied.mark_changed();
+        Self { ledger: ledger.clone(), applied, run, target, groups: None, told }
+    }
+
+    /// Passes on what is new.
+    ///
+    /// # Errors
+    /// If something stored cannot be read.
+    pub fn advance(&mut self, tell: &mut impl FnMut(Piece<'_>)) -> Result<(), FileError> {
+        if !self.applied.has_changed().unwrap_or(false) {
+            return Ok(());
+        }
+        self.applied.mark_unchanged();
+        if self.groups.is_none() {
+            let report = match self.open() {
+                Err(FileError::NotDiscovered { .. }) => return Ok(()),
+                report => report?,
+            };
+            tell(Piece::Begin(&report));
+            for (_, origin) in &report.entries {
+                if let Origin::Unselected(spec) = origin {
+                    tell(Piece::Spec(report.planned(*spec)));
+                }
+            }
+            self.groups = Some(report.admission.catalog.planned());
+        }
+        let Some(record) = self.ledger.record(&self.run) else { return Ok(()) };
+        let items = merge(&record, self.target, self.groups.as_deref().unwrap_or_default()).items;
+        let received = items.into_iter().filter_map(|item| match item {
+            Item::SuiteNode { payload, .. }
+            | Item::FailedProcess { payload, .. }
+            | Item::Spec { payload, .. } => Some(payload),
+            _ => None,
+        });
+        // In the order in which they came.
+        for at in received.filter(|at| self.told.insert(*at)).collect::<BTreeSet<_>>() {
+            tell(Piece::Spec(&payload(&self.ledger, at)?));
+        }
+        Ok(())
+    }
+
+    /// Passes on the rest, with the specs that left no report, and gives the whole report.
+    ///
+    /// # Errors
+    /// If the suite is not known, or something stored cannot be read.
+    pub fn end(mut self, tell: &mut impl FnMut(Piece<'_>)) -> Result<TargetReport, FileError> {
+        self.applied.mark_changed();
+        self.advance(tell)?;
+        let report = self.open()?;
+        for (_, origin) in &report.entries {
+            if let Origin::Made(..) = origin {
+                tell(Piece::Spec(&report.bytes(origin)?));
+            }
+        }
+        Ok(report)
+    }
+
+    fn open(&self) -> Result<TargetReport, FileError> {
+        let record = self.ledger.record(&self.run);
+        let record = record.ok_or_else(|| FileError::NoRun { run: self.run.clone() })?;
+        TargetReport::open(&self.ledger, &record, &run_spec(&record)?, self.target)
+    }
+}

@@ -1,0 +1,160 @@
+//! Turns the arguments that Ginkgo would give a suite into a run.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use multibeam_ginkgo::argv::given::{duration, take, take_switch, value_of};
+use multibeam_ginkgo::render::{Settings, Verbosity};
+use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_runfile::{MAX_PLAIN_NAME, is_target_name};
+use multibeam_runner::suites::arguments::Arguments;
+use multibeam_runner::{Error, ReportDir};
+
+use crate::packages::Package;
+use crate::reports::Format;
+
+/// Stands for no time limit.
+pub(crate) const NO_LIMIT: Duration = Duration::from_secs(30 * 86_400);
+
+/// How long a cluster may take to answer. Otherwise it is left to the suite.
+const GLANCE: Duration = Duration::from_secs(5);
+
+/// One suite, as the runner and the console need it.
+#[derive(Debug)]
+pub(crate) struct Described {
+    pub(crate) spec: RunSpec,
+    pub(crate) console: Settings,
+    pub(crate) report_dir: Option<ReportDir>,
+    pub(crate) reports: Vec<(Format, PathBuf)>,
+}
+
+/// Describes the run of a binary with these arguments.
+pub(crate) async fn describe(
+    package: &Package,
+    binary: &Path,
+    args: &[String],
+    processes: u32,
+) -> Result<Described, Error> {
+    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
+        Arguments::of(args)?;
+    for flag in ["ginkgo.gojson-report", "ginkgo.teamcity-report"] {
+        if take(&mut rest, &[flag]).iter().any(|file| !file.is_empty()) {
+            return Err(Error::input(format!("--{flag} is not supported")));
+        }
+    }
+    // The suite reads relative paths from its own directory.
+    let directory = &package.directory;
+    let report = |format: Format| {
+        let old = if format == Format::Junit { "ginkgo.reportFile" } else { "" };
+        let file = take(&mut rest, &[&format!("ginkgo.{}", format.flag()), old]).pop();
+        Some((format, directory.join(file.filter(|file| !file.is_empty())?)))
+    };
+    let reports = Format::ALL.into_iter().filter_map(report).collect();
+    let console = console(&mut rest)?;
+    let report_dir = ReportDir::in_arguments(&rest);
+    let report_dir = report_dir.map(|it| ReportDir { path: directory.join(&it.path), ..it });
+    if report_dir.is_none() {
+        take(&mut rest, &["report-dir"]);
+    }
+    let mut limits = Limits { cleanup: false, ..Limits::default() };
+    // Ginkgo waits this long for a node, and the clean-up follows.
+    let grace = value_of(&rest, "ginkgo.grace-period").and_then(|it| duration(&it));
+    limits.grace = (limits.grace + grace.unwrap_or(limits.grace)).min(NO_LIMIT);
+    // Suites that run in one process may rely on their order.
+    limits.concurrency.per_cluster = (processes == 1).then_some(1);
+    let (name, cluster) = (name_of(package), cluster(&rest, directory, processes).await);
+    let suite = SuiteSpec {
+        binary: binary.to_string_lossy().into_owned(),
+        args: rest,
+        env: Default::default(),
+        working_dir: Some(directory.to_string_lossy().into_owned()),
+        focus,
+        skip,
+        label_filter: label_filter.filter(|filter| !filter.is_empty()),
+        timeout: timeout.filter(|timeout| !timeout.is_zero()).unwrap_or(NO_LIMIT),
+        flake_attempts: 1,
+        images: ImageSource::default(),
+    };
+    let target = TargetSpec {
+        name: name.clone(),
+        dir_name: name.clone(),
+        labels: Default::default(),
+        suite,
+        suite_digest: None,
+        clusters: vec![0],
+    };
+    let spec = RunSpec {
+        name,
+        certified: false,
+        mode: None,
+        rerun_of: None,
+        fail_fast: fail_fast == Some(true),
+        seed,
+        targets: vec![target],
+        clusters: vec![cluster],
+        limits,
+        matrix_junit: false,
+        pods: None,
+    };
+    Ok(Described { spec, console, report_dir, reports })
+}
+
+/// Takes the flags for the console out of the arguments.
+fn console(args: &mut Vec<String>) -> Result<Settings, Error> {
+    let mut has = |name: &str| take_switch(args, &[&format!("ginkgo.{name}")]) == Some(true);
+    let levels = [
+        ("succinct", Verbosity::Succinct),
+        ("v", Verbosity::Verbose),
+        ("vv", Verbosity::VeryVerbose),
+    ];
+    let verbosity = match Vec::from_iter(levels.into_iter().filter(|(name, _)| has(name)))[..] {
+        [] => Verbosity::Normal,
+        [(_, level)] => level,
+        _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
+    };
+    Ok(Settings {
+        verbosity,
+        silence_skips: has("silence-skips"),
+        force_newlines: has("force-newlines"),
+        github_output: has("github-output"),
+        full_trace: has("trace"),
+        node_events: has("show-node-events"),
+    })
+}
+
+/// The cluster of the suite's `--kubeconfig`, if it answers. The suite may also make it itself, or need none.
+async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSpec {
+    let value = |name| value_of(args, name).filter(|value| !value.is_empty());
+    let none = ClusterSpec {
+        name: "local".to_owned(),
+        kubeconfig: None,
+        context: None,
+        workers: 1,
+        processes,
+    };
+    let Some(path) = value("kubeconfig").map(|it| directory.join(it)).filter(|it| it.is_file())
+    else {
+        return none;
+    };
+    let named = ClusterSpec {
+        name: "cluster".to_owned(),
+        kubeconfig: Some(path.to_string_lossy().into_owned()),
+        context: value("context").or_else(|| value("kube-context")),
+        ..none.clone()
+    };
+    let answers =
+        async { Cluster::open(&Access::from(&named), Timeouts::default()).await?.identify().await };
+    match tokio::time::timeout(GLANCE, answers).await {
+        Ok(Ok(_)) => named,
+        _ => none,
+    }
+}
+
+/// The name of the run and its target, which all shards of a suite share: that of the binary, or the package's path.
+fn name_of(package: &Package) -> String {
+    let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
+    let name = name.replace(|it: char| !it.is_ascii_alphanumeric() && it != '_', "-");
+    let name = name[name.len().saturating_sub(MAX_PLAIN_NAME)..].trim_matches(['-', '_']);
+    if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }
+}

@@ -1,0 +1,32 @@
+//! The flags of Ginkgo that change what its console shows.
+
+/// How much is shown of specs that do not fail.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verbosity {
+    /// `--succinct`.
+    Succinct,
+    /// A dot for each.
+    #[default]
+    Normal,
+    /// `-v`.
+    Verbose,
+    /// `-vv`.
+    VeryVerbose,
+}
+
+/// What the console shows. The default is Ginkgo's.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// How much.
+    pub verbosity: Verbosity,
+    /// `--silence-skips`.
+    pub silence_skips: bool,
+    /// `--force-newlines`.
+    pub force_newlines: bool,
+    /// `--github-output`.
+    pub github_output: bool,
+    /// `--trace`.
+    pub full_trace: bool,
+    /// `--show-node-events`.
+    pub node_events: bool,
+}
