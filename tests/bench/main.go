@@ -116,7 +116,10 @@ func bench(o options) error {
 		}
 	}
 	print(o, scenarios, work, results, time.Since(begin))
-	return nil
+	if !matches("tiny", o.only) {
+		return nil
+	}
+	return tiny(o, scratch)
 }
 
 // alone is a scenario on one cluster.

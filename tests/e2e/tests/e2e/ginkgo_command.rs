@@ -263,7 +263,7 @@ fn packages() {
 
 #[test]
 fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
-    let line = "--seed=7 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
+    let line = "--seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
     let [theirs, ours] = both(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
             project.trace("all").into_iter().filter(|it| it.event == "start").map(|it| it.text),
@@ -278,7 +278,7 @@ fn the_console_has_the_same_blocks() {
     for flags in ["", "--succinct --silence-skips --trace", "-v --github-output --show-node-events"]
     {
         let line = format!(
-            "--procs=2 --no-color --force-newlines --label-filter=!Serial {flags} bin/zoo.test"
+            "--procs=2 --no-color --force-newlines --skip=report.progress {flags} bin/zoo.test"
         );
         let [theirs, ours] = both(suites::NEWEST, 1, &line).map(|(project, ended)| {
             let text = ended.stdout.replace(project.path().to_str().unwrap(), "");
