@@ -48,8 +48,8 @@ impl Expected {
 }
 
 fn made_of(mut history: History, known: &History, targets: Vec<Labels>) -> Vec<Arc<Durations>> {
-    for lesson in known.lessons() {
-        history.learn(&lesson);
+    for measurement in known.measurements() {
+        history.learn(&measurement);
     }
     let mut made: BTreeMap<Labels, Arc<Durations>> = BTreeMap::new();
     let of = |labels: Labels| {

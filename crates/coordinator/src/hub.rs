@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::{Epoch, Moment, RunId};
-use multibeam_rt::leisure::at_leisure;
+use multibeam_rt::background::in_background;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -339,7 +339,7 @@ impl Task {
         let Some(request) = request else { return };
         let (run, inbox) = (id.clone(), self.inbox.clone());
         self.tasks.spawn(async move {
-            let played = at_leisure("forecast", request.leisure(), || request.play()).await;
+            let played = in_background("forecast", request.priority(), || request.play()).await;
             let forecast = played.inspect_err(|error| {
                 tracing::error!(%run, %error, "the forecast of a run failed");
             });

@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use multibeam_history::History;
 use multibeam_model::command::{Command, Refusal, Reply};
-use multibeam_model::lesson::Lesson;
 use multibeam_model::link::WorkerMessage;
 use multibeam_model::load::Load;
+use multibeam_model::measurement::Measurement;
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::RunState;
@@ -37,10 +37,10 @@ use crate::run::Begin;
 use crate::spec::read_spec;
 use crate::workers::STREAM_QUEUE;
 
-/// How many lessons of at most 128 KiB are proposed together. If they were proposed one at a time, a large
+/// How many measurements of at most 128 KiB are proposed together. If they were proposed one at a time, a large
 /// import would wait for hundreds of commits. If all were proposed at once, everything else would have to
 /// wait.
-const LESSONS_AT_ONCE: usize = 32;
+const MEASUREMENTS_AT_ONCE: usize = 32;
 
 /// The service of one coordinator.
 #[derive(Clone, Debug)]
@@ -351,9 +351,10 @@ impl Coordinator for CoordinatorService {
         let _ = self.hub.active()?;
         let history = History::decode(&request.into_inner().history)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let lessons = history.lessons().into_iter().flat_map(Lesson::parts).map(Command::Learn);
+        let measurements =
+            history.measurements().into_iter().flat_map(Measurement::parts).map(Command::Learn);
         self.with_ledger(async {
-            for together in lessons.collect::<Vec<_>>().chunks(LESSONS_AT_ONCE) {
+            for together in measurements.collect::<Vec<_>>().chunks(MEASUREMENTS_AT_ONCE) {
                 expect(self.hub.ledger.propose(together).await?)?;
             }
             Ok(Response::new(wire::LearnResponse {}))

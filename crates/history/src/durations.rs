@@ -199,7 +199,7 @@ impl Durations {
 #[cfg(test)]
 mod tests {
     use multibeam_model::Timestamp;
-    use multibeam_model::lesson::{Lesson, Took};
+    use multibeam_model::measurement::{Measurement, Took};
 
     use super::*;
 
@@ -212,7 +212,7 @@ mod tests {
     fn history(seen: &[(&str, i64, &str, u32)]) -> History {
         let mut history = History::default();
         for (spec, at, cni, secs) in seen {
-            history.learn(&Lesson {
+            history.learn(&Measurement {
                 source: format!("{at}"),
                 at: Timestamp(*at),
                 labels: labels(cni),

@@ -21,7 +21,7 @@ use std::io::{self, BufWriter, Read, Write};
 
 use csv::StringRecord;
 use multibeam_model::Timestamp;
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_text::csv::{TEXT_MARK, line, needs_mark};
 
 use crate::history::{History, LONGEST, Labels};
@@ -53,7 +53,7 @@ pub struct Origin {
 #[derive(Clone, Debug, Default)]
 pub struct Learned {
     /// One for each source and set of labels.
-    pub lessons: Vec<Lesson>,
+    pub lessons: Vec<Measurement>,
     /// Lines that make no sense.
     pub problems: Problems,
 }
@@ -177,18 +177,18 @@ pub fn read(input: impl Read, origin: &Origin) -> Result<Learned, FileError> {
     let mut columns = Columns::of(&records.header)?;
     columns.decimal_comma = records.decimal_comma;
     let mut learned = Learned::default();
-    let mut lessons: BTreeMap<(String, Labels), Lesson> = BTreeMap::new();
+    let mut measurements: BTreeMap<(String, Labels), Measurement> = BTreeMap::new();
     while let Some((line, record)) = records.next() {
         match record {
             Ok(record) if columns.is_sum(record) => {}
             Ok(record) => match columns.row(record, origin) {
-                Ok(row) => take_in(&mut lessons, row),
+                Ok(row) => take_in(&mut measurements, row),
                 Err(what) => learned.problems.push(line, what),
             },
             Err(error) => learned.problems.push(line, mistake(error)?),
         }
     }
-    learned.lessons = lessons.into_values().collect();
+    learned.lessons = measurements.into_values().collect();
     Ok(learned)
 }
 
@@ -298,11 +298,11 @@ fn number(text: &str, decimal_comma: bool) -> Option<f64> {
     plain.parse().ok()
 }
 
-fn take_in(lessons: &mut BTreeMap<(String, Labels), Lesson>, line: Line) {
+fn take_in(measurements: &mut BTreeMap<(String, Labels), Measurement>, line: Line) {
     let Line { source, at, labels, took } = line;
     let key = (source.clone(), labels.clone());
-    let new = || Lesson { source, at, labels, durations: Vec::new() };
-    lessons.entry(key).or_insert_with(new).durations.push(took);
+    let new = || Measurement { source, at, labels, durations: Vec::new() };
+    measurements.entry(key).or_insert_with(new).durations.push(took);
 }
 
 fn time_of(text: &str) -> Option<Timestamp> {

@@ -1,7 +1,7 @@
 //! What is remembered of earlier runs.
 //!
-//! It does not matter how often or in which order lessons arrive: a spec has at most one duration from each
-//! source, and the newest ones stay. So a lesson may arrive twice, and two histories can be merged. (Only
+//! It does not matter how often or in which order measurements arrive: a spec has at most one duration from each
+//! source, and the newest ones stay. So a measurement may arrive twice, and two histories can be merged. (Only
 //! when the size limits are reached, the order decides what is dropped first.)
 
 use std::cmp::Reverse;
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::Timestamp;
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::spec_text::{TestKey, squeeze};
 use serde::{Deserialize, Serialize};
 
@@ -176,34 +176,40 @@ impl History {
         Some(Seen { took, labels, source: name, at: *at })
     }
 
-    /// The same history as lessons.
+    /// The name of [`Self::measurements`] before 0.3.0.
     #[must_use]
-    pub fn lessons(&self) -> Vec<Lesson> {
-        let lesson = |source: &Source| Lesson {
+    pub fn lessons(&self) -> Vec<Measurement> {
+        self.measurements()
+    }
+
+    /// The same history as measurements.
+    #[must_use]
+    pub fn measurements(&self) -> Vec<Measurement> {
+        let measurement = |source: &Source| Measurement {
             source: source.name.clone(),
             at: source.at,
             labels: source.labels.clone(),
             durations: Vec::new(),
         };
-        let lessons = self.sources.iter().map(|(id, source)| (*id, lesson(source)));
-        let mut lessons: BTreeMap<u32, Lesson> = lessons.collect();
+        let measurements = self.sources.iter().map(|(id, source)| (*id, measurement(source)));
+        let mut measurements: BTreeMap<u32, Measurement> = measurements.collect();
         for (spec, samples) in &self.specs {
             for sample in samples {
-                if let Some(lesson) = lessons.get_mut(&sample.source) {
-                    lesson.durations.push(Took { spec: spec.clone(), millis: sample.millis });
+                if let Some(measurement) = measurements.get_mut(&sample.source) {
+                    measurement.durations.push(Took { spec: spec.clone(), millis: sample.millis });
                 }
             }
         }
-        lessons.into_values().collect()
+        measurements.into_values().collect()
     }
 
-    /// Adds a lesson; false if it changes nothing. Invalid durations (without a text, or longer than
+    /// Adds a measurement; false if it changes nothing. Invalid durations (without a text, or longer than
     /// [`LONGEST`]) are skipped.
-    pub fn learn(&mut self, lesson: &Lesson) -> bool {
-        let id = self.source_of(lesson);
+    pub fn learn(&mut self, measurement: &Measurement) -> bool {
+        let id = self.source_of(measurement);
         let alike = self.alike(id);
         let mut changed = false;
-        for took in &lesson.durations {
+        for took in &measurement.durations {
             let spec = squeeze(&took.spec);
             let meant = !spec.is_empty() && spec.len() <= TEXT_BYTES;
             if meant && took.millis <= LONGEST_MILLIS {
@@ -221,9 +227,9 @@ impl History {
         changed
     }
 
-    /// The number of a lesson's source. A new source gets the lowest free number, so that numbers stay small.
-    fn source_of(&mut self, lesson: &Lesson) -> u32 {
-        let Lesson { source: name, at, labels, .. } = lesson;
+    /// The number of a measurement's source. A new source gets the lowest free number, so that numbers stay small.
+    fn source_of(&mut self, measurement: &Measurement) -> u32 {
+        let Measurement { source: name, at, labels, .. } = measurement;
         let same = |(_, it): &(&u32, &Source)| it.name == *name && it.labels == *labels;
         if let Some((id, _)) = self.sources.iter().find(same) {
             return *id;
@@ -276,7 +282,7 @@ impl History {
         sources.len() > SOURCES || specs.len() >= SPECS || *samples > SAMPLES
     }
 
-    /// The oldest source, except for the one that has just sent a lesson, however old that is.
+    /// The oldest source, except for the one that has just sent a measurement, however old that is.
     fn oldest_but(&self, spoke: u32) -> Option<u32> {
         let others = self.sources.keys().copied().filter(|id| *id != spoke);
         others.min_by_key(|id| age(&self.sources, *id))

@@ -34,7 +34,7 @@ impl Ledger {
             // The nodes compare states. This changes nothing in the state itself.
             Command::Witness { .. } => Reply::Done,
             Command::Raise { format } => self.raise(*format),
-            Command::Learn(lesson) => self.learn(lesson),
+            Command::Learn(measurement) => self.learn(measurement),
             Command::Plan { run, target, planned } => self.plan(run, *target, *planned),
             Command::Note { run, incident } => self.note(run, incident),
             Command::Run { run, change } => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use multibeam_history::History;
 use multibeam_model::command::{Refusal, Reply};
-use multibeam_model::lesson::Lesson;
+use multibeam_model::measurement::Measurement;
 use multibeam_model::plan::Planned;
 use multibeam_model::{RunId, TargetId};
 use serde::{Deserialize, Serialize};
@@ -37,8 +37,8 @@ impl Expectations {
 }
 
 impl Ledger {
-    pub(crate) fn learn(&mut self, lesson: &Lesson) -> Reply {
-        if !Arc::make_mut(&mut self.expectations).history.learn(lesson) {
+    pub(crate) fn learn(&mut self, measurement: &Measurement) -> Reply {
+        if !Arc::make_mut(&mut self.expectations).history.learn(measurement) {
             return Reply::Duplicate;
         }
         self.digests.forget_expectations();

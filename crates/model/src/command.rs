@@ -10,8 +10,8 @@ use crate::ids::{
     WorkerId,
 };
 use crate::incident::Incident;
-use crate::lesson::Lesson;
 use crate::link::SessionFact;
+use crate::measurement::Measurement;
 use crate::outcome::{Cause, LossCause, SpecState, Verdict};
 use crate::plan::Planned;
 use crate::time::Timestamp;
@@ -67,9 +67,9 @@ pub enum Command {
         /// What changes.
         change: Change,
     },
-    /// Adds durations to the history. Repeated lessons are recognised. The history outlives the run. Since
+    /// Adds durations to the history. Repeated measurements are recognised. The history outlives the run. Since
     /// format 2.
-    Learn(Lesson),
+    Learn(Measurement),
     /// The forecast of a target, made when its specs are known. Only the first one counts. It is deleted
     /// together with its run. Since format 2.
     Plan {

@@ -12,10 +12,10 @@ pub mod github;
 pub mod ids;
 pub mod incident;
 pub mod inventory;
-pub mod lesson;
 pub mod link;
 pub mod load;
 pub mod markdown;
+pub mod measurement;
 pub mod outcome;
 pub mod plan;
 pub mod record;
@@ -35,3 +35,8 @@ pub use ids::{
 };
 pub use outcome::{Cause, LossCause, SpecState};
 pub use time::{Moment, Timestamp};
+
+/// The names of [`measurement`] before 0.3.0.
+pub mod lesson {
+    pub use crate::measurement::{Measurement as Lesson, Took};
+}

@@ -5,13 +5,13 @@
 
 pub mod access;
 pub mod admin;
+pub mod background;
 pub mod backoff;
 pub mod clock;
 pub mod deadline;
 pub mod drain;
 pub mod endpoints;
 pub mod identity;
-pub mod leisure;
 pub mod limits;
 pub mod memory;
 pub mod metrics;
@@ -26,3 +26,8 @@ pub mod uds;
 pub mod walk;
 
 mod transport;
+
+/// The names of [`background`] before 0.3.0.
+pub mod leisure {
+    pub use crate::background::{Priority as Leisure, in_background as at_leisure};
+}

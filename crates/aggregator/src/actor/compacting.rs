@@ -11,7 +11,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use multibeam_ledger::node::Compaction;
 use multibeam_ledger::node::disk::Compact;
-use multibeam_rt::leisure::{Leisure, at_leisure};
+use multibeam_rt::background::{Priority, in_background};
 
 use crate::LedgerError;
 
@@ -35,7 +35,7 @@ pub(super) enum Compacting {
 impl Compacting {
     /// Encoding starts when [`Compacting::made`] is polled.
     pub(super) fn begin(compaction: Compaction) -> Self {
-        let made = at_leisure("compaction", Leisure::Tenth, || compaction.make());
+        let made = in_background("compaction", Priority::Tenth, || compaction.make());
         Self::Making { state: made.boxed(), forgotten: BTreeSet::new() }
     }
 

@@ -8,8 +8,8 @@ use multibeam_ledger::node::io::OutgoingState;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_response::Step;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
+use multibeam_rt::background::{Priority, in_background};
 use multibeam_rt::backoff;
-use multibeam_rt::leisure::{Leisure, at_leisure};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -116,7 +116,7 @@ async fn attempt(
 /// Encodes a state, after the previous one is done.
 async fn made(shared: &Shared, make: Make) -> Result<OutgoingState, ConnectError> {
     let turn = Arc::clone(&shared.making).acquire_owned().await?;
-    let making = at_leisure("state for a member", Leisure::Tenth, move || {
+    let making = in_background("state for a member", Priority::Tenth, move || {
         let _turn = turn;
         make()
     });

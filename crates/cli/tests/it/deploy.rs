@@ -79,7 +79,7 @@ fn the_page_for_operators_has_every_flag_of_a_service() {
     }
 }
 
-/// `multibeam_rt::leisure` needs these system calls. If they were refused, work that can wait would keep all
+/// `multibeam_rt::background` needs these system calls. If they were refused, work that can wait would keep all
 /// processors of a host busy.
 #[test]
 fn services_may_lower_the_priority_of_their_own_threads() {

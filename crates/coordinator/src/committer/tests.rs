@@ -1,7 +1,7 @@
 //! What happens when the ledger refuses a decision, or when a decision has no effect.
 
 use multibeam_model::command::{Report, SuiteNode};
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, LossCause, ProcessId, ProcessNumber, SessionId, SpecIndex,
@@ -204,8 +204,8 @@ async fn durations_are_recorded_before_the_end_of_a_target_and_delay_nothing() {
             bench.ledger.be_old();
         }
         let took = Took { spec: "a".to_owned(), millis: 5 };
-        let lesson = Lesson { durations: vec![took], ..Lesson::default() };
-        let records = vec![Command::Learn(lesson)];
+        let measurement = Measurement { durations: vec![took], ..Measurement::default() };
+        let records = vec![Command::Learn(measurement)];
         bench.effects.send(Effect { records, ..end_target(Verdict::Passed) });
         let ended = What::TargetEnded { target: TARGET, verdict: Verdict::Passed, cause: None };
         assert_eq!(bench.performed().await.events, [ended]);

@@ -59,7 +59,7 @@ impl ActiveRun {
                 self.show(done);
                 if selected && *state == SpecState::Passed {
                     let took = Duration::from_micros(*run_time_us);
-                    self.lessons.passed(*attempt, spec, took);
+                    self.measurements.passed(*attempt, spec, took);
                 }
                 // After an unselected spec of an Ordered container, the next one has already been shown.
                 if selected {
@@ -78,7 +78,7 @@ impl ActiveRun {
             ProcessNews::Sealed { attempt, .. } if self.unconfirmed.has(*attempt) => {}
             ProcessNews::Sealed { attempt, .. } => {
                 self.show(What::AttemptSealed { attempt: *attempt });
-                self.lessons.sealed(*attempt);
+                self.measurements.sealed(*attempt);
             }
             ProcessNews::OutputCut(cut) => self.output_cut(process, target, cluster, cut),
             _ => {}

@@ -15,7 +15,7 @@ use multibeam_model::load::Load;
 use multibeam_model::plan::{Planned, TargetPlan};
 use multibeam_model::timeline::{PlannedSpan, Timeline};
 use multibeam_model::{ClusterId, Moment, TargetId};
-use multibeam_rt::leisure::Leisure;
+use multibeam_rt::background::Priority;
 use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
@@ -88,14 +88,14 @@ enum Once {
 
 impl Request {
     /// How much CPU time it leaves to the work that people and workers wait for.
-    pub(crate) fn leisure(&self) -> Leisure {
+    pub(crate) fn priority(&self) -> Priority {
         let groups = match self {
             Self::Plan(scene, _) => planned_groups(scene),
             Self::Course(scene, _) | Self::Rest { scene, .. } => scene.groups(),
         };
         match groups {
-            0..MANY => Leisure::SmallShare,
-            MANY.. => Leisure::Leftovers,
+            0..MANY => Priority::SmallShare,
+            MANY.. => Priority::Leftovers,
         }
     }
 
@@ -289,7 +289,7 @@ mod tests {
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
         let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Conditions::default());
-        assert_eq!(plan_of(446).leisure(), Leisure::SmallShare);
-        assert_eq!(plan_of(7_000).leisure(), Leisure::Leftovers);
+        assert_eq!(plan_of(446).priority(), Priority::SmallShare);
+        assert_eq!(plan_of(7_000).priority(), Priority::Leftovers);
     }
 }

@@ -5,7 +5,7 @@ mod counted;
 mod events;
 mod forecast;
 mod incidents;
-mod lessons;
+mod measurements;
 mod perform;
 mod prepare;
 mod queue;
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use forecast::Forecasts;
-use lessons::Lessons;
+use measurements::Measurements;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, What};
@@ -94,7 +94,7 @@ pub(crate) struct ActiveRun {
     id: RunId,
     spec: RunSpec,
     expected: Expected,
-    lessons: Lessons,
+    measurements: Measurements,
     forecasts: Forecasts,
     seed: i64,
     holder: String,
@@ -221,7 +221,7 @@ impl ActiveRun {
             id: run,
             spec,
             expected,
-            lessons: Lessons::default(),
+            measurements: Measurements::default(),
             forecasts,
             seed,
             holder,

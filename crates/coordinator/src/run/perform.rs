@@ -88,7 +88,7 @@ impl ActiveRun {
     /// A target has ended. The committer corrects the verdict if the ledger knows of a failure.
     fn target_ended(&mut self, target: TargetId, verdict: Verdict, cause: Option<Cause>) {
         let at = wall();
-        let records = self.lesson_of(target, at);
+        let records = self.measurement_of(target, at);
         self.effect(Effect {
             records,
             decisions: vec![Decision::EndTarget { target, verdict, cause: cause.clone(), at }],
@@ -98,13 +98,13 @@ impl ActiveRun {
     }
 
     /// The durations of a target, for the history in the ledger.
-    fn lesson_of(&mut self, target: TargetId, at: Timestamp) -> Vec<Command> {
+    fn measurement_of(&mut self, target: TargetId, at: Timestamp) -> Vec<Command> {
         let place = target.0 as usize;
         let catalog = self.targets.get(place).and_then(|target| target.catalog.as_deref());
         let Some((spec, catalog)) = self.spec.targets.get(place).zip(catalog) else {
             return Vec::new();
         };
-        let lesson = self.lessons.take(&self.id, target, spec, catalog, at);
-        lesson.parts().into_iter().map(Command::Learn).collect()
+        let measurement = self.measurements.take(&self.id, target, spec, catalog, at);
+        measurement.parts().into_iter().map(Command::Learn).collect()
     }
 }

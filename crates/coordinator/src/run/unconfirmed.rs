@@ -74,7 +74,7 @@ impl ActiveRun {
                     {
                         self.show_sealed(*attempt, record);
                     }
-                    self.lessons.sealed(*attempt);
+                    self.measurements.sealed(*attempt);
                 }
                 Input::CommitRefused { refused } => {
                     refused.iter().for_each(|(attempt, why)| self.spans.refused(*attempt, why));
@@ -90,7 +90,7 @@ impl ActiveRun {
         let Some(Loss { cause, given_up }) = self.unconfirmed.0.remove(&attempt).flatten() else {
             return;
         };
-        self.lessons.lost(attempt);
+        self.measurements.lost(attempt);
         let summary = cause.summary();
         tracing::warn!(run = %self.id, %attempt, cause = summary, given_up, "attempt lost");
         let spec = self.first_spec(attempt);

@@ -9,7 +9,7 @@ fn origin() -> Origin {
 
 fn told(text: &str) -> (Vec<(String, u32)>, Vec<String>) {
     let learned = read(text.as_bytes(), &origin()).unwrap();
-    let durations = learned.lessons.into_iter().flat_map(|lesson| lesson.durations);
+    let durations = learned.lessons.into_iter().flat_map(|measurement| measurement.durations);
     let durations = durations.map(|took| (took.spec, took.millis)).collect();
     (durations, learned.problems.told.iter().map(ToString::to_string).collect())
 }
@@ -19,7 +19,7 @@ fn two_columns_will_do_in_any_order() {
     let learned = read("seconds,what,spec\n1.5,?,[sig-x] a\n".as_bytes(), &origin()).unwrap();
     let took = Took { spec: "[sig-x] a".to_owned(), millis: 1500 };
     let Origin { source, at, labels } = origin();
-    assert_eq!(learned.lessons, [Lesson { source, at, labels, durations: vec![took] }]);
+    assert_eq!(learned.lessons, [Measurement { source, at, labels, durations: vec![took] }]);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_closed_pipe_is_recognised() {
     // More than is buffered until the end.
     let took = |number| Took { spec: format!("{number} {}", "long ".repeat(100)), millis: 1 };
     let durations = (0..100).map(took).collect();
-    history.learn(&Lesson {
+    history.learn(&Measurement {
         source: "r".to_owned(),
         at: Timestamp(1),
         labels: Labels::default(),
@@ -105,26 +105,26 @@ fn a_closed_pipe_is_recognised() {
 proptest! {
     #[test]
     fn what_is_written_is_read_again(
-        lessons in prop::collection::vec(
+        measurements in prop::collection::vec(
             ("[a-z,\"\n =#]{1,8}", 0..i64::MAX, prop::option::of("[a-z\",]{1,5}"),
              prop::collection::vec(("[a-z\",\n\\[\\]-]{1,12}", 0..86_400_000_u32), 1..5)),
             0..6,
         ),
     ) {
         let mut history = History::default();
-        for (source, at, cni, durations) in lessons {
+        for (source, at, cni, durations) in measurements {
             let labels = cni.map(|cni| ("cni".to_owned(), cni)).into_iter().collect();
             let took = |(spec, millis)| Took { spec, millis };
             let durations = durations.into_iter().map(took).collect();
-            history.learn(&Lesson { source, at: Timestamp(at), labels, durations });
+            history.learn(&Measurement { source, at: Timestamp(at), labels, durations });
         }
         let mut text = Vec::new();
         write(&mut text, &history).unwrap();
         let learned = read(text.as_slice(), &Origin::default()).unwrap();
         prop_assert_eq!(learned.problems.count, 0);
         let mut again = History::default();
-        for lesson in &learned.lessons {
-            again.learn(lesson);
+        for measurement in &learned.lessons {
+            again.learn(measurement);
         }
         let mut text_again = Vec::new();
         write(&mut text_again, &again).unwrap();
@@ -162,7 +162,7 @@ fn tables_are_read_as_spreadsheets_save_them() {
     ];
     for (name, bytes) in cases {
         let learned = read(bytes.as_slice(), &origin()).unwrap();
-        let durations = learned.lessons.into_iter().flat_map(|lesson| lesson.durations);
+        let durations = learned.lessons.into_iter().flat_map(|measurement| measurement.durations);
         let durations: Vec<_> = durations.map(|took| (took.spec, took.millis)).collect();
         assert_eq!((&durations, learned.problems.count), (&expected.0, 0), "{name}");
     }
@@ -191,7 +191,7 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
     let names = ["=1+1", "'=1+1", "''=a", "'a", "-5", "+a", "@a", "a;=b"];
     let durations = names.map(|name| Took { spec: name.to_owned(), millis: 1000 }).into();
     let mut history = History::default();
-    history.learn(&Lesson {
+    history.learn(&Measurement {
         source: "-r".to_owned(),
         at: Timestamp(1),
         labels: origin().labels,
@@ -204,9 +204,9 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
             assert!(!cell.starts_with(['=', '+', '-', '@', '\t', '\r', ' ']), "{cell:?}");
         }
     }
-    let lessons = read(&file[..], &origin()).unwrap().lessons;
-    assert_eq!((lessons.len(), lessons[0].source.as_str()), (1, "-r"));
-    let mut found: Vec<&str> = lessons[0].durations.iter().map(|took| &*took.spec).collect();
+    let measurements = read(&file[..], &origin()).unwrap().measurements;
+    assert_eq!((measurements.len(), measurements[0].source.as_str()), (1, "-r"));
+    let mut found: Vec<&str> = measurements[0].durations.iter().map(|took| &*took.spec).collect();
     found.sort_by_key(|name| names.iter().position(|known| known == name));
     assert_eq!(found, names);
 

@@ -6,9 +6,9 @@ fn labels(cni: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("cni".to_owned(), cni.to_owned())])
 }
 
-fn lesson(source: u32, cni: &str, durations: &[(&str, u32)]) -> Lesson {
+fn measurement(source: u32, cni: &str, durations: &[(&str, u32)]) -> Measurement {
     let took = |(spec, millis): &(&str, u32)| Took { spec: (*spec).to_owned(), millis: *millis };
-    Lesson {
+    Measurement {
         source: format!("run-{source}/{cni}"),
         at: Timestamp(i64::from(source)),
         labels: labels(cni),
@@ -16,10 +16,10 @@ fn lesson(source: u32, cni: &str, durations: &[(&str, u32)]) -> Lesson {
     }
 }
 
-fn learned(lessons: &[Lesson]) -> History {
+fn learned(measurements: &[Measurement]) -> History {
     let mut history = History::default();
-    for lesson in lessons {
-        history.learn(lesson);
+    for measurement in measurements {
+        history.learn(measurement);
     }
     history
 }
@@ -45,9 +45,9 @@ fn check(history: &History) {
 }
 
 #[test]
-fn a_lesson_counts_once_however_often_it_arrives() {
+fn a_measurement_counts_once_however_often_it_arrives() {
     let mut history = History::default();
-    let first = lesson(1, "a", &[("x  y", 5), ("z", 7), ("x y", 9)]);
+    let first = measurement(1, "a", &[("x  y", 5), ("z", 7), ("x y", 9)]);
     assert!(history.learn(&first));
     let once = history.clone();
     assert!(!history.learn(&first));
@@ -57,8 +57,8 @@ fn a_lesson_counts_once_however_often_it_arrives() {
 
 #[test]
 fn the_newest_nine_stay_for_each_set_of_labels() {
-    let mut all: Vec<Lesson> = (0..12).map(|n| lesson(n, "a", &[("x", n)])).collect();
-    all.push(lesson(0, "b", &[("x", 100)]));
+    let mut all: Vec<Measurement> = (0..12).map(|n| measurement(n, "a", &[("x", n)])).collect();
+    all.push(measurement(0, "b", &[("x", 100)]));
     let history = learned(&all);
     check(&history);
     let row = history.rows().next().unwrap();
@@ -73,13 +73,13 @@ fn the_newest_nine_stay_for_each_set_of_labels() {
 #[test]
 fn a_renamed_test_keeps_what_was_remembered() {
     let (old, new) = ("[sig-a] x [Serial] y [Slow]", "[sig-a] x y [Slow] [Serial]");
-    let lessons = [
-        lesson(1, "a", &[(old, 1), ("z", 9)]),
-        lesson(2, "b", &[(new, 2)]),
-        lesson(3, "a", &[(new, 3)]),
-        lesson(2, "a", &[(old, 4)]),
+    let measurements = [
+        measurement(1, "a", &[(old, 1), ("z", 9)]),
+        measurement(2, "b", &[(new, 2)]),
+        measurement(3, "a", &[(new, 3)]),
+        measurement(2, "a", &[(old, 4)]),
     ];
-    let history = learned(&lessons);
+    let history = learned(&measurements);
     let tests: Vec<Row<'_>> = history.tests().into_values().collect();
     let millis = |row: &Row<'_>| row.seen.iter().map(|s| s.took.as_millis()).collect::<Vec<_>>();
     assert_eq!(tests.iter().map(|row| row.spec).collect::<Vec<_>>(), [new, "z"]);
@@ -91,7 +91,7 @@ fn a_renamed_test_keeps_what_was_remembered() {
 #[test]
 fn invalid_durations_are_skipped() {
     let long = "x".repeat(TEXT_BYTES + 1);
-    let nonsense = lesson(1, "a", &[(" ", 1), ("x", u32::MAX), (&long, 1)]);
+    let nonsense = measurement(1, "a", &[(" ", 1), ("x", u32::MAX), (&long, 1)]);
     let mut history = History::default();
     assert!(!history.learn(&nonsense));
     assert_eq!(history, History::default());
@@ -101,7 +101,7 @@ fn invalid_durations_are_skipped() {
 fn the_oldest_source_goes_when_there_are_too_many() {
     let count = u32::try_from(SOURCES).unwrap() + 3;
     let texts: Vec<String> = (0..count).map(|n| format!("spec {n}")).collect();
-    let own = |n: u32| lesson(n, "a", &[(&texts[n as usize], n)]);
+    let own = |n: u32| measurement(n, "a", &[(&texts[n as usize], n)]);
     let history = learned(&(0..count).map(own).collect::<Vec<_>>());
     check(&history);
     assert_eq!(history.sources(), SOURCES);
@@ -112,8 +112,8 @@ fn the_oldest_source_goes_when_there_are_too_many() {
 fn a_suite_that_is_too_large_is_kept_in_part() {
     let texts: Vec<String> = (0..OF_ONE + 10).map(|n| format!("spec {n}")).collect();
     let all: Vec<(&str, u32)> = texts.iter().map(|text| (text.as_str(), 1)).collect();
-    let mut history = learned(&[lesson(1, "a", &[("old", 1)])]);
-    history.learn(&lesson(2, "a", &all));
+    let mut history = learned(&[measurement(1, "a", &[("old", 1)])]);
+    history.learn(&measurement(2, "a", &all));
     check(&history);
     // And displaces nothing else.
     assert_eq!(history.sources(), 2);
@@ -122,7 +122,7 @@ fn a_suite_that_is_too_large_is_kept_in_part() {
 
 #[test]
 fn bytes_of_another_format_are_refused() {
-    let history = learned(&[lesson(1, "a", &[("x", 5)])]);
+    let history = learned(&[measurement(1, "a", &[("x", 5)])]);
     let mut bytes = history.encode();
     assert_eq!(History::decode(&bytes).unwrap(), history);
     bytes[0] += 1;
@@ -131,37 +131,37 @@ fn bytes_of_another_format_are_refused() {
     assert!(matches!(History::decode(&[FORMAT, 9]), Err(HistoryError::Damaged(_))));
 }
 
-fn any_lessons() -> impl Strategy<Value = Vec<Lesson>> {
+fn any_measurements() -> impl Strategy<Value = Vec<Measurement>> {
     let took = (0..4_usize, 0..1000_u32);
     let one = (0..14_u32, 0..2_usize, prop::collection::vec(took, 0..4));
-    prop::collection::vec(one, 0..40).prop_map(|lessons| {
+    prop::collection::vec(one, 0..40).prop_map(|measurements| {
         let mut known = BTreeSet::new();
-        let lesson = |(source, cni, mut durations): (u32, usize, Vec<(usize, u32)>)| {
+        let measurement = |(source, cni, mut durations): (u32, usize, Vec<(usize, u32)>)| {
             // A source has one duration for each spec.
             durations.retain(|(spec, _)| known.insert((source, cni, *spec)));
             let spec = |(spec, millis)| (["w", "x", "y", "z"][spec], millis);
             let durations: Vec<(&str, u32)> = durations.into_iter().map(spec).collect();
-            lesson(source, ["a", "b"][cni], &durations)
+            measurement(source, ["a", "b"][cni], &durations)
         };
-        lessons.into_iter().map(lesson).collect()
+        measurements.into_iter().map(measurement).collect()
     })
 }
 
 proptest! {
     #[test]
     fn order_and_repeats_do_not_matter(
-        (lessons, other) in any_lessons()
-            .prop_flat_map(|lessons| (Just(lessons.clone()), Just(lessons).prop_shuffle())),
+        (measurements, other) in any_measurements()
+            .prop_flat_map(|measurements| (Just(measurements.clone()), Just(measurements).prop_shuffle())),
     ) {
-        let history = learned(&lessons);
+        let history = learned(&measurements);
         check(&history);
         prop_assert_eq!(shown(&history), shown(&learned(&other)));
         let mut again = history.clone();
-        for lesson in other {
-            prop_assert!(!again.learn(&lesson));
+        for measurement in other {
+            prop_assert!(!again.learn(&measurement));
         }
         prop_assert_eq!(&again, &history);
-        prop_assert_eq!(shown(&learned(&history.lessons())), shown(&history));
+        prop_assert_eq!(shown(&learned(&history.measurements())), shown(&history));
         prop_assert_eq!(History::decode(&history.encode()).unwrap(), history);
     }
 }

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::plan::Planned;
 
 use super::*;
 use crate::{SNAPSHOT_FORMAT, SnapshotError};
 
 fn learn(source: &str, at: i64, millis: u32) -> Command {
-    Command::Learn(Lesson {
+    Command::Learn(Measurement {
         source: source.to_owned(),
         at: Timestamp(at),
         durations: vec![Took { spec: "a  spec".to_owned(), millis }],
-        ..Lesson::default()
+        ..Measurement::default()
     })
 }
 
@@ -34,7 +34,7 @@ fn expire(bench: &mut Bench) -> Reply {
 }
 
 #[test]
-fn a_repeated_lesson_counts_once_and_outlives_its_run() {
+fn a_repeated_measurement_counts_once_and_outlives_its_run() {
     let mut bench = Bench::new();
     assert_eq!(bench.apply(learn("r/t", 1, 10)), Reply::Done);
     assert_eq!(bench.apply(learn("r/t", 1, 10)), Reply::Duplicate);

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
     use crate::command::{Change, Decision, Refusal};
     use crate::ids::{Epoch, GroupId, RunId, TargetId};
-    use crate::lesson::Lesson;
+    use crate::measurement::Measurement;
     use crate::outcome::LossCause;
 
     #[test]
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn a_command_is_written_in_the_oldest_format_that_has_it() {
         let old = Command::Raise { format: COMMAND_FORMAT };
-        let new = Command::Learn(Lesson::default());
+        let new = Command::Learn(Measurement::default());
         assert_eq!((old.encode()[0], new.encode()[0]), (1, 2));
         let mut bytes = new.encode();
         assert_eq!(Command::decode(&bytes).unwrap(), new);

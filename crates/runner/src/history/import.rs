@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use multibeam_history::file::{self, FileError, Mistake, Origin, Problems};
 use multibeam_history::{History, Labels};
 use multibeam_model::Timestamp;
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, Test, Warning};
 
@@ -18,7 +18,7 @@ use crate::clock::now;
 /// What was found in the given files and directories.
 #[derive(Debug, Default)]
 pub struct Imported {
-    lessons: Vec<Lesson>,
+    measurements: Vec<Measurement>,
     /// The number of files that were read.
     pub files: usize,
     /// Lines with impossible values.
@@ -48,12 +48,12 @@ pub enum ImportError {
 impl Imported {
     /// All of it as a history.
     pub fn history(&self) -> History {
-        history_of(&self.lessons)
+        history_of(&self.measurements)
     }
 
     /// How many specs are beyond the limits of [its history](Self::history).
     pub fn left_out(&self, history: &History) -> usize {
-        let all = self.lessons.iter().flat_map(|lesson| &lesson.durations);
+        let all = self.measurements.iter().flat_map(|measurement| &measurement.durations);
         BTreeSet::from_iter(all.map(|took| squeeze(&took.spec)))
             .len()
             .saturating_sub(history.specs())
@@ -114,7 +114,7 @@ impl Imported {
             let took =
                 i64::try_from(target.took.unwrap_or_default().as_nanos()).unwrap_or_default();
             let ended = target.started.map(|time| Timestamp(time.0.saturating_add(took)));
-            let lesson = Lesson {
+            let measurement = Measurement {
                 source: if is_own || !is_alone {
                     format!("{source}/{}", target.name)
                 } else {
@@ -124,14 +124,14 @@ impl Imported {
                 labels: if is_own { target.labels } else { labels.clone() },
                 durations,
             };
-            self.add(&place.path, vec![lesson], problems);
+            self.add(&place.path, vec![measurement], problems);
         }
         Ok(())
     }
 
-    fn add(&mut self, path: &Path, lessons: Vec<Lesson>, problems: Problems) {
+    fn add(&mut self, path: &Path, measurements: Vec<Measurement>, problems: Problems) {
         self.files += 1;
-        self.lessons.extend(lessons);
+        self.measurements.extend(measurements);
         if problems.count > 0 {
             self.problems.push((path.to_owned(), problems));
         }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_history::History;
 use multibeam_history::file::{self, FileError, Learned, Origin};
-use multibeam_model::lesson::Lesson;
+use multibeam_model::measurement::Measurement;
 
 use crate::error::with_causes;
 use crate::files::{WriteError, write_beside};
@@ -84,8 +84,8 @@ impl LocalHistory {
 
     /// Adds the durations of a run. A failure is only a warning, and none at all when
     /// [`LocalHistory::recall`] has already warned that the file is not a history.
-    pub(crate) fn keep(&self, lessons: &[Lesson], notices: &Notices) {
-        match self.learn(lessons) {
+    pub(crate) fn keep(&self, measurements: &[Measurement], notices: &Notices) {
+        match self.learn(measurements) {
             Ok(()) | Err(KeepError::Other { .. }) => {}
             Err(error) => {
                 let why = with_causes(&error);
@@ -96,11 +96,11 @@ impl LocalHistory {
         }
     }
 
-    /// Adds lessons to the file. Runs that end at the same time wait for each other.
+    /// Adds measurements to the file. Runs that end at the same time wait for each other.
     ///
     /// # Errors
     /// When the file cannot be written, or holds something else.
-    pub(crate) fn learn(&self, lessons: &[Lesson]) -> Result<(), KeepError> {
+    pub(crate) fn learn(&self, measurements: &[Measurement]) -> Result<(), KeepError> {
         let path = || self.path.clone();
         let write = |source: io::Error| KeepError::Write(WriteError { path: path(), source });
         let directory = self.path.parent().unwrap_or(Path::new("."));
@@ -117,8 +117,8 @@ impl LocalHistory {
         })?;
         let mut history = history_of(&known.lessons);
         let mut changed = false;
-        for lesson in lessons {
-            changed |= history.learn(lesson);
+        for measurement in measurements {
+            changed |= history.learn(measurement);
         }
         if !changed {
             return Ok(());
@@ -127,11 +127,11 @@ impl LocalHistory {
     }
 }
 
-/// A history of these lessons.
-pub(super) fn history_of(lessons: &[Lesson]) -> History {
+/// A history of these measurements.
+pub(super) fn history_of(measurements: &[Measurement]) -> History {
     let mut history = History::default();
-    for lesson in lessons {
-        history.learn(lesson);
+    for measurement in measurements {
+        history.learn(measurement);
     }
     history
 }
@@ -139,13 +139,18 @@ pub(super) fn history_of(lessons: &[Lesson]) -> History {
 #[cfg(test)]
 mod tests {
     use multibeam_model::Timestamp;
-    use multibeam_model::lesson::Took;
+    use multibeam_model::measurement::Took;
 
     use super::*;
 
-    fn lesson(at: i64, millis: u32) -> Lesson {
+    fn measurement(at: i64, millis: u32) -> Measurement {
         let durations = vec![Took { spec: "[sig-x] a".to_owned(), millis }];
-        Lesson { source: format!("run-{at}/t"), at: Timestamp(at), durations, ..Lesson::default() }
+        Measurement {
+            source: format!("run-{at}/t"),
+            at: Timestamp(at),
+            durations,
+            ..Measurement::default()
+        }
     }
 
     #[test]
@@ -153,14 +158,14 @@ mod tests {
         let results = tempfile::tempdir().unwrap();
         let history = LocalHistory::of(&results.path().join("new"));
         assert_eq!(history.recall(&Default::default()), History::default());
-        history.learn(&[lesson(1, 10)]).unwrap();
-        history.learn(&[lesson(2, 20), lesson(1, 10)]).unwrap();
+        history.learn(&[measurement(1, 10)]).unwrap();
+        history.learn(&[measurement(2, 20), measurement(1, 10)]).unwrap();
         assert_eq!(
             history.recall(&Default::default()),
-            history_of(&[lesson(1, 10), lesson(2, 20)])
+            history_of(&[measurement(1, 10), measurement(2, 20)])
         );
         let before = fs::read(&history.path).unwrap();
-        history.learn(&[lesson(2, 20)]).unwrap();
+        history.learn(&[measurement(2, 20)]).unwrap();
         assert_eq!(fs::read(&history.path).unwrap(), before);
     }
 
@@ -170,7 +175,7 @@ mod tests {
         let history = LocalHistory::of(results.path());
         fs::write(&history.path, "my,own,table\n1,2,3\n").unwrap();
         assert_eq!(history.recall(&Default::default()), History::default());
-        let refused = history.learn(&[lesson(1, 10)]).unwrap_err();
+        let refused = history.learn(&[measurement(1, 10)]).unwrap_err();
         assert!(matches!(refused, KeepError::Other { .. }), "{refused}");
         assert_eq!(fs::read(&history.path).unwrap(), b"my,own,table\n1,2,3\n");
     }
@@ -181,7 +186,7 @@ mod tests {
         let history = LocalHistory::of(results.path());
         fs::write(&history.path, "spec,seconds\na,-1\n[sig-x] a,0.01\nb,NaN\nc,1e9\n").unwrap();
         assert_eq!(history.recall(&Default::default()).specs(), 1);
-        history.learn(&[lesson(1, 20)]).unwrap();
+        history.learn(&[measurement(1, 20)]).unwrap();
         assert_eq!(history.recall(&Default::default()).rows().next().unwrap().seen.len(), 2);
     }
 }

@@ -69,7 +69,7 @@ impl Memory {
     /// When they cannot be stored.
     pub async fn learn(&mut self, new: &History) -> Result<(), Error> {
         match self {
-            Self::Here(local) => local.learn(&new.lessons()).or_fail(ErrorKind::Environment),
+            Self::Here(local) => local.learn(&new.measurements()).or_fail(ErrorKind::Environment),
             Self::There(client) => {
                 let request = LearnRequest { history: new.encode().into() };
                 client.learn(request).await?;

@@ -9,7 +9,7 @@ use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
-use multibeam_model::lesson::Lesson;
+use multibeam_model::measurement::Measurement;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
@@ -130,12 +130,13 @@ impl Embedded {
     }
 
     /// The durations of specs that were measured in this run.
-    pub(crate) async fn durations(&self) -> Vec<Lesson> {
+    pub(crate) async fn durations(&self) -> Vec<Measurement> {
         let ledger = self.ledger.clone();
         // This blocks on the ledger's lock.
-        let lessons =
-            tokio::task::spawn_blocking(move || ledger.read(|ledger| ledger.history().lessons()));
-        lessons.await.unwrap_or_default()
+        let measurements = tokio::task::spawn_blocking(move || {
+            ledger.read(|ledger| ledger.history().measurements())
+        });
+        measurements.await.unwrap_or_default()
     }
 
     /// Shuts everything down, and removes worker pods. The ledger stays on disk.

@@ -84,8 +84,8 @@ impl Settings {
     /// Adds the durations of the file to a history.
     #[must_use]
     pub fn add_to(&self, mut history: History) -> History {
-        for lesson in self.durations.lessons() {
-            history.learn(&lesson);
+        for measurement in self.durations.measurements() {
+            history.learn(&measurement);
         }
         history
     }
@@ -108,8 +108,8 @@ pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, 
         let lines = multibeam_text::count(learned.problems.count, "line");
         notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first}"));
     }
-    for lesson in &learned.lessons {
-        history.learn(lesson);
+    for measurement in &learned.lessons {
+        history.learn(measurement);
     }
     Ok(history)
 }

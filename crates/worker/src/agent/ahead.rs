@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use multibeam_rt::leisure::{Leisure, at_leisure};
+use multibeam_rt::background::{Priority, in_background};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -51,7 +51,7 @@ impl Ahead {
                 turn = turn.lock_owned() => turn,
             };
             let work = move || look(&turn, &guard, &options, &binary, stop);
-            let looked = at_leisure("look ahead", Leisure::SmallShare, work).await;
+            let looked = in_background("look ahead", Priority::SmallShare, work).await;
             if let Err(error) = looked.and_then(|(looked, _)| looked) {
                 tracing::debug!(%error, "cannot prepare the next discovery of a suite");
             }

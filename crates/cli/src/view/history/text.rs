@@ -56,7 +56,7 @@ pub(crate) fn write(
 #[cfg(test)]
 mod tests {
     use multibeam_model::Timestamp;
-    use multibeam_model::lesson::{Lesson, Took};
+    use multibeam_model::measurement::{Measurement, Took};
 
     use super::*;
 
@@ -64,7 +64,7 @@ mod tests {
         let mut history = History::default();
         for (at, cni, millis) in [(1, "calico", 1200), (2, "cilium", 30_000), (3, "cilium", 31_000)]
         {
-            history.learn(&Lesson {
+            history.learn(&Measurement {
                 source: at.to_string(),
                 at: Timestamp(at),
                 labels: [("cni".to_owned(), cni.to_owned())].into(),

@@ -17,7 +17,7 @@ const BEHIND: i32 = 10;
 /// How far work gives way to all other threads of this machine. While processors are idle, that makes no
 /// difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Leisure {
+pub enum Priority {
     /// On a busy machine, it gets about a tenth of the time of a normal thread. For work that takes tenths of
     /// a second and must be done within seconds, however busy the machine is.
     Tenth,
@@ -37,15 +37,15 @@ pub enum Leisure {
 ///
 /// # Errors
 /// If no thread can be started, or the work panicked.
-pub async fn at_leisure<T: Send + 'static>(
+pub async fn in_background<T: Send + 'static>(
     name: &str,
-    leisure: Leisure,
+    priority: Priority,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<(T, Duration)> {
     let (done, result) = oneshot::channel();
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(move || {
-        leisure.begin();
+        priority.begin();
         let result = work();
         // A thread's clock starts with the thread.
         let took = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default();
@@ -54,9 +54,9 @@ pub async fn at_leisure<T: Send + 'static>(
     result.await.map_err(|_| io::Error::other(format!("{name} panicked")))
 }
 
-// === impl Leisure ===
+// === impl Priority ===
 
-impl Leisure {
+impl Priority {
     /// Lowers the priority of the calling thread. If that fails, its work only disturbs others more.
     fn begin(self) {
         match self {
@@ -82,12 +82,12 @@ mod tests {
     async fn only_the_working_thread_gets_a_lower_priority() {
         let how = || (rustix::process::nice(0).unwrap(), thread_schedule_policy().unwrap());
         let (niceness, policy) = how();
-        let (share, _) = at_leisure("test", Leisure::SmallShare, how).await.unwrap();
+        let (share, _) = in_background("test", Priority::SmallShare, how).await.unwrap();
         assert_eq!(share, (LAST, policy));
-        let (tenth, _) = at_leisure("test", Leisure::Tenth, how).await.unwrap();
+        let (tenth, _) = in_background("test", Priority::Tenth, how).await.unwrap();
         assert_eq!(tenth, ((niceness + BEHIND).min(LAST), policy));
         let idle = ThreadSchedulePolicy::Normal(NormalThreadSchedulePolicy::Idle);
-        let (leftovers, _) = at_leisure("test", Leisure::Leftovers, how).await.unwrap();
+        let (leftovers, _) = in_background("test", Priority::Leftovers, how).await.unwrap();
         assert_eq!(leftovers.1, idle);
         assert_eq!(how(), (niceness, policy));
     }
@@ -95,15 +95,15 @@ mod tests {
     #[tokio::test]
     async fn only_work_takes_processor_time() {
         let sum = || (0..1_000_000_u64).map(std::hint::black_box).sum::<u64>();
-        let (_, worked) = at_leisure("test", Leisure::SmallShare, sum).await.unwrap();
+        let (_, worked) = in_background("test", Priority::SmallShare, sum).await.unwrap();
         let wait = || std::thread::sleep(Duration::from_millis(1));
-        let (_, waited) = at_leisure("test", Leisure::SmallShare, wait).await.unwrap();
+        let (_, waited) = in_background("test", Priority::SmallShare, wait).await.unwrap();
         assert!(waited < worked, "{waited:?} and {worked:?}");
     }
 
     #[tokio::test]
     async fn a_panic_is_an_error() {
-        let error = at_leisure::<()>("test", Leisure::SmallShare, || panic!("oh")).await;
+        let error = in_background::<()>("test", Priority::SmallShare, || panic!("oh")).await;
         assert_eq!(error.unwrap_err().to_string(), "test panicked");
     }
 }

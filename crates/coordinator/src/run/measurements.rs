@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
-use multibeam_model::lesson::{Lesson, Took};
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{AttemptId, RunId, TargetId, Timestamp};
 
 /// The durations of a run.
 #[derive(Debug, Default)]
-pub(super) struct Lessons {
+pub(super) struct Measurements {
     /// The durations of attempts that may still be lost.
     open: BTreeMap<AttemptId, Vec<(SpecIndex, Duration)>>,
     sealed: BTreeMap<TargetId, Vec<(SpecIndex, Duration)>>,
 }
 
-// === impl Lessons ===
+// === impl Measurements ===
 
-impl Lessons {
+impl Measurements {
     /// Adds a spec that has passed. The duration of a failed one says nothing about the next time.
     pub(super) fn passed(&mut self, attempt: AttemptId, spec: SpecIndex, took: Duration) {
         self.open.entry(attempt).or_default().push((spec, took));
@@ -43,7 +43,7 @@ impl Lessons {
         target: &TargetSpec,
         catalog: &Catalog,
         at: Timestamp,
-    ) -> Lesson {
+    ) -> Measurement {
         self.open.retain(|attempt, _| attempt.target != id);
         let sealed = self.sealed.remove(&id).unwrap_or_default();
         // The history cannot tell specs of the same text apart, so each of them gets their mean.
@@ -61,6 +61,6 @@ impl Lessons {
         // If there is no room for all, the long ones are more useful.
         durations.sort_by_key(|took| std::cmp::Reverse(took.millis));
         let source = format!("{run}/{}", target.name);
-        Lesson { source, at, labels: target.labels.clone(), durations }
+        Measurement { source, at, labels: target.labels.clone(), durations }
     }
 }

@@ -8,11 +8,12 @@ use crate::time::Timestamp;
 
 /// How long specs took in one target of one run, or a part of that.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lesson {
+#[serde(rename = "Lesson")]
+pub struct Measurement {
     /// Where the durations come from, such as `20261129-141422-a1b2/v1.36`. A spec counts once for each
     /// source.
     pub source: String,
-    /// When the target ended. The newest lessons are kept.
+    /// When the target ended. The newest measurements are kept.
     pub at: Timestamp,
     /// The labels of the target.
     pub labels: BTreeMap<String, String>,
@@ -29,11 +30,11 @@ pub struct Took {
     pub millis: u32,
 }
 
-/// The approximate size of a part of a lesson, in bytes. It is far below the limit for one entry of the log,
+/// The approximate size of a part of a measurement, in bytes. It is far below the limit for one entry of the log,
 /// so that it delays no assignment.
 const PART_BYTES: usize = 128 << 10;
 
-impl Lesson {
+impl Measurement {
     /// Divides it into parts of a bounded size. There are none if it has no durations.
     #[must_use]
     pub fn parts(self) -> Vec<Self> {
@@ -60,15 +61,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_lesson_comes_in_parts_and_an_empty_one_not_at_all() {
+    fn a_long_measurement_comes_in_parts_and_an_empty_one_not_at_all() {
         let took = |n: u32| Took { spec: format!("{n:0200}"), millis: n };
         let durations: Vec<Took> = (0..2000).map(took).collect();
-        let lesson = Lesson { source: "r/t".to_owned(), durations, ..Lesson::default() };
-        let parts = lesson.clone().parts();
+        let measurement =
+            Measurement { source: "r/t".to_owned(), durations, ..Measurement::default() };
+        let parts = measurement.clone().parts();
         assert_eq!(parts.len(), 4);
-        assert!(parts.iter().all(|part| part.source == lesson.source));
+        assert!(parts.iter().all(|part| part.source == measurement.source));
         let together: Vec<Took> = parts.into_iter().flat_map(|part| part.durations).collect();
-        assert_eq!(together, lesson.durations);
-        assert_eq!(Lesson::default().parts(), []);
+        assert_eq!(together, measurement.durations);
+        assert_eq!(Measurement::default().parts(), []);
     }
 }
