@@ -145,7 +145,9 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
     };
     let answers =
         async { Cluster::open(&Access::from(&named), Timeouts::default()).await?.identify().await };
-    match tokio::time::timeout(GLANCE, answers).await {
+    // A shard without the version of its cluster cannot be merged with the others.
+    let patience = if crate::suite::is_shard() { 12 * GLANCE } else { GLANCE };
+    match tokio::time::timeout(patience, answers).await {
         Ok(Ok(_)) => named,
         _ => none,
     }
@@ -154,6 +156,8 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
 /// The name of the run and its target, which all shards of a suite share: that of the binary, or the package's path.
 fn name_of(package: &Package) -> String {
     let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
+    let cell = std::env::var("MULTIBEAM_NAME").ok().filter(|cell| !cell.is_empty());
+    let name = cell.map_or_else(|| name.clone(), |cell| format!("{name}-{cell}"));
     let name = name.replace(|it: char| !it.is_ascii_alphanumeric() && it != '_', "-");
     let name = name[name.len().saturating_sub(MAX_PLAIN_NAME)..].trim_matches(['-', '_']);
     if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }

@@ -47,6 +47,7 @@ Long specs start first, lost processes are replaced, and each run gets a page. F
 be honoured are refused. Exit status: 0 passed, 1 failed, 197 passed with focus in the source.
 
 MULTIBEAM_SHARD=I/N    Run one of N parts; `multibeam merge` joins their results
+MULTIBEAM_NAME=NAME    Tells the cells of a matrix apart, for `multibeam merge`
 MULTIBEAM_RESULTS=DIR  Where results go. Default: the cache, or ./results for a shard";
 
 /// Ginkgo's time limit for all suites together.
@@ -223,6 +224,7 @@ impl<'a, 'b> Command<'a, 'b> {
                 }
             }
         };
+        self.around.mark_failed(package)?;
         self.failed.push((package.clone(), format!(" [{remark}]")));
         files.write_empty(package, &reason, false)
     }
@@ -264,6 +266,9 @@ impl<'a, 'b> Command<'a, 'b> {
             Some(ended) => ended,
             None => self.around.run_alone(package, binary, &args, needs_tests).await?,
         };
+        if is_alone && !ended.has_passed {
+            self.around.mark_failed(package)?;
+        }
         if let Some(path) = self.files.profile(package).filter(|_| profile.is_file()) {
             let profile = read_profile(&profile)?;
             write_file(&path, profile.as_bytes())?;

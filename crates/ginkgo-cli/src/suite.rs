@@ -70,6 +70,8 @@ impl Surroundings<'_> {
         let (suite, processes) = (spec.targets[0].suite.clone(), spec.clusters[0].processes);
         let location = Location { results: Some(self.results(&spec.name)), ..Location::default() };
         let run = Run::from_spec(spec).at(location).report_dir(report_dir);
+        // As under Ginkgo, the suite alone creates things in the cluster, and decides whether it is ready.
+        let run = run.probe(Some(multibeam_runner::ProbeMode::Off)).keep_arguments();
         let mut run = run.notices(self.notices.clone()).start();
         let (mut feed, mut has_started, mut ended) = (None::<Feed>, false, Ok(Ended::default()));
         let (mut console, mut broken) = (None::<Console>, None::<RenderError>);
@@ -152,6 +154,17 @@ impl Surroundings<'_> {
             What::WorkerRefused { reason, .. } => self.notices.warn(reason),
             _ => {}
         }
+    }
+
+    /// Leaves a mark for `merge` among the results of a shard: a failed package may have no run that says so.
+    pub(crate) fn mark_failed(&self, package: &Package) -> Result<(), Error> {
+        if !is_shard() {
+            return Ok(());
+        }
+        let results = self.results("");
+        // If this fails, so does the writing.
+        let _ = fs::create_dir_all(&results);
+        crate::write_file(&results.join(format!("{}.failed", package.flat_name())), b"")
     }
 
     /// Where the results go. Those of a shard are needed afterwards. Others must not litter the user's directory.

@@ -54,6 +54,19 @@ impl ReportDir {
         Some(Self { path, prefix: value_of(args, "report-prefix").unwrap_or_default() })
     }
 
+    /// What the flags of Multibeam and the suite's arguments ask for together.
+    pub(crate) fn of_both(own: Option<Self>, args: &[String]) -> Result<Option<Self>, Error> {
+        let given = Self::in_arguments(args);
+        let Some(mut own) = own else { return Ok(given) };
+        if given.is_some_and(|it| it.path != own.path) {
+            return Err(Error::input("--report-dir names two directories, before and after `--`"));
+        }
+        if own.prefix.is_empty() {
+            own.prefix = value_of(args, "report-prefix").unwrap_or_default();
+        }
+        Ok(Some(own))
+    }
+
     /// Makes the directory, so that a mistake shows before the run. `is_left`: no program here sees the run's end.
     pub(crate) fn create(&mut self, is_left: bool) -> Result<(), Error> {
         if is_left {

@@ -9,9 +9,12 @@ use multibeam_model::{
 };
 use multibeam_rt::tasks::TaskGroup;
 use tokio::task::JoinSet;
+use multibeam_model::event::What;
+use multibeam_sched::Input;
 
 use super::*;
 use crate::fake::FakeLedger;
+use crate::effects::Effects;
 
 const TARGET: TargetId = TargetId(0);
 const EPOCH: Epoch = Epoch(1);

@@ -172,6 +172,7 @@ impl Other {
 
 #[cfg(test)]
 mod tests {
+    use kube::api::ApiResource;
     use serde_json::{Value, json};
 
     use super::super::state::{NodeState, SuiteNamespace};

@@ -16,6 +16,11 @@ const SHORTEST_TOKEN: usize = 16;
 pub fn mask_object(object: &mut Value) {
     match object {
         Value::String(text) => *text = mask_string(text),
+        // Any list of words may be a command line.
+        Value::Array(words) if words.iter().all(Value::is_string) => {
+            let texts = words.iter().filter_map(Value::as_str).map(mask_string);
+            *object = redact_arguments(&texts.collect::<Vec<_>>()).into();
+        }
         Value::Array(items) => items.iter_mut().for_each(mask_object),
         Value::Object(fields) => mask_fields(fields),
         _ => {}
@@ -41,10 +46,6 @@ fn mask_fields(fields: &mut Map<String, Value>) {
                     }
                 }
             }
-            ("args" | "command", Value::Array(words)) if words.iter().all(Value::is_string) => {
-                let texts = words.iter().filter_map(Value::as_str).map(mask_text);
-                *value = redact_arguments(&texts.collect::<Vec<_>>()).into();
-            }
             ("value", Value::String(text))
                 if named.as_ref().is_some_and(|name| is_secret(name, text)) =>
             {
@@ -53,6 +54,15 @@ fn mask_fields(fields: &mut Map<String, Value>) {
             // These select nodes and pods.
             ("key" | "topologyKey", _) => mask_object(value),
             (name, Value::String(text)) if names_secret(name, text) => *value = REDACTED.into(),
+            (name, Value::Number(_)) if name.to_lowercase().ends_with("password") => {
+                *value = REDACTED.into();
+            }
+            (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
+                let is_secret =
+                    |item: &&mut Value| item.as_str().is_some_and(|it| names_secret(name, it));
+                items.iter_mut().filter(is_secret).for_each(|item| *item = REDACTED.into());
+                mask_object(value);
+            }
             _ => mask_object(value),
         }
     }
@@ -60,7 +70,7 @@ fn mask_fields(fields: &mut Map<String, Value>) {
 
 /// Annotations and ConfigMaps often hold whole objects as JSON.
 fn mask_string(text: &str) -> String {
-    let inner = text.starts_with('{').then(|| serde_json::from_str::<Value>(text).ok());
+    let inner = text.starts_with(['{', '[']).then(|| serde_json::from_str::<Value>(text).ok());
     let Some(inner) = inner.flatten() else { return mask_text(text) };
     let mut masked = inner.clone();
     mask_object(&mut masked);
@@ -71,7 +81,41 @@ fn mask_string(text: &str) -> String {
 #[must_use]
 pub fn mask_text(text: &str) -> String {
     let text = without_pem(text);
-    text.split_inclusive('\n').map(|line| mask_words(&mask_settings(line))).collect()
+    let mut yaml = Yaml::default();
+    let lines = text.split_inclusive('\n');
+    lines.map(|line| yaml.mask(line).unwrap_or_else(|| mask_words(&mask_settings(line)))).collect()
+}
+
+/// Masks the secrets in YAML whose name stands on an earlier line.
+#[derive(Default)]
+struct Yaml {
+    /// The indentation of a secret's key, while its block of lines goes on.
+    block: Option<usize>,
+    /// Whether the last line was `name: PASSWORD`.
+    is_named: bool,
+}
+
+impl Yaml {
+    /// The masked line, if it holds such a secret.
+    fn mask(&mut self, line: &str) -> Option<String> {
+        let indent = line.len() - line.trim_start_matches([' ', '-']).len();
+        let (content, end) = (line[indent..].trim_end(), &line[line.trim_end().len()..]);
+        if content.is_empty() {
+            return None;
+        }
+        self.block = self.block.filter(|key| indent > *key);
+        if self.block.is_some() {
+            return Some(format!("{}{REDACTED}{end}", &line[..indent]));
+        }
+        let was_named = std::mem::take(&mut self.is_named);
+        let (key, value) = content.split_once(": ")?;
+        self.is_named = key == "name" && names_secret(value.trim_matches(['"', '\'']), "any");
+        let is_value = was_named && key == "value";
+        if value.starts_with(['|', '>']) && (is_value || names_secret(key, "any")) {
+            self.block = Some(indent);
+        }
+        is_value.then(|| format!("{}value: {REDACTED}{end}", &line[..indent]))
+    }
 }
 
 /// Whether a value is a secret because of its name. In a cluster, a webhook is a Service and not a secret address.
@@ -171,9 +215,31 @@ mod tests {
     use super::*;
 
     #[test]
+    fn secrets_leave_the_lists_and_numbers_of_any_resource() {
+        let mut object = json!({
+            "extraArgs": ["--password", "hunter2", "--v", "2"],
+            "apiKey": ["hunter2"],
+            "dbPassword": 271_828,
+            "note": r#"["--token","hunter2"]"#,
+        });
+        mask_object(&mut object);
+        let text = object.to_string();
+        assert!(!text.contains("hunter2") && !text.contains("271828"), "{text}");
+        assert_eq!(object["extraArgs"][3], "2");
+    }
+
+    #[test]
     fn secrets_leave_a_log_and_the_rest_of_each_line_stays() {
         for (line, expected) in [
             ("DB_PASSWORD=hunter2\nnext", "DB_PASSWORD=[redacted]\nnext"),
+            (
+                "- name: DB_PASSWORD\n  value: a b\n- name: N\n  value: c",
+                "- name: DB_PASSWORD\n  value: [redacted]\n- name: N\n  value: c",
+            ),
+            (
+                "password: |\n  a\n\n  b\nuser: me",
+                "password: [redacted]\n  [redacted]\n\n  [redacted]\nuser: me",
+            ),
             ("password = hunter2 ok", "password = [redacted] ok"),
             (r#"msg="login token=abc" ok"#, r#"msg="login token=[redacted]" ok"#),
             (r#"{"apiKey": "a \" b", "n": 1}"#, r#"{"apiKey": "[redacted]", "n": 1}"#),

@@ -35,13 +35,16 @@ pub(super) async fn for_this_process(
     spec: &mut RunSpec,
     origin: Origin<'_>,
     failures_of: Option<&RunJson>,
+    keeps_arguments: bool,
     notices: &Notices,
 ) -> Result<(), Error> {
     if let Origin::EarlierRun = origin {
         kubeconfigs::check(spec)?;
     }
     fit_into_pods(spec)?;
-    look_at_clusters(spec, notices).await;
+    if !keeps_arguments {
+        look_at_clusters(spec, notices).await;
+    }
     look_at_auto(spec, None, notices).await;
     let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
     if spec.pods.is_some() {

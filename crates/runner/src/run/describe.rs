@@ -26,6 +26,7 @@ pub struct Run {
     pub(super) in_cluster: Option<InCluster>,
     pub(super) report_dir: Option<ReportDir>,
     pub(super) probe: Option<ProbeMode>,
+    pub(super) keeps_arguments: bool,
     pub(super) plugins: Plugins,
     pub(super) snapshot: Option<Journals>,
     pub(super) is_detached: bool,
@@ -92,6 +93,7 @@ impl Run {
             sharding: Sharding::default(),
             in_cluster,
             probe: None,
+            keeps_arguments: false,
             report_dir: None,
             plugins: Plugins::default(),
             snapshot: None,
@@ -118,6 +120,11 @@ impl Run {
     /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
     pub fn probe(self, probe: Option<ProbeMode>) -> Self {
         Self { probe, ..self }
+    }
+
+    /// Adds no flags that let Kubernetes' suite start in spite of nodes that are not ready or have taints.
+    pub fn keep_arguments(self) -> Self {
+        Self { keeps_arguments: true, ..self }
     }
 
     /// Runs only a part of the specs, and plans with the durations in a file. A run of earlier failures is never

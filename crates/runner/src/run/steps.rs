@@ -15,6 +15,7 @@ use std::path::Path;
 
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
+use multibeam_probe::Mode as ProbeMode;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
@@ -61,6 +62,7 @@ pub struct Resolved {
     /// The run to resume; `None` for the newest.
     resumes: Option<String>,
     audit: Option<Sources>,
+    keeps_arguments: bool,
     report_dir: Option<ReportDir>,
     shards: Settings,
     /// The plugins of a new run.
@@ -162,7 +164,7 @@ async fn run(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
 }
 
 async fn resolve(run: Run) -> Result<Resolved, Error> {
-    let Run { source, mut location, mode, seed, in_cluster, probe, .. } = run;
+    let Run { source, mut location, mode, seed, in_cluster, probe, keeps_arguments, .. } = run;
     let Run { mut report_dir, sharding, plugins, snapshot, is_detached, notices, .. } = run;
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let shards =
@@ -175,7 +177,7 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
     };
     let mut start = match source {
         Source::Described(path, wanted) => {
-            report_dir = report_dir.or_else(|| ReportDir::in_arguments(&wanted.args));
+            report_dir = ReportDir::of_both(report_dir, &wanted.args)?;
             let is_here = location.endpoint.is_none();
             // Services have their own kubeconfigs and suites, and pods have the suite in their image.
             let suites = is_here && in_cluster.is_none();
@@ -222,12 +224,16 @@ async fn resolve(run: Run) -> Result<Resolved, Error> {
             Error::input("plugins cannot run in a shard").hint("give them a job of their own")
         );
     }
+    if probe == Some(ProbeMode::Require) && plugins.as_ref().is_some_and(|it| !it.has_suite) {
+        return Err(Error::input("--require-ready needs Kubernetes' suite, not only plugins"));
+    }
     Ok(Resolved {
         start,
         file,
         failures_of,
         resumes,
         audit: None,
+        keeps_arguments,
         report_dir,
         shards,
         plugins,
@@ -257,7 +263,14 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     }
     let origin = run.file.as_ref().map_or(Origin::EarlierRun, Origin::RunFile);
     if is_here {
-        checks::for_this_process(spec, origin, run.failures_of.as_ref(), notices).await
+        checks::for_this_process(
+            spec,
+            origin,
+            run.failures_of.as_ref(),
+            run.keeps_arguments,
+            notices,
+        )
+        .await
     } else {
         checks::for_services(spec, origin, notices);
         Ok(())

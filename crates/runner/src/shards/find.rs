@@ -115,6 +115,12 @@ impl Search<'_> {
         for entry in fs::read_dir(path)? {
             let entry = entry?;
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            if name.ends_with(".failed") {
+                self.problems.push(format!(
+                    "{}: this package failed without a run",
+                    shown.join(&name).display()
+                ));
+            }
             let is_archive = ARCHIVES.iter().any(|end| name.to_lowercase().ends_with(end));
             if !name.starts_with('.') && (path.is_dir() || is_archive && path.is_file()) {
                 self.visit(&Place {

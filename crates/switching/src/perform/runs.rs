@@ -131,7 +131,10 @@ pub(super) async fn delete(
             if run.is_under_way() {
                 // After the suite, the plugins and the snapshot can only be stopped.
                 let is_testing = run.status().await.is_some_and(|status| status.verdict.is_none());
-                call(&run.native(if is_testing { "cancel" } else { "stop" }), notices).await?;
+                let end = run.native(if is_testing { "cancel" } else { "stop" });
+                if !call(&end, notices).await? && run.is_under_way() {
+                    return Ok(false);
+                }
                 run.until_over().await;
             } else if !all && run.results().is_err() {
                 notices.note("the run did not reach its end (hint: `multibeam clean` removes what it has left)");
@@ -143,7 +146,12 @@ pub(super) async fn delete(
     if !all {
         return Ok(true);
     }
-    let mut clean = Native::new(&["clean", if dry_run { "--dry-run" } else { "--yes" }]);
+    let is_shared = !["sonobuoy", "conformance"].contains(&place.namespace.as_str());
+    if is_shared {
+        notices.note("other namespaces may hold the runs of others, so nothing more is removed (hint: `multibeam clean`)");
+    }
+    let mut clean =
+        Native::new(&["clean", if dry_run || is_shared { "--dry-run" } else { "--yes" }]);
     place.name_in(&mut clean);
     call(&clean, notices).await
 }

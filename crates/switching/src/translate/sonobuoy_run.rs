@@ -78,6 +78,16 @@ pub(super) fn run(
     let timeout = timeout.map(|seconds| format!("{seconds}s"));
     flags.have_no_effect(&WITHOUT_EFFECT);
 
+    if !has_e2e
+        && (!e2e.env.is_empty()
+            || e2e.image.is_some()
+            || e2e.mode != Mode::NonDisruptiveConformance)
+    {
+        return Err(refused(
+            "settings of e2e without `--plugin e2e`",
+            "set them in the plugin's file",
+        ));
+    }
     let mut native = if has_e2e { e2e.native(flags)? } else { Native::new(&["run"]) };
     place.name_in(&mut native);
     if native.words[0] != "run" {

@@ -128,7 +128,9 @@ impl Observer {
         self.failures += 1;
         let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
         let folder = format!("{subject}-{}-{}", scene.process, self.failures);
-        let piles_up = scene.watcher.count_failure(now);
+        // A fault that the last probe found may be gone by now, and then it is not the cause.
+        let had_fault = scene.target.probed.borrow().last().is_some_and(|it| !it.faults.is_empty());
+        let piles_up = scene.watcher.count_failure(now) || had_fault;
         while self.collecting.try_join_next().is_some() {}
         self.collecting
             .spawn(async move { collect(&scene, &folder, spec, snapshot, ended.logs).await });

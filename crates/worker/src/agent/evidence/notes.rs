@@ -6,6 +6,7 @@ use std::time::Duration;
 use multibeam_evidence::SECOND;
 use multibeam_evidence::cause::title;
 use multibeam_evidence::obstacle::obstacles;
+use multibeam_evidence::record::ObstacleKind;
 use multibeam_evidence::titles::Title;
 use multibeam_model::AttemptId;
 use multibeam_model::remark::{Remark, Waiting};
@@ -69,8 +70,10 @@ fn note(
     };
     let mut found = obstacles(&snapshot);
     found.retain(|it| it.until == now);
-    let said =
-        found.iter().map(|it| (it, title(it, spec))).min_by_key(|(_, title)| title.is_none());
+    // A pull that is under way is worth a note, but it is no fault.
+    let titled =
+        found.iter().map(|it| (it, title(it, spec).filter(|_| it.kind != ObstacleKind::Pulling)));
+    let said = titled.min_by_key(|(_, title)| title.is_none());
     let probed = || {
         let probes = scene.target.probed.borrow();
         let fault = probes.last()?.faults.iter().find(|it| it.breaks(spec) == Some(true))?;
