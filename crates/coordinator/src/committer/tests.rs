@@ -1,6 +1,7 @@
 //! What happens when the ledger refuses a decision, or when a decision has no effect.
 
 use multibeam_model::command::{Report, SuiteNode};
+use multibeam_model::event::What;
 use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{
@@ -8,13 +9,12 @@ use multibeam_model::{
     SpecState, TargetId, Timestamp,
 };
 use multibeam_rt::tasks::TaskGroup;
-use tokio::task::JoinSet;
-use multibeam_model::event::What;
 use multibeam_sched::Input;
+use tokio::task::JoinSet;
 
 use super::*;
-use crate::fake::FakeLedger;
 use crate::effects::Effects;
+use crate::fake::FakeLedger;
 
 const TARGET: TargetId = TargetId(0);
 const EPOCH: Epoch = Epoch(1);

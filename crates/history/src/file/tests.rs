@@ -204,7 +204,7 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
             assert!(!cell.starts_with(['=', '+', '-', '@', '\t', '\r', ' ']), "{cell:?}");
         }
     }
-    let measurements = read(&file[..], &origin()).unwrap().measurements;
+    let measurements = read(&file[..], &origin()).unwrap().lessons;
     assert_eq!((measurements.len(), measurements[0].source.as_str()), (1, "-r"));
     let mut found: Vec<&str> = measurements[0].durations.iter().map(|took| &*took.spec).collect();
     found.sort_by_key(|name| names.iter().position(|known| known == name));

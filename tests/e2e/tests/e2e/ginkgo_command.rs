@@ -151,7 +151,10 @@ fn content(path: &Path) -> Vec<String> {
                 node.attribute("name").is_some_and(|it| it.starts_with("[It]"))
             };
             let case = |node: roxmltree::Node<'_, '_>| {
+                // Specs that are not selected never reach a process, so they have no timeline.
+                let is_skipped = node.attribute("status") == Some("skipped");
                 let parts = node.children().filter(|it| it.is_element());
+                let parts = parts.filter(|it| !(is_skipped && it.has_tag_name("system-err")));
                 let parts =
                     Vec::from_iter(parts.map(|it| (it.tag_name().name(), it.attribute("message"))));
                 format!("{:?} {parts:?}", ["name", "status"].map(|key| node.attribute(key)))
@@ -225,7 +228,10 @@ fn the_command_lines_of_real_projects() {
 #[test]
 fn flags_and_binaries() {
     for (status, line) in [
-        (1, "-p --randomize-all --json-report=r.json --junit-report r.xml bin/zoo.test"),
+        (
+            1,
+            "-p --randomize-all --skip=is.there.twice --json-report=r.json --junit-report r.xml bin/zoo.test",
+        ),
         (
             197,
             "--procs 2 --output-dir=out --junit-report=r.xml --keep-separate-reports bin/zoo-focused.test",
@@ -282,8 +288,9 @@ fn the_console_has_the_same_blocks() {
         );
         let [theirs, ours] = both(suites::NEWEST, 1, &line).map(|(project, ended)| {
             let text = ended.stdout.replace(project.path().to_str().unwrap(), "");
-            // Times, seeds, and the order differ.
-            let lines = text.lines().map(|line| line.replace(|it: char| it.is_ascii_digit(), ""));
+            // Times, seeds, and the order differ, and so does the number of marks for invalid UTF-8.
+            let varies = |it: char| it.is_ascii_digit() || ".µ\u{fffd}".contains(it);
+            let lines = text.lines().map(|line| line.replace(varies, "").replace("ms)", "s)"));
             let is_frame = |line: &String| {
                 let start = [
                     "•",
