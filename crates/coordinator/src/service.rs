@@ -37,9 +37,8 @@ use crate::run::Begin;
 use crate::spec::read_spec;
 use crate::workers::STREAM_QUEUE;
 
-/// How many measurements of at most 128 KiB are proposed together. If they were proposed one at a time, a large
-/// import would wait for hundreds of commits. If all were proposed at once, everything else would have to
-/// wait.
+/// How many measurements of at most 128 KiB are proposed together. One at a time, a large import would wait for
+/// hundreds of commits. With all at once, everything else would have to wait.
 const MEASUREMENTS_AT_ONCE: usize = 32;
 
 /// The service of one coordinator.

@@ -36,7 +36,7 @@ the merged run is incomplete.
 Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 the input is wrong, 4 the environment failed.
 
 Examples:
-  multibeam merge shard-1 shard-2                      # what `run --shard 1/2` and `2/2` have written
+  multibeam merge shard-1 shard-2                      # the results of two shards
   multibeam merge artifacts --durations durations.csv  # and keep the durations for the next night")]
 pub struct MergeArgs {
     /// Directories, and zip or tar archives, with the results of the jobs somewhere in them.

@@ -62,6 +62,8 @@ impl Server {
                 if shared.lock().unwrap().closed {
                     break;
                 }
+                // A client may open a connection that it never uses, and `drop` waits for this thread.
+                connection.set_read_timeout(Some(std::time::Duration::from_secs(20))).unwrap();
                 // A client that is gone is none of our business.
                 let _ = answer(connection, address, &shared);
             }

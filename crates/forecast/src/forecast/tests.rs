@@ -1,0 +1,99 @@
+use multibeam_model::GroupId;
+use multibeam_model::plan::{GroupPlan, TargetPlan};
+use multibeam_model::run::Concurrency;
+
+use super::*;
+use crate::play::play;
+use crate::scene::TargetScene;
+
+fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scene {
+    let group = |(id, (serial, secs)): (u32, &(bool, u64))| GroupPlan {
+        id: GroupId(id),
+        serial: *serial,
+        reports: 1,
+        expected: Duration::from_secs(*secs),
+        twin: None,
+        avoid_first: false,
+        limit: None,
+        tag_limits: Vec::new(),
+    };
+    let groups = (0..).zip(groups).map(group).collect();
+    let scenes = (0..).zip(clusters).map(|(n, workers): (u32, _)| ClusterScene {
+        workers: workers.to_vec(),
+        ..ClusterScene::new(&format!("c{n}"), 1)
+    });
+    let clusters: Vec<ClusterScene> = scenes.collect();
+    let ids = (0..).map(ClusterId).take(clusters.len()).collect();
+    let plan = TargetPlan { target: TargetId(0), groups };
+    let spread = BTreeMap::new();
+    let targets = vec![TargetScene { name: "t".to_owned(), clusters: ids, plan, spread }];
+    Scene { targets, clusters, costs: Costs::NOTHING, concurrency: Default::default() }
+}
+
+#[test]
+fn the_path_leads_from_the_longest_process_to_the_serial_groups() {
+    let scene = scene(&[&[2]], &[(false, 50), (false, 20), (false, 20), (true, 10)]);
+    let forecast = forecast(&scene).expect("it can run");
+    let target = &forecast.targets[0];
+    assert_eq!(target.expected, Duration::from_secs(60));
+    assert_eq!(target.limit, Duration::from_secs(60));
+    let path: Vec<u32> = target.critical.iter().map(|bar| bar.group.0).collect();
+    assert_eq!(path, [0, 3]);
+    assert!(target.range.0 <= target.expected && target.expected <= target.range.1);
+    assert_eq!(target.with_cluster, Duration::from_secs(50), "the serial group runs there");
+    assert_eq!(target.with_processes, Duration::from_secs(60), "nothing is gained");
+}
+
+#[test]
+fn no_target_is_expected_to_beat_its_limit() {
+    let groups = [&[(false, 10); 40][..], &[(true, 10); 5]].concat();
+    let limit = |clusters: &[&[u32]]| {
+        let scene = scene(clusters, &groups);
+        let limit = limit_of(&scene, TargetId(0));
+        assert!(limit <= play(&scene, &Takes::new()).expect("it ends").end(), "{clusters:?}");
+        limit.as_secs()
+    };
+    assert_eq!(limit(&[&[8], &[1]]), 50, "the small cluster runs all serial groups");
+    assert_eq!(limit(&[&[4], &[4]]), 75);
+    assert_eq!(limit(&[&[16], &[2], &[1], &[0]]), 25);
+}
+
+#[test]
+fn a_suite_may_start_faster_than_is_assumed() {
+    let all = scene(&[&[1]], &[(false, 10), (true, 20)]);
+    let scene = Scene { costs: Costs::default(), ..all };
+    let planned = planned(&scene).expect("it can run")[&TargetId(0)];
+    assert!(planned.expected > Duration::from_secs(30), "{planned:?}");
+    assert!(planned.low <= Duration::from_secs(30), "{planned:?}");
+}
+
+#[test]
+fn limits_of_concurrency_count() {
+    let groups = &[(false, 10); 4];
+    let planned = |concurrency| {
+        let scene = Scene { concurrency, ..scene(&[&[2, 2]], groups) };
+        let target = &forecast(&scene).expect("it can run").targets[0];
+        (target.expected.as_secs(), target.limit.as_secs())
+    };
+    assert_eq!(planned(Concurrency::default()), (10, 10));
+    let two = Concurrency { per_cluster: Some(2), ..Concurrency::default() };
+    assert_eq!(planned(two), (20, 20));
+}
+
+#[test]
+fn a_target_without_anything_to_run_on_is_an_error() {
+    let groups = &[(false, 5)];
+    let no = |clusters: &[&[u32]]| forecast(&scene(clusters, groups)).expect_err("nowhere");
+    assert_eq!(no(&[]), ForecastError::NoCluster { target: "t".to_owned() });
+    let clusters = vec!["c0".to_owned(), "c1".to_owned()];
+    let none = ForecastError::NoProcess { target: "t".to_owned(), clusters };
+    assert_eq!(no(&[&[0], &[]]), none);
+    assert!(none.to_string().contains("hint"));
+}
+
+#[test]
+fn an_empty_target_is_over_at_once() {
+    let forecast = forecast(&scene(&[&[1]], &[])).expect("it can run");
+    assert_eq!(forecast.targets[0].expected, Duration::ZERO);
+    assert!(forecast.targets[0].critical.is_empty());
+}
