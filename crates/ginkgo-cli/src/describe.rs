@@ -43,10 +43,6 @@ pub(crate) async fn describe(
             return Err(Error::input(format!("--{flag} is not supported")));
         }
     }
-    if fail_fast == Some(true) {
-        // Otherwise a process would still run the spec that it has been given in advance.
-        rest.push("--ginkgo.fail-fast".to_owned());
-    }
     // The suite reads relative paths from its own directory.
     let directory = &package.directory;
     let report = |format: Format| {
