@@ -181,3 +181,6 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
     });
     causes
 }
+
+#[cfg(test)]
+mod tests;

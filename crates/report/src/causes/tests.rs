@@ -1,0 +1,101 @@
+//! Causes of real failures. Each file in `tests/faults` is from a run of Kubernetes' suite on a cluster with one
+//! planted fault. It has the beginnings of the titles that are true of that fault, and the evidence in short.
+
+use multibeam_evidence::record::{Evidence, Spec};
+use serde_json::{Value, from_value};
+
+use super::known;
+use crate::evidence::Found;
+use crate::log::Log;
+use crate::reading::Failure;
+
+/// The faults, by the names of their files.
+fn faults() -> Vec<(String, Value)> {
+    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/faults")).unwrap();
+    let read = |file: std::fs::DirEntry| {
+        (
+            file.file_name().into_string().unwrap(),
+            serde_json::from_slice(&std::fs::read(file.path()).unwrap()).unwrap(),
+        )
+    };
+    files.map(|file| read(file.unwrap())).collect()
+}
+
+/// The title of the cause of a failure, if its cluster was like this.
+fn title(failed: &Value, cluster: &Value) -> Option<String> {
+    let (spec, cluster): (Spec, Evidence) =
+        (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
+    let text = |key: &str| failed[key].as_str().unwrap().to_owned();
+    let failure = Failure {
+        name: spec.name.clone(),
+        message: text("message"),
+        at: failed["at"].as_i64().unwrap(),
+        log: Log { before: text("log"), ..Log::default() },
+        ..Failure::default()
+    };
+    known(&failure, Some(Found { folder: "", spec: &spec, cluster: &cluster })).map(|it| it.title)
+}
+
+#[test]
+fn nine_of_ten_failures_have_the_true_cause_and_none_a_false_one() {
+    let (mut right, mut unknown) = (0, 0);
+    for (file, fault) in faults() {
+        let is_true = |title: &str| {
+            fault["titles"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|it| title.starts_with(it.as_str().unwrap()))
+        };
+        for failed in fault["failures"].as_array().unwrap() {
+            // Such a spec also fails without the fault.
+            let is_unrelated = failed["unrelated"] == true;
+            match title(failed, &fault["cluster"]) {
+                Some(title) => {
+                    assert!(
+                        is_true(&title) && !is_unrelated,
+                        "{file}: {title}: {}",
+                        failed["spec"]["name"]
+                    );
+                    right += 1;
+                }
+                None if is_unrelated => {}
+                None => {
+                    println!("{file}: no cause: {}", failed["spec"]["name"]);
+                    unknown += 1;
+                }
+            }
+        }
+    }
+    println!("{right} failures have the true cause, {unknown} have none");
+    assert!(right >= 8 && right >= 9 * unknown, "{right} with a cause, {unknown} without");
+}
+
+#[test]
+fn a_wrong_value_has_no_cause_whatever_is_broken_meanwhile() {
+    for (file, mut fault) in faults() {
+        let cluster = fault["cluster"].take();
+        for failed in fault["failures"].as_array_mut().unwrap() {
+            failed["message"] = "Expected\n    <int>: 19\nto equal\n    <int>: 20".into();
+            assert_eq!(title(failed, &cluster), None, "{file}: {}", failed["spec"]["name"]);
+        }
+    }
+}
+
+#[test]
+fn a_fault_that_was_mended_before_a_spec_began_is_not_its_cause() {
+    let (_, mut fault) = faults().into_iter().find(|(file, _)| file == "routes.json").unwrap();
+    let failed = fault["failures"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["unrelated"] != true)
+        .unwrap()
+        .clone();
+    assert!(title(&failed, &fault["cluster"]).is_some());
+    let mut broken = fault["cluster"]["probes"][0].take();
+    broken["at"] = (failed["spec"]["from"].as_i64().unwrap() / 1_000_000 - 1).into();
+    let healthy = serde_json::json!({"at": failed["at"].as_i64().unwrap() / 1_000_000 + 1, "faults": [], "doubts": []});
+    fault["cluster"]["probes"] = vec![broken, healthy].into();
+    assert_eq!(title(&failed, &fault["cluster"]), None);
+}
