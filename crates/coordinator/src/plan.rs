@@ -22,7 +22,6 @@ pub fn target_plan(
     limits: &Limits,
 ) -> TargetPlan {
     let shared_with_serial = catalog.groups_hit_by_serial_skips(&BTreeSet::new());
-    let mut twins = Twins::default();
     let group = |id: usize, specs: &[SpecIndex], serial: bool| GroupPlan {
         id: group_id(id),
         serial,
@@ -43,13 +42,13 @@ pub fn target_plan(
             ..group(place, &catalog.groups[place], false)
         });
     }
-    for index in catalog.selected_serial_groups() {
-        let place = index.0 as usize;
-        let specs = &catalog.serial_groups[place];
-        groups.push(GroupPlan {
-            twin: twins.of(selected(catalog, specs).map(|spec| catalog.spec(spec).match_text())),
-            ..group(catalog.groups.len() + place, specs, true)
-        });
+    let serial = Vec::from_iter(catalog.selected_serial_groups().map(|index| index.0 as usize));
+    let texts = serial.iter().map(|place| {
+        selected(catalog, &catalog.serial_groups[*place]).map(|it| catalog.spec(it).match_text())
+    });
+    for (place, twin) in serial.iter().zip(twins(texts)) {
+        let plan = group(catalog.groups.len() + place, &catalog.serial_groups[*place], true);
+        groups.push(GroupPlan { twin: Some(twin), ..plan });
     }
     TargetPlan { target, groups }
 }
@@ -150,26 +149,19 @@ fn tag_limits(catalog: &Catalog, specs: &[SpecIndex], rules: &[TagLimit]) -> Vec
     (0..).zip(rules).filter(|(_, rule)| applies(rule)).map(|(index, _)| index).collect()
 }
 
-/// Numbers the sets of serial groups that share a spec text.
-#[derive(Debug, Default)]
-struct Twins {
-    first_with: BTreeMap<String, u32>,
-    groups: u32,
-}
-
-impl Twins {
-    /// The number of the set that a group with these texts belongs to. A group without twins is a set of its
-    /// own.
-    fn of(&mut self, texts: impl Iterator<Item = String>) -> Option<u32> {
-        self.groups += 1;
-        let texts: Vec<String> = texts.collect();
-        let known = texts.iter().find_map(|text| self.first_with.get(text).copied());
-        let number = known.unwrap_or(self.groups);
+/// Numbers groups with these texts, so that those which share a text have the same number, also through a third one.
+fn twins(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32> {
+    let (mut numbers, mut first_with) = (Vec::new(), BTreeMap::new());
+    for (place, texts) in groups.enumerate() {
+        numbers.push(count(place + 1));
         for text in texts {
-            self.first_with.entry(text).or_insert(number);
+            let (first, own) = (numbers[*first_with.entry(text).or_insert(place)], numbers[place]);
+            if first != own {
+                numbers.iter_mut().filter(|it| **it == own).for_each(|it| *it = first);
+            }
         }
-        Some(number)
     }
+    numbers
 }
 
 fn group_id(place: usize) -> GroupId {
@@ -191,6 +183,12 @@ mod tests {
 
     fn catalog(specs: Vec<Spec>) -> Catalog {
         Catalog { specs, ..sample::catalog([]) }
+    }
+
+    #[test]
+    fn groups_that_share_a_text_through_a_third_one_are_twins() {
+        let groups = ["a", "b", "c", "ab", "c", "d"].map(|texts| texts.chars().map(String::from));
+        assert_eq!(twins(groups.into_iter()), [2, 2, 3, 2, 3, 6]);
     }
 
     #[test]

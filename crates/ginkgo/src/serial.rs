@@ -9,7 +9,7 @@
 //! two neighbours are still neighbours with a probability of about 1/n: that is about one pair in total
 //! after one more order, and 1/n pairs after two. This only makes the distribution slightly less even.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::spec::{SpecHeader, SpecKey};
 
@@ -92,48 +92,23 @@ fn share_container(a: &SpecHeader, b: &SpecHeader) -> bool {
     }
 }
 
-/// Splits the serial list into groups that must stay together: lasting neighbours, and specs with the same
-/// text, which filters cannot distinguish. Returns each position in `serial` once. Groups are in the order
-/// of their first spec, and specs in the order of the list.
+/// Splits the serial list into groups that must stay together: lasting neighbours, and neighbours with the same
+/// text. Each group is a stretch of `serial`, as positions, because process 1 runs that list from top to bottom.
+/// Specs with the same text that are further apart are in different groups, which the scheduler keeps together.
 pub fn groups<'a>(
     serial: impl IntoIterator<Item = &'a SpecHeader>,
     lasting: &Neighbours,
 ) -> Vec<Vec<usize>> {
-    let keys: Vec<SpecKey> = serial.into_iter().map(SpecHeader::key).collect();
-    let mut parents: Vec<usize> = (0..keys.len()).collect();
-    let mut first_with_text: BTreeMap<&str, usize> = BTreeMap::new();
-    for (i, key) in keys.iter().enumerate() {
-        let first = *first_with_text.entry(&key.text).or_insert(i);
-        unite(&mut parents, first, i);
-        if i > 0 && lasting.0.contains(&(keys[i - 1].clone(), key.clone())) {
-            unite(&mut parents, i - 1, i);
-        }
-    }
-
-    let mut groups: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for i in 0..keys.len() {
-        let root = root(&mut parents, i);
-        groups.entry(root).or_default().push(i);
-    }
-    groups.into_values().collect()
-}
-
-fn root(parents: &mut [usize], mut i: usize) -> usize {
-    while parents[i] != i {
-        parents[i] = parents[parents[i]];
-        i = parents[i];
-    }
-    i
-}
-
-/// Joins two groups. The smaller root is kept, so that a root is always the first position of its group.
-fn unite(parents: &mut [usize], a: usize, b: usize) {
-    let (a, b) = (root(parents, a), root(parents, b));
-    parents[a.max(b)] = a.min(b);
+    let keys = Vec::from_iter(serial.into_iter().map(SpecHeader::key).enumerate());
+    let stretches = keys
+        .chunk_by(|(_, a), (_, b)| a.text == b.text || lasting.0.contains(&(a.clone(), b.clone())));
+    stretches.map(|specs| specs.iter().map(|(position, _)| *position).collect()).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -173,9 +148,9 @@ mod tests {
     }
 
     #[test]
-    fn specs_with_the_same_text_stay_together_from_any_distance() {
-        let order = vec![spec(1, "same"), spec(2, "b"), spec(3, "same")];
-        assert_eq!(groups(&order, &Neighbours(BTreeSet::new())), [vec![0, 2], vec![1]]);
+    fn groups_keep_the_order_of_the_list_when_specs_have_the_same_text() {
+        let order = vec![spec(1, "same"), spec(2, "b"), spec(3, "same"), spec(4, "same")];
+        assert_eq!(groups(&order, &Neighbours(BTreeSet::new())), [vec![0], vec![1], vec![2, 3]]);
     }
 
     proptest! {

@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Binary, DiscoverError, DiscoverOptions};
 
 /// The version of this module's files. Catalogs have their own.
-const FORMAT: u32 = 4;
+const FORMAT: u32 = 5;
 
 /// How many discoveries are kept. A run without a seed gets a random one, and so needs a new discovery, which
 /// takes about 25 MB for a suite as large as that of Kubernetes.
