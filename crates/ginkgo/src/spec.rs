@@ -153,10 +153,10 @@ impl SpecHeader {
         self.failure.as_ref().map(|failure| failure.message.as_str())
     }
 
-    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a message. Skip() leaves a
-    /// message, so a *selected* spec with such a report does not have an outcome yet.
+    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. Skip() leaves one, even
+    /// with an empty message. So a *selected* spec with such a report does not have an outcome yet.
     pub fn was_passed_over(&self) -> bool {
-        self.state == SpecState::Skipped && self.failure_message().is_none_or(str::is_empty)
+        self.state == SpecState::Skipped && self.failure.is_none()
     }
 
     /// The identity of the spec, without the ordinal.
@@ -250,6 +250,7 @@ mod tests {
         let parse = |json| serde_json::from_str::<SpecHeader>(json).unwrap();
         assert!(parse(r#"{"State":"skipped"}"#).was_passed_over());
         assert!(!parse(r#"{"State":"skipped","Failure":{"Message":"no"}}"#).was_passed_over());
+        assert!(!parse(r#"{"State":"skipped","Failure":{"Message":""}}"#).was_passed_over());
         assert!(!parse(r#"{"State":"passed"}"#).was_passed_over());
     }
 

@@ -145,6 +145,10 @@ var _ = Describe("[sig-quirks] Specs", func() {
 			Fail("cannot log in with " + os.Getenv("DB_PASSWORD"))
 		})
 	}
+	if quirk == "silent-skip" {
+		It("skips itself without a word", func() { Skip("") })
+		It("does so alone", Serial, func() { Skip("") })
+	}
 	if quirk == "flakes" {
 		It("may fail once", FlakeAttempts(2), func() {})
 	}

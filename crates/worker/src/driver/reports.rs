@@ -101,7 +101,7 @@ impl Driver {
             ordinal,
             spec: expected.spec,
             state,
-            explained: !message.is_empty(),
+            explained: header.failure.is_some(),
             cluster_lost: false,
             payload: report.raw.to_vec(),
         };
