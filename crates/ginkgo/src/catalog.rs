@@ -296,7 +296,7 @@ impl Catalog {
         &self,
         here: &BTreeSet<SerialIndex>,
     ) -> Result<Vec<String>, ArgvError> {
-        let texts: BTreeSet<String> = self.selected_serial_texts(|index| !here.contains(&index));
+        let texts = self.serial_texts_elsewhere(here);
         skip_exactly(&self.suite_description, texts.iter().map(String::as_str))
     }
 
@@ -304,7 +304,7 @@ impl Catalog {
     /// specs has the same text as a serial spec. A process with these patterns would skip that spec, so it
     /// must not get such a group. This is nearly always empty.
     pub fn groups_hit_by_serial_skips(&self, here: &BTreeSet<SerialIndex>) -> BTreeSet<GroupIndex> {
-        let texts = self.selected_serial_texts(|index| !here.contains(&index));
+        let texts = self.serial_texts_elsewhere(here);
         let specs = self.specs.iter().filter(|spec| spec.is_selected());
         specs
             .filter_map(|spec| match spec.placement {
@@ -312,6 +312,13 @@ impl Catalog {
                 _ => None,
             })
             .collect()
+    }
+
+    /// A text that one of these groups has too is left out. So a spec may run again beside its twin, or that one
+    /// would never run.
+    fn serial_texts_elsewhere(&self, here: &BTreeSet<SerialIndex>) -> BTreeSet<String> {
+        let others = self.selected_serial_texts(|index| !here.contains(&index));
+        &others - &self.selected_serial_texts(|index| here.contains(&index))
     }
 
     fn selected_serial_texts(&self, wanted: impl Fn(SerialIndex) -> bool) -> BTreeSet<String> {

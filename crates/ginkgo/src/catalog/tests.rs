@@ -92,6 +92,16 @@ fn joins_and_survives_storage() {
 }
 
 #[test]
+fn a_serial_spec_is_not_skipped_for_the_sake_of_its_twin() {
+    let (twin, between) = (made("A", "twin", "passed"), made("B", "b", "passed"));
+    let specs = [twin.clone(), between, twin];
+    let catalog = join(&dry_run(&specs), &probe(&[], &specs)).unwrap();
+    assert_eq!(catalog.serial_groups, [0, 1, 2].map(|spec| [SpecIndex(spec)]));
+    let last = BTreeSet::from([SerialIndex(2)]);
+    assert_eq!(catalog.skip_all_serial_but(&last).unwrap(), ["^s B b$"]);
+}
+
+#[test]
 fn other_formats_are_refused() {
     let probe = probe(&[], &[]);
     let mut catalog = join(&dry_run(&[]), &probe).unwrap();

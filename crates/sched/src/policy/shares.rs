@@ -20,11 +20,15 @@ impl Run {
         };
         let state = self.clusters.get(&cluster);
         let is_free = |group: &&Group| {
-            let blocked = state.is_some_and(|cluster| cluster.blocks(id, group.plan.id));
-            !group.is_done() && group.session.is_none() && !blocked
+            group.session.is_none() && !state.is_some_and(|it| it.blocks(id, group.plan.id))
         };
         let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
-        let waiting: Vec<&GroupPlan> = serial.filter(is_free).map(|group| &group.plan).collect();
+        let (free, held): (Vec<_>, Vec<_>) = serial.filter(|it| !it.is_done()).partition(is_free);
+        // Twins run together, so one that is not free holds the others back.
+        let held = BTreeSet::from_iter(held.iter().filter_map(|group| group.plan.twin));
+        let plans = free.into_iter().map(|group| &group.plan);
+        let waiting: Vec<&GroupPlan> =
+            plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin))).collect();
         if waiting.is_empty() {
             return BTreeSet::new();
         }
