@@ -35,10 +35,10 @@ const TIMEOUT_WORDS: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout
 
 /// Readings above one of these show overload, and twice as much is severe. Below half of all, the cluster is calm.
 /// Kubernetes' own objectives are 1 s for nearly all requests and 5 s for the start of a pod. Specs give up after 30 s
-/// or more.
+/// or more. On a host where work took about 14 times as long, no conformance spec failed.
 const API_DELAY: Duration = Duration::from_millis(500);
 const POD_WAIT: Duration = Duration::from_secs(5);
-const HOST_SLOWDOWN: f64 = 8.0;
+const HOST_SLOWDOWN: f64 = 16.0;
 
 /// How long it takes until readings show what a change has done.
 const SETTLE: Duration = Duration::from_secs(10);
@@ -187,7 +187,8 @@ impl Limit {
         }
         self.set(now, limit, next, bounds);
         match state {
-            State::Overloaded { why, .. } if self.told.is_none_or(|told| next < told) => {
+            // Steps above the usual number are how the limit is found, and nothing to act on.
+            State::Overloaded { why, .. } if next < self.told.unwrap_or(USUAL + 1) => {
                 self.told = Some(next);
                 Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
             }
@@ -324,9 +325,9 @@ mod tests {
         assert_eq!([46, 56, 66].map(|at| read(at, 30, 9)), [3, 2, 2], "severe");
         assert_eq!(read(76, 4, 9), 2, "busy");
         assert_eq!((8..18).map(|at| read(at * 10, 1, 12)).last(), Some(12));
-        assert_eq!(said.len(), 6, "{said:?}");
-        assert!(said[0].starts_with("its pods take over 6 s to start: down to 9 specs"));
-        assert_eq!(said[5], "it has recovered: 12 specs at once");
+        assert_eq!(said.len(), 4, "{said:?}");
+        assert!(said[0].starts_with("its pods take over 6 s to start: down to 4 specs"));
+        assert_eq!(said[3], "it has recovered: 12 specs at once");
     }
 
     #[test]
