@@ -3,35 +3,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
-use multibeam_ginkgo::admission::Admission;
-use multibeam_ginkgo::catalog::Catalog;
-use multibeam_ginkgo::priority;
 use multibeam_model::Epoch;
-use multibeam_model::event::Event;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::load::Load;
 use multibeam_model::remark::Remark;
-use multibeam_model::status::RunStatus;
 use multibeam_model::timeline::Timeline;
-use multibeam_model::{GroupId, RunId, TargetId, WorkerId};
-use multibeam_rt::packed::unpack;
+use multibeam_model::{RunId, TargetId, WorkerId};
 use tokio::sync::mpsc;
-use tokio::sync::{broadcast, oneshot};
+use tokio::sync::oneshot;
 use tonic::Status;
 
+use crate::catalog::SentCatalog;
 use crate::effects::Performed;
-use crate::run::{Begin, Forecast};
+use crate::run::{Begin, Forecast, Watched};
 use crate::survivors::Survivors;
 use crate::workers::ToStream;
-
-/// The largest catalog that is accepted, in bytes as it is sent: as much as fits into one command of the
-/// ledger.
-pub(crate) const PACKED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
-
-/// The largest catalog that is accepted, in bytes before compression: about 60,000 specs. Kubernetes has
-/// about 7,000.
-const CATALOG_BYTES: usize = 128 << 20;
 
 /// A message to the hub.
 #[derive(Debug)]
@@ -73,41 +59,6 @@ pub(crate) enum ToHub {
     Watch { run: RunId, reply: oneshot::Sender<Option<Watched>> },
 }
 
-/// A catalog, both compressed for the ledger and decoded. Decoding takes too long for the hub, because the
-/// heartbeats of all workers would have to wait.
-#[derive(Debug)]
-pub(crate) struct SentCatalog {
-    /// The digest that the worker sent.
-    pub(crate) digest: String,
-    pub(crate) bytes: Vec<u8>,
-    /// Its content, or why it cannot be read.
-    pub(crate) catalog: Result<Catalog, String>,
-    /// The order that the suite's priorities give to its groups.
-    pub(crate) turns: BTreeMap<GroupId, u32>,
-}
-
-impl SentCatalog {
-    /// Reads a catalog, which takes a while.
-    pub(crate) fn read(digest: String, bytes: Vec<u8>) -> Self {
-        let catalog = read_admission(&bytes);
-        let turns = catalog.as_ref().map(priority::turns).unwrap_or_default();
-        Self { digest, bytes, catalog: catalog.map(|admission| admission.catalog), turns }
-    }
-}
-
-/// Unpacks and decodes what a worker has sent.
-pub(crate) fn read_admission(packed: &[u8]) -> Result<Admission, String> {
-    let plain = unpack(packed, CATALOG_BYTES).map_err(|error| error.to_string())?;
-    Admission::decode(&Bytes::from(plain)).map_err(|error| error.to_string())
-}
-
-/// The state of a run, and all events after that.
-#[derive(Debug)]
-pub(crate) struct Watched {
-    pub(crate) status: RunStatus,
-    pub(crate) events: broadcast::Receiver<Event>,
-}
-
 /// The hub of the active coordinator, for one epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct ActiveHub {
@@ -134,27 +85,4 @@ impl ActiveHub {
 
 fn inactive() -> Status {
     Status::unavailable("this coordinator is no longer active")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_catalog_that_cannot_be_read_says_why_and_keeps_its_bytes() {
-        let plain = zstd::bulk::compress(b"no catalog", 1).unwrap();
-        for bytes in [b"no zstd".to_vec(), plain] {
-            let sent = SentCatalog::read("digest".into(), bytes.clone());
-            assert!(!sent.catalog.unwrap_err().is_empty());
-            assert_eq!((sent.digest.as_str(), sent.bytes), ("digest", bytes));
-        }
-    }
-
-    #[test]
-    fn a_catalog_that_grows_without_end_is_refused() {
-        let plain = vec![b' '; CATALOG_BYTES + 1];
-        let sent = SentCatalog::read("digest".into(), zstd::bulk::compress(&plain, 1).unwrap());
-        let error = sent.catalog.unwrap_err();
-        assert!(error.contains("larger than 134217728 bytes"), "{error}");
-    }
 }

@@ -12,9 +12,9 @@ use multibeam_rt::backoff::{Recover as _, Recovery};
 use multibeam_sched::Recovered;
 use tonic::Status;
 
+use crate::catalog::SentCatalog;
 use crate::expected::Expected;
 use crate::ledger::Ledger;
-use crate::messages::SentCatalog;
 use crate::run::Begin;
 use crate::spec::read_spec;
 

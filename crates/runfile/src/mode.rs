@@ -6,12 +6,7 @@
 
 use std::fmt;
 
-use multibeam_document::diagnostic::Code;
-use multibeam_document::yaml::Span;
 use serde::{Deserialize, Serialize};
-
-use crate::resolve::Writer;
-use crate::settings::suite::{RawSuite, Suite};
 
 /// Every conformance spec has this in its name.
 const CONFORMANCE: &str = r"\[Conformance\]";
@@ -89,33 +84,6 @@ impl Mode {
             }
             Self::ConformanceLite => LITE.lines().map(any_release).collect(),
         }
-    }
-
-    /// Makes a target's suite select the specs of the mode. The file may select only the same ones itself.
-    pub(crate) fn apply(self, raw: &RawSuite, suite: &mut Suite, out: &mut Writer<'_, '_>) {
-        let list = |key, written: &[String], span, own: &[String], out: &mut Writer<'_, '_>| {
-            if !written.is_empty() && written != own {
-                self.refuse(key, span, out);
-            }
-        };
-        let (focus, skip) = (self.focus(), self.skip());
-        if let Some(written) = &raw.focus {
-            list("suite.focus", &suite.focus, written.span, &focus, out);
-        }
-        // In a certified run every skip is refused anyway.
-        if let Some(written) = raw.skip.as_ref().filter(|_| !self.certifies()) {
-            list("suite.skip", &suite.skip, written.span, &skip, out);
-        }
-        if let Some(written) = raw.label_filter.as_ref().filter(|_| suite.label_filter.is_some()) {
-            self.refuse("suite.labelFilter", written.span, out);
-        }
-        (suite.focus, suite.skip) = (focus, skip);
-    }
-
-    fn refuse(self, key: &str, span: Span, out: &mut Writer<'_, '_>) {
-        let message = format!("{key} selects other specs than --mode {self}");
-        let hint = format!("remove either {key} or --mode");
-        out.once(Code::ModeConflict, span, message, Some(hint));
     }
 }
 

@@ -2,6 +2,7 @@
 //! duplicates.
 
 mod clusters;
+mod mode;
 mod scope;
 mod suite;
 
@@ -21,7 +22,7 @@ use crate::settings::target::{RawTarget, Target};
 use crate::template::{Row, Template};
 
 use clusters::Bindings;
-pub(crate) use scope::Writer;
+use scope::Writer;
 
 /// Resolves the targets, and collects the files and directories that they name. The run can be used only if
 /// the sink has no errors.

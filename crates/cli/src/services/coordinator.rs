@@ -57,7 +57,7 @@ pub(crate) async fn serve(
         }
     });
     let mut watched = hub.clone();
-    spawner.spawn_until_drain("office watch", async move {
+    spawner.spawn_until_drain("election watch", async move {
         loop {
             match watched.role_changed().await {
                 None => active.ready(),

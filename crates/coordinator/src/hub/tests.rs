@@ -28,7 +28,7 @@ use tonic::transport::Endpoint;
 use super::*;
 use crate::CoordinatorService;
 use crate::election::{CONFIRMED, Hub};
-use crate::messages::Watched;
+use crate::run::Watched;
 
 /// A hub whose ledger never answers.
 fn hub() -> Task {

@@ -15,6 +15,7 @@ mod silent;
 mod spans;
 mod suite;
 mod unconfirmed;
+mod watched;
 mod watchers;
 mod workers;
 
@@ -43,13 +44,14 @@ use suite::Found;
 use tokio::sync::broadcast;
 use unconfirmed::Unconfirmed;
 
+use crate::catalog::SentCatalog;
 use crate::effects::Effect;
 use crate::effects::Effects;
 use crate::expected::Expected;
-use crate::messages::{SentCatalog, Watched};
 use crate::plan::{conditions, scene};
 
 pub(crate) use forecast::Forecast;
+pub(crate) use watched::Watched;
 
 /// How many events a slow watcher may fall behind before it gets a new snapshot instead.
 const EVENTS: usize = 4096;

@@ -14,9 +14,9 @@ use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId}
 
 use super::ActiveRun;
 use super::suite::Found;
+use crate::catalog::SentCatalog;
 use crate::clock::wall;
 use crate::effects::Effect;
-use crate::messages::SentCatalog;
 
 /// About how many processes `auto` keeps busy, for the first estimate.
 const AUTO_PROCESSES: u32 = 20;

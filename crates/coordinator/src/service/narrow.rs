@@ -9,7 +9,8 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::CoordinatorService;
-use crate::messages::{SentCatalog, ToHub, read_admission};
+use crate::catalog::{SentCatalog, read_admission};
+use crate::messages::ToHub;
 
 /// Leaves specs out of a target, before its catalog goes into the ledger. Workers keep their own catalogs, and get no
 /// group that is not selected any more. So only whole groups may be left out.

@@ -8,7 +8,8 @@ use tokio::sync::{broadcast, mpsc};
 use tonic::Status;
 
 use super::{CoordinatorService, json};
-use crate::messages::{ToHub, Watched};
+use crate::messages::ToHub;
+use crate::run::Watched;
 
 impl CoordinatorService {
     /// A run's status, and what comes after it.

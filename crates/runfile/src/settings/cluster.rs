@@ -16,7 +16,7 @@ pub const DEFAULT_PROCESSES: u32 = 4;
 /// Stands for `processes: auto`.
 pub const AUTO_PROCESSES: u32 = 0;
 
-/// Most processes of one worker. So many copies of `e2e.test` need more than 64 GB of memory.
+/// Most processes of one worker. That many copies of `e2e.test` need more than 64 GB of memory.
 pub const MAX_PROCESSES: u32 = 256;
 
 /// Workers that `multibeam run` itself starts for each cluster. More of them on one host would not help.

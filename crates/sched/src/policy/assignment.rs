@@ -8,6 +8,7 @@
 //!
 //! A busy process has a group queued (*prefetched*), so that it need not wait for a commit between two
 //! groups, but only when
+//! - the run does not end at its first failure, after which a queued group would still begin,
 //! - more groups wait than the target has processes,
 //! - no group with a lower priority waits, which could overtake it on another process,
 //! - what it runs is not overdue, and
@@ -24,7 +25,7 @@ use std::time::Duration;
 use multibeam_model::{ClusterId, GroupId, ProcessId, TargetId, WorkerId};
 
 use super::concurrency::Usage;
-use super::horizon::Horizon;
+use crate::state::horizon::Horizon;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -50,7 +51,7 @@ impl Run {
         // With more than one process another one could begin it earlier.
         let is_overdue =
             || horizon.processes() > 1 && process.running().iter().any(|it| self.is_overdue(it));
-        if is_busy && (target.pool.len() <= horizon.processes() || is_overdue()) {
+        if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes() || is_overdue()) {
             return None;
         }
         let usage = self.usage_if_open_to(session, process)?;

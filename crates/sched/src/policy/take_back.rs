@@ -14,7 +14,7 @@ use std::time::Duration;
 use multibeam_model::{AttemptId, ProcessId, TargetId};
 
 use super::RECONSIDER;
-use super::horizon::Horizon;
+use crate::state::horizon::Horizon;
 use crate::state::process::{Process, Running};
 use crate::state::run::Run;
 use crate::state::session::Session;

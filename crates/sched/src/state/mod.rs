@@ -2,7 +2,9 @@
 
 pub(crate) mod cluster;
 pub(crate) mod group;
+pub(crate) mod horizon;
 pub(crate) mod pace;
+pub(crate) mod passes;
 pub(crate) mod process;
 pub(crate) mod recovered;
 pub(crate) mod run;

@@ -18,7 +18,7 @@ use super::recovered::{Recovered, Takeover};
 use super::session::Session;
 use super::target::{Halt, Target};
 use super::unconfirmed::Unconfirmed;
-use crate::steps::passes::Passes;
+use crate::state::passes::Passes;
 use crate::{Input, Order, Output, RunShape};
 
 /// The state of a run.

@@ -13,7 +13,7 @@ use super::group::{Group, GroupState};
 use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
 use super::turns::Turns;
-use crate::policy::horizon::Horizon;
+use crate::state::horizon::Horizon;
 use crate::{Hints, TargetShape};
 
 /// The estimates count as much as finished groups with this much expected time that took exactly that.

@@ -7,7 +7,7 @@ use multibeam_model::link::ProcessOrder;
 use multibeam_model::{AttemptId, GroupId, ProcessId, TargetId};
 
 use crate::policy::assignment::Alone;
-use crate::policy::horizon::Horizon;
+use crate::state::horizon::Horizon;
 use crate::state::run::Run;
 use crate::{Order, Output};
 

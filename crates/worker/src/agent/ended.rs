@@ -9,9 +9,11 @@ use multibeam_model::outcome::ProcessEnd;
 use multibeam_rt::clock::wall_ns;
 
 use super::cover;
-use super::process::{Context, Shell, ToProcess, tell};
+use super::process::{Shell, tell};
+use super::start::Context;
 use super::start::REPORTS;
 use super::starts::Inbox;
+use super::starts::ToProcess;
 use crate::driver::{Driver, Ended, Input, Output};
 use crate::guard::wire::Exit;
 use crate::suite::process::Handle;

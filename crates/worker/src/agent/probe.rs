@@ -85,7 +85,12 @@ struct Asked {
 impl Probes {
     /// Starts nothing yet. There is no job without a cluster.
     pub(super) fn new(job: Option<Job>) -> Self {
-        let is_wanted = |job: &Job| is_kubernetes(&job.target.catalog) && job.mode() != Mode::Off;
+        let is_wanted = |job: &Job| match job.mode() {
+            Mode::Off => false,
+            Mode::Warn => is_kubernetes(&job.target.catalog),
+            // Another suite may list the image too. If it does not, the user is told.
+            Mode::Require => true,
+        };
         Self { job: job.filter(is_wanted).map(Arc::new), ..Self::default() }
     }
 

@@ -5,79 +5,28 @@ mod observe;
 mod stop;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
-use multibeam_kubernetes::SuiteMark;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StartProcess, WorkerMessage};
+use multibeam_model::link::{ProcessNews, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_model::{ProcessId, RunId};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument as _;
 
-use super::cluster::ClusterLink;
-use super::end_reports::EndReports;
-use super::evidence::Observer;
 use super::executions::Executions;
-use super::files::Uploader;
-use super::probe::Probes;
-use super::ship::Shipper;
-use super::start::{Started, start};
-use super::starts::{self, Inbox, TurnRequest};
-use super::target::Target;
+use super::start::{Context, Started, start};
+use super::starts::{self, Inbox, ToProcess, TurnRequest};
 use crate::driver::{Driver, Input, Output, Ticket};
-use crate::guard::clock::BootMillis;
 use crate::guard::wire::Signal;
-use crate::memory::MemoryWatch;
 use crate::spool::Loss;
-use crate::suite::process::{Control, GuardProgram};
+use crate::suite::process::Control;
 use crate::suite::server::Incoming;
 
 /// How long a process may take to notice that it should abort, after it has read that answer. It only has to
 /// take a lock in its own memory.
 const ABORT_NOTICED: Duration = Duration::from_secs(1);
-
-/// A message from the worker to the task of one of its processes.
-#[derive(Debug)]
-pub(super) enum ToProcess {
-    /// An order of the coordinator, and the trace contexts that came with it.
-    Order(ProcessOrder, Vec<String>),
-    /// A fact of its session.
-    Fact(SessionFact),
-    /// The worker shuts down.
-    Leave,
-}
-
-/// Everything a process needs from its worker.
-#[derive(Debug)]
-pub(super) struct Context {
-    pub(super) run: RunId,
-    pub(super) process: ProcessId,
-    pub(super) target: Arc<Target>,
-    pub(super) start: StartProcess,
-    pub(super) guard: GuardProgram,
-    pub(super) memory: MemoryWatch,
-    /// Its own directory, for its output and reports.
-    pub(super) directory: PathBuf,
-    pub(super) lease: watch::Receiver<BootMillis>,
-    pub(super) shipper: Shipper,
-    pub(super) files: Uploader,
-    pub(super) probes: Probes,
-    pub(super) reports: Arc<EndReports>,
-    /// The cluster's name in run files.
-    pub(super) cluster_name: String,
-    pub(super) cluster: Option<Arc<ClusterLink>>,
-    /// The mark that it puts on everything that it creates in the cluster.
-    pub(super) mark: Option<SuiteMark>,
-    pub(super) observer: Option<Observer>,
-    /// See [`crate::suite::process::Launch::alive`].
-    pub(super) alive: Option<Arc<File>>,
-    pub(super) news: mpsc::Sender<WorkerMessage>,
-}
 
 /// The results of the process's tasks.
 #[derive(Debug)]

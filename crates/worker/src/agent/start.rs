@@ -1,20 +1,33 @@
 //! Starts a suite process, with its server, arguments, and environment.
 
+use std::fs::File;
+use std::path::PathBuf;
+use std::sync::Arc;
+
 use multibeam_ginkgo::argv::Process;
 use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_ginkgo::protocol::MessageError;
+use multibeam_kubernetes::SuiteMark;
 use multibeam_kubernetes::doctor::NO_WAIT_FOR_PODS;
 use multibeam_kubernetes::host::{KUBERC, is_personal};
-use multibeam_model::GroupId;
+use multibeam_model::link::{StartProcess, WorkerMessage};
+use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
+use super::cluster::ClusterLink;
 use super::cover;
+use super::end_reports::EndReports;
+use super::evidence::Observer;
+use super::files::Uploader;
 use super::host::{is_kubernetes, needs_kuberc_off};
-use super::process::Context;
-use super::target::REPO_LIST_VARIABLE;
+use super::probe::Probes;
+use super::ship::Shipper;
+use super::target::{REPO_LIST_VARIABLE, Target};
+use crate::guard::clock::BootMillis;
+use crate::memory::MemoryWatch;
 use crate::metrics::SPOOL;
-use crate::suite::process::{self, Handle, Launch};
+use crate::suite::process::{self, GuardProgram, Handle, Launch};
 use crate::suite::server::{Incoming, Server};
 
 /// Tells a suite process its target's name, unless the run file sets it.
@@ -25,6 +38,33 @@ const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
 
 /// The report directory of a process, in its own directory.
 pub(super) const REPORTS: &str = "reports";
+
+/// Everything a process needs from its worker.
+#[derive(Debug)]
+pub(super) struct Context {
+    pub(super) run: RunId,
+    pub(super) process: ProcessId,
+    pub(super) target: Arc<Target>,
+    pub(super) start: StartProcess,
+    pub(super) guard: GuardProgram,
+    pub(super) memory: MemoryWatch,
+    /// Its own directory, for its output and reports.
+    pub(super) directory: PathBuf,
+    pub(super) lease: watch::Receiver<BootMillis>,
+    pub(super) shipper: Shipper,
+    pub(super) files: Uploader,
+    pub(super) probes: Probes,
+    pub(super) reports: Arc<EndReports>,
+    /// The cluster's name in run files.
+    pub(super) cluster_name: String,
+    pub(super) cluster: Option<Arc<ClusterLink>>,
+    /// The mark that it puts on everything that it creates in the cluster.
+    pub(super) mark: Option<SuiteMark>,
+    pub(super) observer: Option<Observer>,
+    /// See [`crate::suite::process::Launch::alive`].
+    pub(super) alive: Option<Arc<File>>,
+    pub(super) news: mpsc::Sender<WorkerMessage>,
+}
 
 /// A process that was started.
 pub(super) struct Started {

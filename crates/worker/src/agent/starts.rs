@@ -13,10 +13,8 @@ use std::task::{Context, Poll, Waker};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessOrder, SessionFact, StopHow};
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
-
-use super::process::ToProcess;
 
 /// How many processes start at once, per CPU. While one reads its binary, another can use the CPU.
 const PER_CPU: usize = 2;
@@ -37,6 +35,17 @@ pub(super) enum TurnRequest {
     First(Turn),
     /// It has to wait for others.
     Behind(Waiting),
+}
+
+/// A message from the worker to the task of one of its processes.
+#[derive(Debug)]
+pub(super) enum ToProcess {
+    /// An order of the coordinator, and the trace contexts that came with it.
+    Order(ProcessOrder, Vec<String>),
+    /// A fact of its session.
+    Fact(SessionFact),
+    /// The worker shuts down.
+    Leave,
 }
 
 /// The messages to a process, in order, including those from before it was started.

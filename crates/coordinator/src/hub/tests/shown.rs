@@ -9,7 +9,7 @@ use multibeam_model::{ClusterId, LossCause, SpecIndex, SpecState};
 use multibeam_sched::Input;
 
 use super::*;
-use crate::messages::SentCatalog;
+use crate::catalog::SentCatalog;
 
 const TARGET: TargetId = TargetId(0);
 const PROCESS: ProcessId =

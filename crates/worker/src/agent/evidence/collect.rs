@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::{Running, Scene, now};
 
-/// So many failures of a run on one cluster get logs and objects. Later ones get only their summary.
+/// How many failures of a run on one cluster get logs and objects. Later ones get only their summary.
 const MOST_FAILURES: usize = 200;
 
 /// The most logs of a spec's own containers.

@@ -14,8 +14,9 @@ use crate::agent::AgentConfig;
 use crate::agent::evidence::Observer;
 use crate::agent::holds::mark_of;
 use crate::agent::probe::{Job, Probes};
-use crate::agent::process::{self, Context};
+use crate::agent::process;
 use crate::agent::ship::Shipper;
+use crate::agent::start::Context;
 use crate::agent::tell::Teller;
 
 /// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.

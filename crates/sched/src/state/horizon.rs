@@ -1,0 +1,73 @@
+//! The horizon of a target. `policy/horizon.rs` finds it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use multibeam_model::{Moment, SessionId};
+
+/// What the clusters of a target have before them. Times count from the moment when it was found.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Horizon {
+    /// When it was found.
+    pub(crate) at: Moment,
+    /// When everything would be over if the groups of the pool could be cut at will.
+    pub(crate) level: Duration,
+    /// The same, but no earlier than the longest group of the pool can be over.
+    pub(crate) end: Duration,
+    /// The serial load of each session that works on the pool.
+    pub(crate) serial: BTreeMap<SessionId, Duration>,
+    /// When each of these sessions could be done if its first free process took nothing more. Only processes
+    /// that may run any group count.
+    pub(crate) free: BTreeMap<SessionId, Duration>,
+    /// How many processes may be assigned groups.
+    pub(crate) processes: usize,
+}
+
+// === impl Horizon ===
+
+impl Horizon {
+    /// How long a group may take on a process with this load if its session is to keep within the horizon.
+    pub(crate) fn longest_group(&self, session: SessionId, load: Duration) -> Duration {
+        self.end.saturating_sub(self.finish(session, load))
+    }
+
+    /// The same for a group that is queued behind another one.
+    pub(crate) fn longest_prefetch(&self, session: SessionId, load: Duration) -> Duration {
+        self.level.saturating_sub(self.finish(session, load))
+    }
+
+    /// When a session is done if one of its processes has this load: its serial share comes after that.
+    pub(crate) fn finish(&self, session: SessionId, load: Duration) -> Duration {
+        load + self.serial.get(&session).copied().unwrap_or_default()
+    }
+
+    /// Whether another session could finish any group earlier. `now` counts from when the horizon was found;
+    /// no process can have become free before that.
+    pub(crate) fn others_finish_earlier(
+        &self,
+        session: SessionId,
+        load: Duration,
+        now: Duration,
+    ) -> bool {
+        let finish = self.finish(session, load);
+        let is_earlier = |(other, free): (&SessionId, &Duration)| {
+            *other != session && self.finish(*other, now).max(*free) < finish
+        };
+        self.free.iter().any(is_earlier)
+    }
+
+    /// How long ago it was found.
+    pub(crate) fn age(&self, now: Moment) -> Duration {
+        now.since(self.at)
+    }
+
+    /// When everything would be over if the groups of the pool could be cut at will.
+    pub(crate) fn level(&self) -> Duration {
+        self.level
+    }
+
+    /// How many processes of the target may be assigned groups.
+    pub(crate) fn processes(&self) -> usize {
+        self.processes
+    }
+}
