@@ -7,7 +7,7 @@ use regex::Regex;
 
 use crate::pattern;
 
-/// So many lines of an object are kept.
+/// How many lines of an object are kept.
 const MOST_LINES: usize = 12;
 
 /// Gomega's line before an object in YAML, such as `<*v1.Pod | 0xc000a1b2c0>: `.

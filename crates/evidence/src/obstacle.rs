@@ -163,6 +163,10 @@ fn of_container(container: &Value, events: &[&Value]) -> Option<(Kind, String)> 
         | "RegistryUnavailable" => {
             let mut said = events.iter().rev().map(|it| text(&it["message"]));
             let why = said.find(|it| it.starts_with("Failed to pull image")).unwrap_or(message);
+            // It may be the image of a volume.
+            let named =
+                why.strip_prefix("Failed to pull image \"").and_then(|it| it.split('"').next());
+            let image = named.unwrap_or(image);
             // The runtime repeats the name of the image in front of its reason.
             let why = why.rsplit_once(&format!("{image}\": ")).map_or(why, |(_, why)| why);
             let kind = if MISSING_IMAGE.is_match(image) { Kind::Other } else { Kind::Image };

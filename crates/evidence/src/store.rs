@@ -24,7 +24,7 @@ const KIND_BYTES: usize = 512 << 10;
 /// The most namespaces of one suite process.
 const MOST_NAMESPACES: usize = 16;
 
-/// So many objects wait for news of their namespace, which comes by another connection.
+/// How many objects wait for news of their namespace, which comes by another connection.
 const EARLY: usize = 64;
 
 /// What is watched.

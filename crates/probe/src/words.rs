@@ -54,7 +54,8 @@ impl Place {
         }
         let mut nodes = Vec::from_iter(nodes.into_iter().map(str::to_owned));
         let is_everywhere = nodes.len() == seen.nodes.len() && nodes.len() > 1;
-        let named = format!("{}{}", if is_everywhere { "all nodes: " } else { "" }, some(&nodes));
+        let named =
+            if is_everywhere { format!("any node ({})", some(&nodes)) } else { some(&nodes) };
         if is_everywhere || paths().any(|it| it.check == Check::Endpoints) {
             nodes.clear();
         }
@@ -109,11 +110,11 @@ pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> Stri
         Kind::Dns if all(|it| it.said.starts_with(WRONG_ANSWER)) => {
             format!("DNS does not know the cluster's Services, asked from {on}")
         }
-        Kind::Dns => format!("DNS does not answer, asked from {on}"),
+        Kind::Dns => format!("DNS does not answer pods on {on}"),
         Kind::DnsResolver => {
             format!("the cluster's DNS works, but not with the settings of pods on {on}")
         }
-        Kind::DnsTcp => format!("DNS does not answer over TCP, asked from {on}"),
+        Kind::DnsTcp => format!("DNS does not answer pods on {on} over TCP"),
         Kind::DnsDomain => "the cluster's domain is not the one that the suite expects".to_owned(),
         Kind::Hairpin => format!("a pod cannot reach itself through a Service on {on}"),
     }

@@ -14,7 +14,7 @@ use crate::limits::{CASE_BYTES, CASES};
 use crate::model::{Role, Test};
 use crate::outcome::Outcome;
 
-/// So many cases may lie between the end of a subtest and that of the test above it.
+/// How many cases may lie between the end of a subtest and that of the test above it.
 const NEWEST: usize = 1000;
 
 /// What a file says, as far as it could be read.

@@ -29,7 +29,7 @@ const PREFIX: &str = "plugin ";
 /// The test of a plugin that only gathers data.
 const DELIVERS: &str = "hands back its results";
 
-/// So many of the nodes on which a test fails are named.
+/// How many of the nodes on which a test fails are named.
 const NAMED_NODES: usize = 5;
 
 /// What the files of a plugin say.

@@ -7,7 +7,7 @@ use multibeam_compare::message::without_colours;
 use multibeam_ginkgo::report::{GoTime, SpecEventType, SpecReport};
 use regex::Regex;
 
-/// So many bytes of a log are kept before and after the failure.
+/// How many bytes of a log are kept before and after the failure.
 pub const MOST_LOG: usize = 32 << 10;
 
 /// Longer lines are cut. They are dumps of whole objects.

@@ -3,7 +3,7 @@
 
 use crate::reading::{How, Ran};
 
-/// So many specs must have failed.
+/// How many specs must have failed.
 const LEAST: usize = 4;
 
 /// At most one in so many of the specs that ended meanwhile may have passed.

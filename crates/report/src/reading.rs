@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::log::{Event, Log, Step, events, log, nanos, steps};
 
-/// So much of a message is kept.
+/// How much of a message is kept.
 const MOST_MESSAGE: usize = 16 << 10;
 
 /// With more bytes of logs than this in memory, only the first failure with a message keeps its log.

@@ -15,13 +15,13 @@ use crate::{SECOND, pattern};
 /// A probe that ends later than this after a failure says nothing about it.
 const SOON: i64 = 240 * SECOND;
 
-/// So many bytes of a log before a failure show what the spec was trying.
+/// How many bytes of a log before a failure show what the spec was trying.
 const LAST: usize = 3 << 10;
 
 /// What specs say when they run into a fault, and the faults that they say it of. The most specific comes first.
 static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
     use Kind::*;
-    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol";
+    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol";
     let proxy = r"unable to handle the request|error trying to reach service|failed calling webhook|conversion webhook for|webhook configuration to be ready|waiting for apiservice";
     let lookup = r"getaddrinfo|bad address|[Cc]ould not resolve host|no servers could be reached|name resolution|lookup \S+(?: on \S+)?: |Lookups using \S+ failed";
     let connect = r"service is not reachable|nc: connect|[Cc]onnection (?:timed out|refused)|Failed to connect|[Nn]o route to host|[Nn]etwork is unreachable|exit code (?:7|28)\b|connections failed|id not get expected responses|dial tcp";
@@ -162,6 +162,7 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
                 kind => spec.name.contains(kind),
             })
         }
+        Kind::KubeletAccess | Kind::Logs => spec.name.contains(" logs") && have_started(spec),
         Kind::Readiness => is_unready(),
         _ => fault.follow_kinds.contains(&Kind::Readiness) && is_unready(),
     }

@@ -118,3 +118,13 @@ fn a_file_of_a_newer_version_is_refused() {
     assert!(Evidence::read(br#"{"format":1,"new":true}"#).is_ok());
     assert!(Evidence::read(br#"{"format":2}"#).is_err());
 }
+
+#[test]
+fn the_image_of_a_volume_is_named_instead_of_the_containers() {
+    let (mut store, mut status) = (store(), pulling("r.example/busybox:1"));
+    status["containerStatuses"][0]["state"]["waiting"]["message"] =
+        json!("Failed to pull image \"r.example/kitten:1.8\": not found");
+    store.put(Resource::Pods, pod("own", "cat", status), at(1));
+    let found = obstacles(&snapshot(&store, 0, 40));
+    assert_eq!(found[0].text(), "pod cat on n: cannot pull kitten:1.8: not found");
+}

@@ -61,7 +61,7 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
     let expected = [
         "the scheduler gives pods no node",
         "controllers do not act on DaemonSets, Deployments, Jobs, StatefulSets, and kube-root-ca.crt",
-        "an image cannot be pulled on all nodes: a, b",
+        "an image cannot be pulled on any node (a, b)",
     ];
     assert_eq!(found, expected);
     assert_eq!(probed.left_after(LONG).await, None);

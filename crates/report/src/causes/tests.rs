@@ -68,7 +68,7 @@ fn nine_of_ten_failures_have_the_true_cause_and_none_a_false_one() {
         }
     }
     println!("{right} failures have the true cause, {unknown} have none");
-    assert!(right >= 12 && right >= 9 * unknown, "{right} with a cause, {unknown} without");
+    assert!(right >= 40 && right >= 9 * unknown, "{right} with a cause, {unknown} without");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::input::{Answer, Certificate, Problem, Run, Target};
 const NOT_YET: &str = "Not yet. The run has not ended.";
 const NOT_ENOUGH: &str = "These results are not enough to decide.";
 
-/// So many mistakes of a kind are listed.
+/// How many mistakes of a kind are listed.
 const MOST_FINDINGS: usize = 100;
 
 /// The tag of conformance tests.

@@ -18,10 +18,10 @@ use crate::input::Run;
 use crate::moments::moments;
 use crate::timeline::sessions;
 
-/// So many causes have a card of their own. More of them are not a help.
+/// How many causes have a card of their own. More of them are not a help.
 const MOST_CAUSES: usize = 100;
 
-/// So many known causes are named at the top of the page.
+/// How many known causes are named at the top of the page.
 const LISTED: usize = 10;
 
 /// How many tests are named that needed several attempts.

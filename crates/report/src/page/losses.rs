@@ -6,7 +6,7 @@ use multibeam_results::TargetJson;
 use super::words::{clock, count, prose};
 use crate::input::Run;
 
-/// So many lost attempts are listed for each target.
+/// How many lost attempts are listed for each target.
 const MOST: usize = 200;
 
 pub(super) fn section(run: &Run) -> Markup {

@@ -25,7 +25,7 @@ use words::{clock_with_date, count, list, span};
 /// What only this page needs.
 const STYLE: &str = include_str!("style.css");
 
-/// So many failures are linked to. Each link in a chart repeats the name of its spec.
+/// How many failures are linked to. Each link in a chart repeats the name of its spec.
 const MOST_LINKS: usize = 500;
 
 /// Links to the parts of the page that are about a failure, by its name.

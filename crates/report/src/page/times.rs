@@ -18,7 +18,7 @@ use crate::timeline::{Phases, Session, sessions, waited_for};
 /// When nothing ran for longer than this, the next session gets a chart of its own: the run was resumed.
 const PAUSE: i64 = 600_000_000_000;
 
-/// So many specs are listed that decided how long the run took.
+/// How many specs are listed that decided how long the run took.
 const MOST: usize = 10;
 
 /// A session and its target.

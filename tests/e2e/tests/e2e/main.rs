@@ -29,6 +29,7 @@ mod library;
 mod network;
 mod outputs;
 mod plugins;
+mod probe;
 mod report_dir;
 mod results_directory;
 mod resume;

@@ -7,7 +7,7 @@ use multibeam_text::count;
 use crate::evidence::Found;
 use crate::page::words::clock;
 
-/// So many lines of each kind are shown. The files have all.
+/// How many lines of each kind are shown. The files have all.
 const MOST: usize = 8;
 
 /// `directory` is that of the target, and `share` about the bytes that the failure may take.

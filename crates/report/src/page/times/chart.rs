@@ -16,7 +16,7 @@ use crate::page::Links;
 use crate::page::words::{clock, count, span, time};
 use crate::reading::{How, Ran};
 
-/// So many incidents of nodes and system pods are shown.
+/// How many incidents of nodes and system pods are shown.
 const MOST_INCIDENTS: usize = 200;
 
 /// The chart of the sessions between two long pauses.

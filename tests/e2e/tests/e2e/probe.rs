@@ -1,0 +1,56 @@
+//! The probe of a run. The stand-in for the API server has no controllers, which is a fault.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use multibeam_e2e::{Ended, Scratch, suites};
+use serde_json::json;
+
+use crate::support::lab::{Cluster, Lab};
+
+/// Runs a few specs of a suite that lists this image.
+fn run(cluster: &Cluster<'_>, suite: &Path, image: &str, flag: &str) -> Ended {
+    let node = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    let api = json!({"spec": {"clusterIPs": ["10.0.0.1"], "ports": [{"port": 443}]}});
+    cluster.server.objects(|objects| {
+        objects.put("/api/v1/nodes/west-1", node);
+        objects.put("/api/v1/namespaces/default/services/kubernetes", api);
+    });
+    let scratch = Scratch::new();
+    let script = format!(
+        "#!/bin/sh\ncase $* in *--list-images*) exec echo {image};; esac\nSHAPED_SCALE=1000 exec {} \"$@\"\n",
+        suite.display()
+    );
+    let suite = scratch.write("e2e.test", &script);
+    fs::set_permissions(&suite, Permissions::from_mode(0o755)).unwrap();
+    let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|it| it.to_str().unwrap());
+    let focus = "--focus=should get a host IP|^Quirks";
+    scratch.run(["run", "--plain", "--suite", suite, "--kubeconfig", kubeconfig, focus, flag])
+}
+
+fn has_probed(cluster: &Cluster<'_>) -> bool {
+    cluster.server.log().iter().any(|it| it.method == "POST" && it.path.ends_with("/pods"))
+}
+
+#[test]
+fn a_fault_ends_a_run_that_requires_a_ready_cluster() {
+    let lab = Lab::new();
+    let (cluster, image) = (lab.cluster("west"), "registry.k8s.io/e2e-test-images/agnhost:2.63.0");
+    let suite = suites::shaped(suites::KUBERNETES);
+    let _ = run(&cluster, &suite, image, "--no-probe").expect(0);
+    assert!(!has_probed(&cluster));
+    let stdout = run(&cluster, &suite, image, "--require-ready").expect(2).stdout;
+    assert!(has_probed(&cluster) && stdout.contains("cluster west is not ready: "), "{stdout}");
+    let left = cluster.server.objects(|it| Vec::from_iter(it.all.keys().cloned()));
+    assert!(!left.iter().any(|path| path.contains("probe")), "{left:?}");
+}
+
+#[test]
+fn a_required_probe_that_cannot_be_made_is_named() {
+    let lab = Lab::new();
+    let (cluster, suite) = (lab.cluster("west"), suites::quirks(suites::NEWEST));
+    let stdout =
+        run(&cluster, &suite, "registry.k8s.io/pause:3.10", "--require-ready").expect(0).stdout;
+    assert!(stdout.contains("the suite lists no agnhost image"), "{stdout}");
+}
