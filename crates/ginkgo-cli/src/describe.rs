@@ -8,6 +8,7 @@ use multibeam_ginkgo::render::{Settings, Verbosity};
 use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_runfile::{MAX_PLAIN_NAME, is_target_name};
+use multibeam_runner::shards::Sharding;
 use multibeam_runner::suites::arguments::Arguments;
 use multibeam_runner::{Error, ReportDir};
 
@@ -146,7 +147,7 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
     let answers =
         async { Cluster::open(&Access::from(&named), Timeouts::default()).await?.identify().await };
     // A shard without the version of its cluster cannot be merged with the others.
-    let patience = if crate::suite::is_shard() { 12 * GLANCE } else { GLANCE };
+    let patience = if is_shard() { 12 * GLANCE } else { GLANCE };
     match tokio::time::timeout(patience, answers).await {
         Ok(Ok(_)) => named,
         _ => none,
@@ -161,4 +162,9 @@ fn name_of(package: &Package) -> String {
     let name = name.replace(|it: char| !it.is_ascii_alphanumeric() && it != '_', "-");
     let name = name[name.len().saturating_sub(MAX_PLAIN_NAME)..].trim_matches(['-', '_']);
     if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }
+}
+
+/// Whether this job runs one shard.
+pub(crate) fn is_shard() -> bool {
+    Sharding::default().shard().is_some()
 }

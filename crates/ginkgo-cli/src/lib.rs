@@ -31,12 +31,12 @@ use multibeam_runner::suites::cache;
 use multibeam_runner::{Error, ErrorKind};
 use multibeam_text::count;
 
-use self::describe::{NO_LIMIT, describe};
+use self::describe::{NO_LIMIT, describe, is_shard};
 use self::flags::{CommandLine, Purpose};
 use self::packages::{Built, Package};
 use self::reports::{Files, coverage, read_profile};
 pub use self::suite::Surroundings;
-use self::suite::{Ended, FOCUSED, is_shard};
+use self::suite::{Ended, FOCUSED};
 
 const USAGE: &str = "\
 Runs Ginkgo suites with the flags of the ginkgo command, also if this program is called ginkgo.
@@ -190,6 +190,7 @@ impl<'a, 'b> Command<'a, 'b> {
                 "Suite did not run because prior suites failed and --keep-going is not set";
             return files.write_empty(package, reason, false);
         }
+        self.around.unmark(package, self.line);
         let scratch = tempfile::tempdir_in(files.scratch).or_fail(ErrorKind::Environment)?;
         let mut interrupts = self.around.interrupts.clone();
         let built = tokio::select! {
@@ -224,7 +225,7 @@ impl<'a, 'b> Command<'a, 'b> {
                 }
             }
         };
-        self.around.mark_failed(package)?;
+        self.around.mark_failed(package, self.line)?;
         self.failed.push((package.clone(), format!(" [{remark}]")));
         files.write_empty(package, &reason, false)
     }
@@ -267,7 +268,7 @@ impl<'a, 'b> Command<'a, 'b> {
             None => self.around.run_alone(package, binary, &args, needs_tests).await?,
         };
         if is_alone && !ended.has_passed {
-            self.around.mark_failed(package)?;
+            self.around.mark_failed(package, self.line)?;
         }
         if let Some(path) = self.files.profile(package).filter(|_| profile.is_file()) {
             let profile = read_profile(&profile)?;

@@ -1,6 +1,7 @@
 //! Runs one suite: with the runner, or by itself if it has no specs to share among processes.
 
 use std::fs;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -14,13 +15,16 @@ use multibeam_model::event::What;
 use multibeam_results::layout::{PAGE, RunDirectory};
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::error::OrFail as _;
+use multibeam_runner::files::{create_with_parents, unwritten};
+use multibeam_runner::shards::{FAILED_MARK, Sharding};
 use multibeam_runner::suites::{cache, discovery};
 use multibeam_runner::{Error, ErrorKind, Event, Feed, Location, Notices, Piece, Run};
 use multibeam_text::ci::as_text;
 use tokio::process::Command;
 use tokio::sync::watch;
 
-use crate::describe::Described;
+use crate::describe::{Described, is_shard};
+use crate::flags::CommandLine;
 use crate::packages::Package;
 
 /// The exit status of a suite that passed with specs focused in its source.
@@ -157,14 +161,23 @@ impl Surroundings<'_> {
     }
 
     /// Leaves a mark for `merge` among the results of a shard: a failed package may have no run that says so.
-    pub(crate) fn mark_failed(&self, package: &Package) -> Result<(), Error> {
-        if !is_shard() {
-            return Ok(());
-        }
-        let results = self.results("");
-        // If this fails, so does the writing.
-        let _ = fs::create_dir_all(&results);
-        crate::write_file(&results.join(format!("{}.failed", package.flat_name())), b"")
+    pub(crate) fn mark_failed(&self, package: &Package, line: &CommandLine) -> Result<(), Error> {
+        let Some(mark) = self.mark(package, line) else { return Ok(()) };
+        create_with_parents(&mark).map(drop).map_err(|error| unwritten(&mark, error))
+    }
+
+    /// Removes the mark of an earlier try of this job.
+    pub(crate) fn unmark(&self, package: &Package, line: &CommandLine) {
+        // If it stays, `merge` names it.
+        let _ = self.mark(package, line).map(fs::remove_file);
+    }
+
+    /// Only the same command for the same package, cell, and shard has the same mark.
+    fn mark(&self, package: &Package, line: &CommandLine) -> Option<PathBuf> {
+        let (shard, cell) = (Sharding::default().shard()?, std::env::var_os("MULTIBEAM_NAME"));
+        let job = format!("{shard:?} {cell:?} {package:?} {line:?}");
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job);
+        Some(self.results("").join(format!("{}-{hash:x}{FAILED_MARK}", package.flat_name())))
     }
 
     /// Where the results go. Those of a shard are needed afterwards. Others must not litter the user's directory.
@@ -212,9 +225,4 @@ impl Surroundings<'_> {
             (output.status.success() || is_focused) && !said.contains("warning: no tests to run");
         Ok(Ended { has_passed, is_focused })
     }
-}
-
-/// Whether this job runs one shard. The runner reads which.
-pub(crate) fn is_shard() -> bool {
-    std::env::var_os("MULTIBEAM_SHARD").is_some_and(|value| !value.is_empty())
 }

@@ -5,10 +5,11 @@ use std::io::{self, BufWriter, Read, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+use multibeam_conformance::input::archive_files;
 use multibeam_conformance::text::decode;
 use multibeam_results::ExportError;
 
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, with_causes};
 
 /// The largest list or other text of a person that is read.
 pub const MOST_TEXT: usize = 4 << 20;
@@ -67,6 +68,34 @@ pub fn read_text(path: &Path) -> Result<String, Error> {
     decode(&bytes).map(String::from).ok_or_else(|| {
         Error::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
     })
+}
+
+/// Shows each file of a tar archive to `take`, until that fails. No name leads out of the archive. Gives whether it
+/// is an archive; `shown` is its name in messages.
+///
+/// # Errors
+/// When it is damaged or too large, or `take` fails.
+pub fn each_in_archive(
+    archive: impl Read,
+    shown: &str,
+    mut take: impl FnMut(&str, &mut dyn Read) -> io::Result<()>,
+) -> io::Result<bool> {
+    let mut taken = Ok(());
+    let read = archive_files(archive, shown, &mut |name, content| {
+        if taken.is_ok() {
+            taken = take(name, content);
+        }
+    });
+    let is_archive = read.map_err(|error| io::Error::other(with_causes(&error)))?;
+    taken.map(|()| is_archive)
+}
+
+/// Creates a file, and the directories above it.
+///
+/// # Errors
+/// When one of them cannot be created.
+pub fn create_with_parents(path: &Path) -> io::Result<File> {
+    path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| File::create(path))
 }
 
 /// Writes a file [beside its place](write_beside).

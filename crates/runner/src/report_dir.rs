@@ -88,7 +88,7 @@ impl ReportDir {
     }
 
     /// Gives the flag to each suite that has it.
-    pub(crate) async fn tell_suites(spec: &mut RunSpec) {
+    pub(crate) async fn pass_to_suites(spec: &mut RunSpec) {
         let usual = PodSpec::default().suite;
         let mut asked = std::collections::BTreeMap::new();
         for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {

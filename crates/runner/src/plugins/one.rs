@@ -1,5 +1,6 @@
 //! Runs one plugin on one cluster: its pods, their results and logs, and its verdict.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -18,6 +19,7 @@ use multibeam_text::count;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
+use super::mask::Mask;
 use super::plan::{Plan, Plugin};
 use super::unpack::unpack;
 use crate::error::with_causes;
@@ -40,7 +42,7 @@ const SILENCE: Duration = Duration::from_secs(60);
 /// The grace period of a pod that has nothing left to do. Many plugins sleep, and ignore signals.
 const AT_ONCE: Duration = Duration::from_secs(1);
 
-/// Shorter secrets are not searched for in logs, where they would be found by chance.
+/// Shorter secrets are not searched for in logs and results, where they would be found by chance.
 const SHORTEST_SECRET: usize = 8;
 
 /// A plugin on a cluster.
@@ -193,7 +195,8 @@ impl One<'_> {
     async fn fetch(&self, pod: &PluginPod<'_>, wanted: Wanted, to: PathBuf) -> Result<(), Trouble> {
         let mut packed = tempfile::tempfile_in(&self.target)?;
         pod.fetch(wanted, &mut packed).await?;
-        Ok(tokio::task::spawn_blocking(move || unpack(packed, &to))
+        let mask = Mask::of(self.secrets())?;
+        Ok(tokio::task::spawn_blocking(move || unpack(packed, &to, &mask))
             .await
             .map_err(io::Error::other)??)
     }
@@ -209,10 +212,17 @@ impl One<'_> {
     }
 
     pub(super) fn without_secrets(&self, text: String) -> String {
+        // One may be a part of another.
+        let mut secrets = Vec::from_iter(self.secrets());
+        secrets.sort_by_key(|secret| Reverse(secret.len()));
+        secrets.into_iter().fold(text, |text, secret| text.replace(secret, REDACTED))
+    }
+
+    fn secrets(&self) -> impl Iterator<Item = &str> {
         let variables = self.plugin.definition.variables();
         let secrets = variables
             .filter(|(name, value)| value.len() >= SHORTEST_SECRET && is_secret(name, value));
-        secrets.fold(text, |text, (_, secret)| text.replace(secret, REDACTED))
+        secrets.map(|(_, secret)| secret)
     }
 }
 

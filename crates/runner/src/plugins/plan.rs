@@ -29,9 +29,6 @@ const TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 /// The most plugins of a run.
 const MOST_PLUGINS: usize = 100;
 
-/// The key of a repository list that says where the tests' busybox is, and its usual value.
-const REPOSITORY: (&str, &str) = ("promoterE2eRegistry:", "registry.k8s.io/e2e-test-images");
-
 /// The plugins of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Plan {
@@ -51,8 +48,8 @@ pub(super) struct Target {
     pub(super) dir: String,
     /// Those with a kubeconfig.
     pub(super) clusters: Vec<ClusterSpec>,
-    /// Where the busybox of Kubernetes' tests is.
-    pub(super) repository: String,
+    /// The suite's list of registries, which says where its busybox is.
+    pub(super) repo_list: Option<String>,
     pub(super) docker_config: Option<String>,
     /// In the order in which they run.
     pub(super) plugins: Vec<Plugin>,
@@ -150,14 +147,11 @@ impl Plan {
                 }
             });
             let images = &target.suite.images;
-            let mut lines = images.repo_list.iter().flat_map(|list| list.lines());
-            let repository =
-                lines.find_map(|line| line.strip_prefix(REPOSITORY.0)?.split_whitespace().next());
             targets.push(Target {
                 name: target.name.clone(),
                 dir: target.dir_name.clone(),
                 clusters,
-                repository: repository.unwrap_or(REPOSITORY.1).trim_matches(['"', '\'']).to_owned(),
+                repo_list: images.repo_list.clone(),
                 docker_config: images.docker_config.clone(),
                 plugins: plugins.collect(),
             });

@@ -23,6 +23,7 @@ use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::notice::Notices;
 use crate::services::server::host_name;
 use crate::suites::pulls;
+use crate::suites::repo_list::busybox;
 
 /// How long to wait for a cluster that another run has.
 const WAIT_FOR_CLUSTER: Duration = Duration::from_secs(30 * 60);
@@ -175,9 +176,7 @@ fn places<'a>(
     own: &Site,
 ) -> Result<Vec<One<'a>>, Error> {
     let secret = target.docker_config.as_deref().map(pulls::secret).transpose()?;
-    // A mirror has the one that the suite of this release uses.
-    let busybox =
-        if identity.minor().is_some_and(|it| it < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
+    let busybox = busybox(identity.minor(), target.repo_list.as_deref());
     let places = target.plugins.iter().enumerate().map(|(at, plugin)| {
         let config = &plugin.definition.config;
         let beside =
@@ -186,10 +185,7 @@ fn places<'a>(
             target: target.name.clone(),
             release: release_of(&identity.git_version)
                 .unwrap_or_else(|| identity.git_version.clone()),
-            sidecar_image: plugin
-                .sidecar_image
-                .clone()
-                .unwrap_or_else(|| format!("{}/busybox:{busybox}", target.repository)),
+            sidecar_image: plugin.sidecar_image.clone().unwrap_or_else(|| busybox.clone()),
             timeout: plugin.timeout,
             position: u16::try_from(beside.filter(|it| it.definition.has_host_network()).count())
                 .unwrap_or_default(),

@@ -5,12 +5,12 @@ use std::io::{self, BufReader, Read, Seek as _};
 use std::path::Path;
 
 use flate2::read::GzDecoder;
-use multibeam_conformance::input::archive_files;
 
-use crate::error::with_causes;
+use super::mask::Mask;
+use crate::files::{create_with_parents, each_in_archive};
 
-/// Unpacks a tar archive with gzip into the directory `to`. That exists only when it is whole.
-pub(super) fn unpack(mut packed: File, to: &Path) -> io::Result<()> {
+/// Unpacks a tar archive with gzip into the directory `to`, with secrets masked. It exists only when it is whole.
+pub(super) fn unpack(mut packed: File, to: &Path, mask: &Mask) -> io::Result<()> {
     let parent = to.parent().unwrap_or(Path::new("."));
     let unfinished = parent.join(format!(".{}.part", to.file_name().unwrap_or_default().display()));
     for earlier in [&unfinished, to].into_iter().filter(|it| it.exists()) {
@@ -19,27 +19,20 @@ pub(super) fn unpack(mut packed: File, to: &Path) -> io::Result<()> {
     fs::create_dir_all(&unfinished)?;
     packed.rewind()?;
     // Logs can shrink more than an archive may whose gzip is read for it. The limit on its size holds.
-    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished);
+    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, mask);
     unpacked
         .and_then(|()| fs::rename(&unfinished, to))
         .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
 }
 
-fn write_files(mut archive: impl Read, to: &Path) -> io::Result<()> {
-    let mut written = Ok(());
-    let mut write = |name: &str, content: &mut dyn Read| {
-        let path = to.join(name);
-        // The file `done` is no result.
-        if written.is_ok() && name != "done" {
-            let file =
-                fs::create_dir_all(path.parent().unwrap_or(to)).and_then(|()| File::create(&path));
-            written = file.and_then(|mut file| io::copy(content, &mut file)).map(drop);
-        }
+fn write_files(mut archive: impl Read, to: &Path, mask: &Mask) -> io::Result<()> {
+    let write = |name: &str, content: &mut dyn Read| match name {
+        // That is no result.
+        "done" => Ok(()),
+        _ => mask.copy(content, create_with_parents(&to.join(name))?),
     };
-    match archive_files(&mut archive, "its archive", &mut write) {
-        Ok(true) => written?,
-        Ok(false) => return Err(io::Error::other("expected a tar archive")),
-        Err(error) => return Err(io::Error::other(with_causes(&error))),
+    if !each_in_archive(&mut archive, "its archive", write)? {
+        return Err(io::Error::other("expected a tar archive"));
     }
     // The checksum is at the end, behind some padding.
     io::copy(&mut archive.take(1 << 20), &mut io::sink()).map(drop)
@@ -71,9 +64,9 @@ mod tests {
 
     #[test]
     fn results_are_whole_and_in_their_folder_or_not_there() {
-        let home = tempfile::tempdir().unwrap();
+        let (home, mask) = (tempfile::tempdir().unwrap(), Mask::of([].into_iter()).unwrap());
         let (to, file) = (home.path().join("results/node"), tar::EntryType::Regular);
-        unpack(packed("./a/b", file, 0), &to).unwrap();
+        unpack(packed("./a/b", file, 0), &to, &mask).unwrap();
         assert_eq!(fs::read(to.join("a/b")).unwrap(), b"hi");
         let absolute = home.path().join("results/out");
         for refused in [
@@ -82,7 +75,7 @@ mod tests {
             packed("link", tar::EntryType::Symlink, 0),
             packed("cut", file, 3),
         ] {
-            unpack(refused, &to).unwrap_err();
+            unpack(refused, &to, &mask).unwrap_err();
             assert_eq!(fs::read_dir(home.path().join("results")).unwrap().count(), 0);
         }
     }

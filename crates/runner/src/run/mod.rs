@@ -1,4 +1,4 @@
-//! Running a suite. `steps.rs` has the way of a run from top to bottom.
+//! Running a suite. `steps.rs` has the steps of a run from top to bottom.
 
 mod adapt;
 mod auto;
@@ -10,6 +10,7 @@ mod follow;
 mod guard;
 mod handle;
 mod outcome;
+mod resolve;
 mod started;
 mod steps;
 mod submit;
@@ -21,4 +22,4 @@ pub use follow::watch;
 pub use guard::run_as_guard;
 pub use handle::{Event, Handle};
 pub use outcome::{Detached, Outcome};
-pub use steps::Resolved;
+pub use resolve::Resolved;

@@ -7,10 +7,11 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 
 use super::handle::FrontEnd;
+use super::resolve::Resolved;
 use crate::coverage::spool::Spool;
 use crate::error::{Error, ErrorKind};
 use crate::history::LocalHistory;
-use crate::notice::Notices;
+use crate::report_dir::ReportDir;
 use crate::runs::fetch::{fetch_all, mark_stopped};
 use crate::runs::{files, timeline};
 use crate::services::directory::Claim;
@@ -30,12 +31,22 @@ pub(super) struct Started {
     pub(super) spool: Spool,
 }
 
+/// A run whose suite has ended or was stopped, and whose files are written.
+pub(super) struct Ended {
+    pub(super) directory: RunDirectory,
+    pub(super) status: RunStatus,
+    pub(super) summary: RunJson,
+    /// Whether its report directory was filled. If not, the run still gets its plugins and its page.
+    pub(super) report_dir_filled: Result<(), Error>,
+}
+
 pub(super) async fn collect(
+    run: &Resolved,
     started: &mut Started,
     followed: Result<RunStatus, Error>,
     front: &FrontEnd,
-    notices: &Notices,
-) -> Result<(RunStatus, RunJson), Error> {
+) -> Result<Ended, Error> {
+    let notices = &run.notices;
     let served = started.served.clone();
     let (id, path) = (&served.run, started.directory.path().to_owned());
     let reports = fetch_all(&served.results, id, &path);
@@ -76,7 +87,10 @@ pub(super) async fn collect(
     crate::coverage::collect::collect(&path, notices);
     // A run with plugins has not ended yet, and takes its snapshots after them.
     snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
-    Ok((status, summary))
+    let directory = started.directory.clone();
+    let reports = run.report_dir.clone().or_else(|| ReportDir::of(&directory));
+    let report_dir_filled = reports.map_or(Ok(()), |to| to.fill(&directory, &summary));
+    Ok(Ended { directory, status, summary, report_dir_filled })
 }
 
 pub(super) async fn clean_up(started: Started) -> Result<(), Error> {

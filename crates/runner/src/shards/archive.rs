@@ -1,14 +1,13 @@
 //! Unpacks the archives that CI systems hand out: zip, and tar that is plain or compressed.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Component, Path};
 
-use multibeam_conformance::input::archive_files;
 use zip::ZipArchive;
 
-use crate::error::with_causes;
+use crate::files::{create_with_parents, each_in_archive};
 
 /// How many bytes all archives of one merge may have when they are unpacked.
 const MOST_UNPACKED: u64 = 16 << 30;
@@ -38,14 +37,8 @@ impl Unpacker {
             }
             return Ok(());
         }
-        let mut written = Ok(());
-        let read = archive_files(BufReader::new(file), "it", &mut |name, content| {
-            if written.is_ok() {
-                written = self.write(name, content, to);
-            }
-        });
-        match read.map_err(|error| io::Error::other(with_causes(&error)))? {
-            true => written,
+        match each_in_archive(BufReader::new(file), "it", |name, it| self.write(name, it, to))? {
+            true => Ok(()),
             false => Err(io::Error::other("expected a directory, or a zip or tar archive")),
         }
     }
@@ -60,9 +53,8 @@ impl Unpacker {
                 _ => return Err(io::Error::other(format!("the path {name:?} leads out of it"))),
             }
         }
-        fs::create_dir_all(path.parent().unwrap_or(to))?;
         let left = MOST_UNPACKED.saturating_sub(self.bytes);
-        self.bytes += io::copy(&mut content.take(left + 1), &mut File::create(path)?)?;
+        self.bytes += io::copy(&mut content.take(left + 1), &mut create_with_parents(&path)?)?;
         self.files += 1;
         if self.bytes > MOST_UNPACKED || self.files > MOST_FILES {
             let gib = MOST_UNPACKED >> 30;
@@ -76,6 +68,7 @@ impl Unpacker {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::io::Write as _;
 
     use super::*;

@@ -19,6 +19,9 @@ use crate::runs::timeline;
 /// Files in a directory are taken for archives if their names end like this.
 const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];
 
+/// The end of the name of a file which says that a package has failed in a shard, and has no run that says so.
+pub const FAILED_MARK: &str = ".failed";
+
 /// How many archives may be inside one another.
 const MOST_NESTED: usize = 3;
 
@@ -115,7 +118,7 @@ impl Search<'_> {
         for entry in fs::read_dir(path)? {
             let entry = entry?;
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-            if name.ends_with(".failed") {
+            if name.ends_with(FAILED_MARK) {
                 self.problems.push(format!(
                     "{}: this package failed without a run",
                     shown.join(&name).display()

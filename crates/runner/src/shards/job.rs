@@ -116,7 +116,10 @@ impl Job {
     }
 
     /// Checks that a run which is resumed as a shard is that shard.
-    pub(crate) fn expect(shard: Option<Shard>, directory: &RunDirectory) -> Result<(), Error> {
+    pub(crate) fn ensure_same_shard(
+        shard: Option<Shard>,
+        directory: &RunDirectory,
+    ) -> Result<(), Error> {
         let Some(shard) = shard else { return Ok(()) };
         match Self::record(directory) {
             Ok(record) if record.shard == shard => Ok(()),

@@ -8,6 +8,7 @@ mod merge;
 mod settings;
 mod write;
 
+pub use find::FAILED_MARK;
 pub(crate) use job::{Job, shared_durations};
 pub use merge::{Merge, is_merged, merge};
 pub use multibeam_shards::{Division, MOST_SHARDS, Shard};

@@ -1,5 +1,6 @@
 //! What all jobs of a sharded run share, and which shard this one is.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::catalog::Catalog;
@@ -36,12 +37,17 @@ pub struct Settings {
 }
 
 impl Sharding {
+    /// The part to run, if one is named. [`Self::read`] refuses a variable that is wrong.
+    #[must_use]
+    pub fn shard(&self) -> Option<Shard> {
+        self.shard.or_else(|| variable(SHARD_VARIABLE)?.to_str()?.parse().ok())
+    }
+
     /// Reads the variables and the file.
     ///
     /// # Errors
     /// When one of them is wrong. A job that went on without the file would get another division than the others.
     pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
-        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         let shard = match (self.shard, variable(SHARD_VARIABLE)) {
             (None, Some(text)) => {
                 let shard = text.to_string_lossy().parse();
@@ -89,6 +95,10 @@ impl Settings {
         }
         history
     }
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Reads a file of durations. An empty file has none, as in the first night.

@@ -5,11 +5,10 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
-use multibeam_conformance::input::archive_files;
 use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
-use multibeam_runner::files::read_start;
+use multibeam_runner::files::{create_with_parents, each_in_archive, read_start, unwritten};
 use serde_json::Value;
 
 /// The size of all files that sum up the results of an archive.
@@ -128,8 +127,8 @@ pub(super) fn with_file(
 pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     each_file(archive, &mut |name, content| {
         let path = directory.join(name);
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        io::copy(content, &mut File::create(path)?).map(drop)
+        let copied = create_with_parents(&path).and_then(|mut file| io::copy(content, &mut file));
+        copied.map(drop).map_err(|error| io::Error::other(unwritten(&path, error).to_string()))
     })
 }
 
@@ -138,15 +137,10 @@ fn each_file(
     archive: &Path,
     take: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> Result<(), Error> {
-    let shown = archive.display().to_string();
-    let file = File::open(archive)
-        .map_err(|error| Error::input(format!("cannot read {shown}: {error}")))?;
-    let mut taken = Ok(());
-    let is_archive = archive_files(file, &shown, &mut |name, content| {
-        if taken.is_ok() {
-            taken =
-                take(name, content).map_err(|error| Error::environment(format!("{name}: {error}")));
-        }
-    })?;
-    if is_archive { taken } else { Err(Error::input(format!("{shown} is not an archive"))) }
+    let shown = archive.display();
+    match File::open(archive).and_then(|file| each_in_archive(file, "it", take)) {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(Error::input(format!("{shown} is not an archive"))),
+        Err(error) => Err(Error::input(format!("{shown}: {error}"))),
+    }
 }

@@ -117,6 +117,10 @@ pub fn sonobuoy(
             Action::Retrieve { directory, filename, extract }
         }
         ["results", archive] => results(&mut flags, archive)?,
+        ["results", ..] => {
+            return Err(Error::input("expected one archive after `sonobuoy results`")
+                .hint("`sonobuoy retrieve` fetches it, and prints its name"));
+        }
         ["delete"] => {
             // It always waits.
             flags.number("wait")?;

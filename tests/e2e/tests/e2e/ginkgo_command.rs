@@ -228,7 +228,7 @@ fn the_command_lines_of_real_projects() {
 #[test]
 fn flags_and_binaries() {
     for (status, line) in [
-        (1, "-p --json-report=r.json --junit-report r.xml bin/zoo.test"),
+        (1, "-p --randomize-all --json-report=r.json --junit-report r.xml bin/zoo.test"),
         (
             197,
             "--procs 2 --output-dir=out --junit-report=r.xml --keep-separate-reports bin/zoo-focused.test",
@@ -242,6 +242,7 @@ fn flags_and_binaries() {
         (0, "--procs=2 --coverprofile=c.out --output-dir=out bin/covered.test"),
         (0, "--repeat=1 --randomize-all bin/quirks.test"),
         (1, "QUIRK=test --procs=2 bin/quirks.test"),
+        (0, "QUIRK=silent-skip --procs=2 --junit-report=r.xml bin/quirks.test"),
         (1, "--nope bin/quirks.test"),
     ] {
         let _ = both(suites::NEWEST, status, line);
@@ -263,19 +264,15 @@ fn packages() {
 }
 
 #[test]
-fn one_process_keeps_the_order_and_stops_at_most_one_spec_later() {
-    let line = "--seed=2 --fail-fast --label-filter=!Serial bin/zoo.test";
-    let [theirs, ours] = [true, false].map(|is_real| {
-        let project = project(suites::NEWEST);
-        let real = suites::built(suites::NEWEST, "ginkgo");
-        let program = if is_real { real } else { project.path().join("tools/ginkgo") };
-        let _ = Program::start(command(&program, &project, line)).wait().expect(1);
+fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
+    let line = "--seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
+    let [theirs, ours] = both(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
             project.trace("all").into_iter().filter(|it| it.event == "start").map(|it| it.text),
         )
     });
     assert!(theirs.len() > 2, "{theirs:?}");
-    assert!(ours.starts_with(&theirs) && ours.len() <= theirs.len() + 1, "{ours:?}\n{theirs:?}");
+    assert_eq!(ours, theirs);
 }
 
 #[test]
@@ -350,4 +347,19 @@ fn a_lost_process_is_replaced_and_the_run_has_a_page() {
     let ended = Program::start(command(&program_path(), &project, line)).wait().expect(0);
     assert!(ended.stderr.contains("runs again"), "{}", ended.stderr);
     assert!(project.results().read("index.html").contains("zoo"));
+}
+
+#[test]
+fn a_package_that_does_not_build_keeps_a_merge_from_passing_until_its_job_is_repeated() {
+    let project = project(suites::NEWEST);
+    let job = |status| {
+        let line = "MULTIBEAM_SHARD=1/1 ginkgo --keep-going pkg/broken pkg/a";
+        let _ = Program::start(command(&program_path(), &project, line)).wait().expect(status);
+        project.run(["merge", "results", "--results", "merged"])
+    };
+    let merged = job(1).expect(2);
+    assert!((merged.stdout + &merged.stderr).contains("this package failed without a run"));
+    let at = |path: &str| project.path().join(path);
+    symlink(at("bin/quirks.test"), at("pkg/broken/built")).unwrap();
+    let _ = job(0).expect(0);
 }

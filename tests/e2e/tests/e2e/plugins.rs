@@ -153,7 +153,7 @@ fn each_driver_and_format_runs_after_the_suite() {
     site.plugin("manual", "Job", "manual", "echo none > done", |it| {
         it["podSpec"] = json!({"containers": [{"name": "after", "image": "i", "command": ["sh", "-c", process]}]});
     });
-    let raw = "ls $TEST/results/*/t/e2e.log $TEST/results/*/t/plugins/bench/results/other > seen; echo $API_TOKEN";
+    let raw = "ls $TEST/results/*/t/e2e.log $TEST/results/*/t/plugins/bench/results/other > seen; echo $API_TOKEN | tee -a seen";
     site.plugin("raw", "Job", "raw", raw, |it| it["sonobuoy-config"]["order"] = json!(1));
     let file = shaped(100_000)
         .set(&["suite", "focus"], json!([r"\[sig-instrumentation\]"]))
@@ -172,7 +172,7 @@ fn each_driver_and_format_runs_after_the_suite() {
             "{record}"
         );
     }
-    assert_has(&site.file("raw/results/global/seen"), &["e2e.log", "junit_01.xml"]);
+    assert_has(&site.file("raw/results/global/seen"), &["e2e.log", "junit_01.xml", "xxxxxxxx"]);
     assert_eq!(site.file("raw/logs/global/plugin.txt").trim(), "[redacted]");
     assert_eq!(
         (&results.summary()["verdict"], &results.target("t")["verdict"]),
@@ -185,6 +185,14 @@ fn each_driver_and_format_runs_after_the_suite() {
         Command::new("grep").args(["-r", "open-sesame"]).arg(results.path()).output().unwrap();
     assert_eq!(found.status.code(), Some(1), "{found:?}");
     site.assert_nothing_is_left();
+    let exported = site.scratch.run(["export", "--format", "sonobuoy", &results.run()]).expect(0);
+    let show = |more: &[&str]| {
+        let line = [&["sonobuoy", "results", exported.stdout.trim()], more].concat();
+        site.scratch.run(line).expect(0).stdout
+    };
+    let verdicts = ["e2e\nStatus: passed", "bench\nStatus: failed\nTotal: 2", "go\nStatus: passed"];
+    assert_has(&show(&[]), &verdicts);
+    assert_has(&show(&["-p", "raw", "-m", "detailed"]), &["xxxxxxxx"]);
     // The ledger knows nothing of them.
     assert_has(
         &site.scratch.run(["results", "--to", "copy"]).expect(0).stdout,

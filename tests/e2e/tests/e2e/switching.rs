@@ -139,6 +139,7 @@ fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
         sonobuoy run --mode quick || echo "second $?"
         sonobuoy retrieve || echo "retrieve $?"
         sonobuoy status | grep -c 'Sonobuoy is still running'
+        until sonobuoy status --json | grep -q '"total":1'; do sleep 0.1; done
         sonobuoy delete
         for run in state/multibeam/results/2*; do
             sonobuoy results -p e2e $("$0" export --format sonobuoy $run)

@@ -79,7 +79,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
         "multibeam-switching",
-        &["model", "ginkgo", "results", "reader", "conformance", "images", "kubernetes", "runner"],
+        &["model", "ginkgo", "results", "reader", "images", "kubernetes", "runner"],
     ),
     (
         "multibeam",

@@ -1,0 +1,138 @@
+//! The first step of a run: reading what to run.
+
+use std::path::Path;
+
+use multibeam_model::run::RunSpec;
+use multibeam_probe::Mode as ProbeMode;
+use multibeam_results::RunJson;
+
+use super::adapt;
+use super::describe::{Run, Source};
+use crate::coverage::sources::Sources;
+use crate::error::Error;
+use crate::location::Location;
+use crate::notice::Notices;
+use crate::plugins::plan::Plan;
+use crate::report_dir::ReportDir;
+use crate::run_file::disk::Extent;
+use crate::run_file::load::Loaded;
+use crate::runs::{rerun, scrub};
+use crate::services::embedded::Start;
+use crate::shards::Settings;
+use crate::snapshot::Planned;
+use crate::suites::selection::Selection;
+use crate::suites::{releases, repo_list, selection};
+
+/// A run whose description has been read.
+#[derive(Debug)]
+#[must_use = "a run does nothing until it is started"]
+pub struct Resolved {
+    pub(super) start: Start,
+    /// The run file, for findings about its lines.
+    pub(super) file: Option<Loaded>,
+    /// The run whose failures it repeats.
+    pub(super) failures_of: Option<RunJson>,
+    /// The run to resume; `None` for the newest.
+    pub(super) resumes: Option<String>,
+    pub(super) coverage_sources: Option<Sources>,
+    pub(super) keeps_arguments: bool,
+    pub(super) report_dir: Option<ReportDir>,
+    pub(super) shards: Settings,
+    /// The plugins of a new run.
+    pub(super) plugins: Option<Plan>,
+    pub(super) snapshot: Option<Planned>,
+    pub(super) location: Location,
+    pub(super) is_detached: bool,
+    pub(super) notices: Notices,
+}
+
+pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
+    let (mut location, mut report_dir) = (run.location.clone(), run.report_dir.clone());
+    let (mut file, mut failures_of, mut resumes) = (None, None, None);
+    let is_fresh = matches!(run.source, Source::Described(..) | Source::Spec(_));
+    let shards = run.sharding.for_run(is_fresh, &run.notices)?;
+    let mut start = match &run.source {
+        Source::Described(path, wanted) => {
+            report_dir = ReportDir::of_both(report_dir, &wanted.args)?;
+            let loaded = file.insert(load(&run, path.as_deref(), wanted).await?);
+            location.results = Some(loaded.results_at(&location).to_owned());
+            Start::New(Box::new(loaded.run.clone()))
+        }
+        Source::Spec(spec) => Start::New(spec.clone()),
+        Source::FailuresOf { run: id, only } => {
+            let (spec, first) =
+                rerun::failures_of(&location, id, only.as_deref(), &run.notices).await?;
+            failures_of = Some(first);
+            Start::New(Box::new(spec))
+        }
+        Source::Resume { run: id, force } => {
+            resumes.clone_from(id);
+            Start::Resume { force: *force }
+        }
+    };
+    let (mut plugins, mut snapshot) = (None, None);
+    if let Start::New(spec) = &mut start {
+        let is_here = location.endpoint.is_none();
+        spec.seed = run.seed.or(spec.seed);
+        adapt::set_probe(spec, run.probe);
+        adapt::place_workers(spec, run.in_cluster.as_ref());
+        shards.apply(spec, &location)?;
+        is_here.then(|| repo_list::adopt(spec, &run.notices)).transpose()?;
+        snapshot = run.snapshot.clone().map(|it| Planned::new(spec, it, is_here)).transpose()?;
+        plugins = plan_plugins(&run, spec, file.as_ref(), &shards)?;
+    }
+    scrub::scrub(location.results(), &run.notices);
+    Ok(Resolved {
+        start,
+        file,
+        failures_of,
+        resumes,
+        coverage_sources: None,
+        keeps_arguments: run.keeps_arguments,
+        report_dir,
+        shards,
+        plugins,
+        snapshot,
+        location,
+        is_detached: run.is_detached,
+        notices: run.notices,
+    })
+}
+
+/// Reads a run file, or makes one of the selection, and fetches the suites of its releases.
+async fn load(run: &Run, path: Option<&Path>, wanted: &Selection) -> Result<Loaded, Error> {
+    let Run { location, in_cluster, notices, .. } = run;
+    let is_here = location.endpoint.is_none();
+    // Services have their own kubeconfigs and suites, and pods have the suite in their image.
+    let suites = is_here && in_cluster.is_none();
+    let results = location.results.is_none() && (is_here || !run.is_detached);
+    let extent = Extent { suites, kubeconfigs: is_here, results };
+    let mut loaded = selection::load(path, wanted, run.mode, extent, notices).await?;
+    if !is_here || loaded.plugins.is_alone {
+        return Ok(loaded);
+    }
+    if in_cluster.is_some() || loaded.run.pods.is_some() {
+        let has_image = in_cluster.as_ref().is_some_and(|pods| pods.image.is_some());
+        releases::leave_to_pods(&mut loaded, has_image)?;
+    } else {
+        releases::fetch(&mut loaded, notices).await?;
+    }
+    Ok(loaded)
+}
+
+fn plan_plugins(
+    run: &Run,
+    spec: &RunSpec,
+    file: Option<&Loaded>,
+    shards: &Settings,
+) -> Result<Option<Plan>, Error> {
+    match Plan::read(spec, file, &run.plugins, &run.location, &run.notices)? {
+        Some(_) if shards.shard.is_some() => {
+            Err(Error::input("plugins cannot run in a shard").hint("give them a job of their own"))
+        }
+        Some(plan) if !plan.has_suite && run.probe == Some(ProbeMode::Require) => {
+            Err(Error::input("--require-ready needs Kubernetes' suite, not only plugins"))
+        }
+        plan => Ok(plan),
+    }
+}
