@@ -110,11 +110,11 @@ impl SpecSummary {
         full_text(&self.container_texts, &self.leaf_text, ginkgo)
     }
 
-    /// Whether the spec was not selected or is pending: it is `skipped` without a call of Skip(), or `pending`.
+    /// Whether the spec was not selected or is pending: it is `skipped` without a message, or `pending`.
     pub fn is_unselected(&self) -> bool {
         match self.state {
             SpecState::Pending => true,
-            SpecState::Skipped => self.failure_message.is_none(),
+            SpecState::Skipped => self.failure_message.as_deref().unwrap_or_default().is_empty(),
             _ => false,
         }
     }

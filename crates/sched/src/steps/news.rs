@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use multibeam_model::event::Phase;
 use multibeam_model::link::{ProcessNews, SessionFact};
-use multibeam_model::outcome::SpecState;
+use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_model::{Cause, ProcessId, SessionId, WorkerId};
 
 use crate::Output;
@@ -55,9 +55,10 @@ impl Run {
             ProcessNews::NotRun { attempt } => self.not_run(id, attempt),
             ProcessNews::GivenBack { attempt } => self.given_back(id, attempt),
             ProcessNews::Mismatch { message } => {
-                self.stop_target(id.session, Cause::Refused(message));
+                // Even if all specs have passed by now.
+                self.stop_target(id.session, Cause::Refused(message), Verdict::Incomplete);
             }
-            ProcessNews::Aborted => self.stop_target(id.session, Cause::Aborted),
+            ProcessNews::Aborted => self.stop_target(id.session, Cause::Aborted, Verdict::Passed),
             ProcessNews::Ended { end, complete, last_output } => {
                 self.process_ended(id, end, complete, &last_output);
             }
@@ -89,10 +90,11 @@ impl Run {
         }
     }
 
-    fn stop_target(&mut self, session: SessionId, cause: Cause) {
+    fn stop_target(&mut self, session: SessionId, cause: Cause, at_least: Verdict) {
         let target = self.sessions.get(&session).map(|session| session.target);
         if let Some(target) = target.and_then(|id| self.targets.get_mut(&id)) {
             target.stop(Halt::Interrupt, cause);
+            target.least_verdict = target.least_verdict.max(at_least);
         }
     }
 

@@ -41,9 +41,9 @@ fn a_fault_ends_a_run_that_requires_a_ready_cluster() {
     let _ = run(&cluster, &suite, image, "--no-probe").expect(0);
     assert!(!has_probed(&cluster));
     let stdout = run(&cluster, &suite, image, "--require-ready").expect(2).stdout;
-    assert!(has_probed(&cluster) && stdout.contains("cluster west is not ready: "), "{stdout}");
-    let left = cluster.server.objects(|it| Vec::from_iter(it.all.keys().cloned()));
-    assert!(!left.iter().any(|path| path.contains("probe")), "{left:?}");
+    assert!(has_probed(&cluster) && stdout.contains(" is not ready: the scheduler "), "{stdout}");
+    let mut deleted = cluster.server.log().into_iter().filter(|it| it.method == "DELETE");
+    assert!(deleted.any(|it| it.path.rsplit('/').next().unwrap().starts_with("multibeam-probe-")));
 }
 
 #[test]
