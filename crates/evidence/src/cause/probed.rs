@@ -143,7 +143,8 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
     };
     match fault.kind {
         Kind::Admission => REFUSER.find(&fault.proof).is_some_and(|who| {
-            let mut said = spec.obstacles.iter().map(|it| it.detail.as_str()).chain([message]);
+            let held_up = spec.obstacles.iter().filter(|_| has_waited);
+            let mut said = held_up.map(|it| it.detail.as_str()).chain([message]);
             said.any(|text| text.contains(who.as_str()))
         }),
         _ if !has_waited => false,
