@@ -9,10 +9,6 @@ use multibeam_ginkgo::priority;
 use multibeam_model::GroupId;
 use multibeam_rt::packed::unpack;
 
-/// The largest catalog that is accepted, in bytes as it is sent: as much as fits into one command of the
-/// ledger.
-pub(crate) const PACKED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
-
 /// The largest catalog that is accepted, in bytes before compression: about 60,000 specs. Kubernetes has
 /// about 7,000.
 const CATALOG_BYTES: usize = 128 << 20;

@@ -19,6 +19,10 @@ use crate::run::{Begin, Forecast, Watched};
 use crate::survivors::Survivors;
 use crate::workers::ToStream;
 
+/// The largest catalog that is accepted, in bytes as it is sent: as much as fits into one command of the
+/// ledger.
+pub(crate) const PACKED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
+
 /// A message to the hub.
 #[derive(Debug)]
 pub(crate) enum ToHub {

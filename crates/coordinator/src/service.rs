@@ -29,11 +29,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 pub use self::fresh::{new_run_id, random_seed};
-use crate::catalog::PACKED_CATALOG_BYTES;
 use crate::clock::wall;
 use crate::election::Hub;
 use crate::expected::Expected;
-use crate::messages::ToHub;
+use crate::messages::{PACKED_CATALOG_BYTES, ToHub};
 use crate::run::Begin;
 use crate::spec::read_spec;
 use crate::workers::STREAM_QUEUE;

@@ -28,7 +28,7 @@
 //!
 //! # The other modules
 //!
-//! `src/run/steps.rs` has the way of a run from top to bottom. The public modules are its parts, for front ends that
+//! `src/run/steps.rs` has the steps of a run from top to bottom. The public modules are its parts, for front ends that
 //! do more than run:
 //!
 //! | module | for |
