@@ -6,13 +6,13 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
-use multibeam_conformance::input::archive_files;
 use multibeam_conformance::log::{Component, Log};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::Timestamp;
 use multibeam_results::layout::JUNIT;
 use serde_json::value::RawValue;
 
+use crate::archive::archive_files;
 use crate::cases::{Content, join};
 use crate::end::{End, Reason, Stated};
 use crate::error::{FileError, ReadError, Warning};

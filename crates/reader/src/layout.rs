@@ -12,7 +12,7 @@ const FOLDER_WORDS: &str = "artifact artifacts build failsafe ginkgo junit log l
 const RUN_WORDS: &str = "attempt build ci day job night nightly pipeline run week";
 
 /// The endings of archives.
-pub(crate) const ARCHIVES: [&str; 4] = [".tar.gz", ".tgz", ".tar", ".tar.zst"];
+pub(crate) const ARCHIVES: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
 
 /// The run and the target of some results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -35,6 +35,7 @@
 //! below the path that it is given, and reads no clock. `multibeam verify` does not use it: that reads JUnit files as
 //! strictly as the CNCF's bot does.
 
+mod archive;
 mod cases;
 mod collect;
 mod end;
@@ -55,6 +56,7 @@ mod sonobuoy;
 mod time;
 pub mod trend;
 
+pub use archive::archive_files;
 pub use collect::SpecObserver;
 pub use end::{End, Reason, Stated};
 pub use error::{FileError, ReadError, Warning};

@@ -21,7 +21,7 @@ pub const CASE_BYTES: usize = 256 << 20;
 /// Bytes of a line of `go test -json`.
 pub const LINE: usize = 4 << 20;
 
-/// Files of a run that may be results.
+/// Files of a run that may be results, and all files of a zip archive.
 pub const FILES: usize = 100_000;
 
 /// Levels of directories that are searched.

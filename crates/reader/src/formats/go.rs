@@ -1,6 +1,6 @@
 //! Reads the events of `go test -json`. Tests get the same names as in the JUnit files of gotestsum.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, Read as _};
 use std::path::Path;
 use std::time::Duration;
@@ -45,8 +45,8 @@ struct Open {
     output: String,
     /// Whether it waits for its turn to run in parallel.
     is_paused: bool,
-    /// Whether a test of this package has failed.
-    has_failure: bool,
+    /// The tests of this package that have failed.
+    failed: BTreeSet<String>,
     /// Whether an event has said that it runs, so that another one has to say how it ended.
     has_begun: bool,
 }
@@ -157,7 +157,10 @@ impl Reader<'_> {
                     "skip" => Outcome::Skipped,
                     _ => Outcome::Passed,
                 };
-                self.open((key.0.clone(), String::new())).has_failure |= event.action == "fail";
+                let failed = &mut self.open((key.0.clone(), String::new())).failed;
+                // With `-count`, a pass does not make up for a failure. A retry is a new run of the package.
+                let is_void = outcome == Outcome::Passed && failed.contains(&key.1);
+                failed.extend((event.action == "fail").then(|| key.1.clone()));
                 if let Some(at) = output.find("panic: ").filter(|_| event.action == "fail") {
                     // Go prints the panic of a subtest after its end, as output of the test at the top.
                     let name = cases::test(&key.0, &key.1, Outcome::Passed).name;
@@ -170,7 +173,9 @@ impl Reader<'_> {
                         self.add(&below.0, &below.1, Outcome::Passed, None)?;
                     }
                 }
-                self.add(&key.0, &key.1, outcome, took)?;
+                if !is_void {
+                    self.add(&key.0, &key.1, outcome, took)?;
+                }
             }
             _ => {}
         }
@@ -211,7 +216,8 @@ impl Reader<'_> {
         has_failed: bool,
         build: &str,
     ) -> Result<(), FileError> {
-        let mut own = self.close(&(package.to_owned(), String::new()));
+        let own = self.close(&(package.to_owned(), String::new()));
+        let mut has_failure = !own.failed.is_empty();
         for key in self.open_with(package, "") {
             let open = self.close(&key);
             let outcome = match (has_failed, open.is_paused) {
@@ -221,10 +227,10 @@ impl Reader<'_> {
                     failed(if open.output.is_empty() { &own.output } else { &open.output })
                 }
             };
-            own.has_failure |= outcome.failed() == Some(true);
+            has_failure |= outcome.failed() == Some(true);
             self.add(package, &key.1, outcome, None)?;
         }
-        if has_failed && !own.has_failure {
+        if has_failed && !has_failure {
             let output = self.builds.get(build).map_or(&own.output, |build| &build.output);
             self.add(package, PACKAGE, failed(output), None)?;
         }

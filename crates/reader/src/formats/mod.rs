@@ -116,6 +116,11 @@ fn format(name: &str, is_meant: bool, head: &str) -> Format {
         _ if is_report => Format::Ginkgo,
         _ if head.lines().any(is_event) => Format::Go,
         LOG => Format::Log,
+        _ if name.ends_with(".json")
+            && let Some(tool) = other_json(head) =>
+        {
+            Format::Other(format!("the JSON of {tool}"))
+        }
         _ if name.ends_with(".json") && is_meant
             || name == REPORT && matches!(head.trim_end(), "" | "[" | "[{") =>
         {
@@ -123,6 +128,20 @@ fn format(name: &str, is_meant: bool, head: &str) -> Format {
         }
         _ => Format::Unrelated,
     }
+}
+
+/// The tool whose JSON report begins like this.
+fn other_json(head: &str) -> Option<&'static str> {
+    const KEYS: [(&str, [&str; 3]); 5] = [
+        ("Jest or Vitest", ["numFailedTests", "numPassedTests", "numTotalTestSuites"]),
+        ("Mocha", ["stats", "passes", "failures"]),
+        ("Playwright", ["config", "forbidOnly", "rootDir"]),
+        ("pytest", ["exitcode", "summary", "collected"]),
+        ("a CTRF reporter", ["results", "tool", "pending"]),
+    ];
+    let has = |key: &&str| head.contains(&format!("\"{key}\":"));
+    let found = KEYS.iter().find(|(_, keys)| head.starts_with('{') && keys.iter().all(has));
+    found.map(|(tool, _)| *tool)
 }
 
 /// Whether XML with another root than JUnit's has results of tests, and not settings with the same elements.

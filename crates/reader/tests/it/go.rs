@@ -106,3 +106,13 @@ fn a_subtest_has_its_panic_and_downloads_hide_no_events() {
     let log = "go: downloading example.com/module v1.2.3\n".repeat(600) + events;
     assert_eq!(tests(&read(&[("test.log", &log)]).targets[0]), ["p.TestA/s: panic: boom"]);
 }
+
+#[test]
+fn a_pass_is_a_retry_only_in_a_new_run_of_the_package() {
+    let failure = ["start", "run TestA", "output TestA no", "fail TestA"];
+    let counted = events(&[&failure[..], &["run TestA", "pass TestA", "fail"]].concat());
+    assert_eq!(tests(&counted.targets[0]), ["p.TestA: no"]);
+    assert_eq!(counted.targets[0].end, End::Failed);
+    let again = ["fail", "start", "run TestA", "pass TestA", "pass"];
+    assert_eq!(events(&[&failure[..], &again].concat()).targets[0].end, End::NoFailure);
+}

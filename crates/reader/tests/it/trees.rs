@@ -76,3 +76,40 @@ fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
     let days = ["a/junit-2025-01-01.xml", "a/junit-2025-01-02.xml", "a/junit-2025-01-03.xml"];
     assert_eq!((runs(&days).0.len(), runs(&days[..2]).0.len()), (3, 1));
 }
+
+#[test]
+fn the_newest_run_may_be_a_zip_file() {
+    use std::io::Write as _;
+    let home = tree(&[("job/1/junit.xml", JUNIT), ("job/3.zip", "PK, but cut off")]);
+    let mut zip =
+        zip::ZipWriter::new(std::fs::File::create(home.path().join("job/2.zip")).unwrap());
+    zip.start_file("./artifacts\\junit.xml", zip::write::SimpleFileOptions::default()).unwrap();
+    zip.write_all(b"<testsuite><testcase name='a'><failure/></testcase></testsuite>").unwrap();
+    zip.finish().unwrap();
+    let places = find(home.path()).unwrap().places;
+    let ends = places.iter().map(|place| {
+        let run = place.read(NOW).unwrap_or_else(|error| place.unreadable(error, NOW));
+        (run.name, run.targets[0].name.clone(), run.targets[0].end.clone())
+    });
+    let damaged = End::Incomplete(multibeam_reader::Reason::Unreadable);
+    let expected = [("1", End::NoFailure), ("2", End::Failed), ("3", damaged)];
+    let expected = expected.map(|(run, end)| (run.to_owned(), "job".to_owned(), end));
+    assert_eq!(Vec::from_iter(ends), expected);
+}
+
+#[test]
+fn json_reports_that_are_not_read_make_their_run_incomplete() {
+    let end = |json: &str| {
+        let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/more.json", json)]);
+        let run = find(home.path()).unwrap().places[0].read(NOW).unwrap();
+        (run.targets[0].end == End::NoFailure, run.warnings.len())
+    };
+    for json in [
+        r#"{"numFailedTests":1,"numPassedTests":0,"numTotalTestSuites":1}"#,
+        r#"{ "stats": { "suites": 1, "passes": 0, "failures": 1 } }"#,
+        r#"{"exitcode": 1, "summary": {"failed": 1, "collected": 1}}"#,
+    ] {
+        assert_eq!(end(json), (false, 1), "{json}");
+    }
+    assert_eq!(end(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), (true, 0));
+}

@@ -1,13 +1,13 @@
 //! Unpacks the archives that CI systems hand out: zip, and tar that is plain or compressed.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read};
-use std::os::unix::fs::FileExt as _;
+use std::io::{self, Read};
 use std::path::{Component, Path};
 
-use zip::ZipArchive;
+use multibeam_reader::archive_files;
 
-use crate::files::{create_with_parents, each_in_archive};
+use crate::error::with_causes;
+use crate::files::create_with_parents;
 
 /// How many bytes all archives of one merge may have when they are unpacked.
 const MOST_UNPACKED: u64 = 16 << 30;
@@ -25,20 +25,14 @@ pub(super) struct Unpacker {
 impl Unpacker {
     /// Unpacks the visible regular files of an archive into a directory.
     pub(super) fn unpack(&mut self, archive: &Path, to: &Path) -> io::Result<()> {
-        let file = File::open(archive)?;
-        let mut magic = [0; 2];
-        if file.read_exact_at(&mut magic, 0).is_ok() && magic == *b"PK" {
-            let mut zip = ZipArchive::new(BufReader::new(file))?;
-            for index in 0..zip.len() {
-                let mut entry = zip.by_index(index)?;
-                if entry.is_file() {
-                    self.write(&entry.name().replace('\\', "/"), &mut entry, to)?;
-                }
+        let mut written = Ok(());
+        let read = archive_files(File::open(archive)?, "it", &mut |name, content| {
+            if written.is_ok() {
+                written = self.write(name, content, to);
             }
-            return Ok(());
-        }
-        match each_in_archive(BufReader::new(file), "it", |name, it| self.write(name, it, to))? {
-            true => Ok(()),
+        });
+        match read.map_err(|error| io::Error::other(with_causes(&error)))? {
+            true => written,
             false => Err(io::Error::other("expected a directory, or a zip or tar archive")),
         }
     }
