@@ -267,9 +267,16 @@ impl Redactor {
     pub fn of(suite: &SuiteSpec) -> Self {
         let mut secrets = Vec::new();
         suite.clone().replace_secrets(|_, value| {
-            secrets.extend((value.len() >= SHORTEST_SEARCHED).then(|| value.to_owned()));
+            secrets.push(value.to_owned());
             String::new()
         });
+        Self::of_values(secrets)
+    }
+
+    /// For these secrets.
+    #[must_use]
+    pub fn of_values(mut secrets: Vec<String>) -> Self {
+        secrets.retain(|secret| secret.len() >= SHORTEST_SEARCHED);
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         Self { secrets }
     }

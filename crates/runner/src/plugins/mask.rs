@@ -4,8 +4,10 @@ use std::io::{self, Read, Write};
 
 use aho_corasick::AhoCorasick;
 
-/// Replaces each byte of a secret. So a file keeps its length and its syntax, whatever its format is.
-const MASK: u8 = b'x';
+/// What replaces each byte of a secret, so that a file keeps its length. A number stays one, since JSON does not quote it.
+fn filler(secret: &[u8]) -> u8 {
+    if secret.iter().all(u8::is_ascii_digit) { b'9' } else { b'x' }
+}
 
 /// Finds some secrets, also where JSON or XML escapes them.
 pub(super) struct Mask(AhoCorasick);
@@ -30,7 +32,9 @@ impl Mask {
         let (mut plain, mut masked) = (Vec::new(), Vec::new());
         while let read @ 1.. = from.by_ref().take(64 << 10).read_to_end(&mut plain)? {
             masked.extend_from_slice(&plain[plain.len() - read..]);
-            self.0.find_overlapping_iter(&plain).for_each(|found| masked[found.range()].fill(MASK));
+            for found in self.0.find_overlapping_iter(&plain) {
+                masked[found.range()].fill(filler(&plain[found.range()]));
+            }
             let done = plain.len().saturating_sub(self.0.max_pattern_len());
             to.write_all(&masked[..done])?;
             plain.drain(..done);
@@ -55,5 +59,12 @@ mod tests {
                 assert!(out == expected.as_bytes(), "{secret} after {before}");
             }
         }
+    }
+
+    #[test]
+    fn a_secret_number_stays_valid_json() {
+        let (mask, mut out) = (Mask::of(["12345678"].into_iter()).unwrap(), Vec::new());
+        mask.copy(&br#"{"pin":12345678}"#[..], &mut out).unwrap();
+        assert_eq!(out, br#"{"pin":99999999}"#);
     }
 }

@@ -1,6 +1,5 @@
 //! Runs one plugin on one cluster: its pods, their results and logs, and its verdict.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -10,7 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_kubernetes::plugins::{News, PluginPlace, PluginPod, Trouble, Wanted};
 use multibeam_model::outcome::Verdict;
-use multibeam_model::secrets::{REDACTED, is_secret};
+use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_pages::short;
 use multibeam_reader::{End, Role, plugins::read};
 use multibeam_results::layout::is_plain_name;
@@ -41,9 +40,6 @@ const SILENCE: Duration = Duration::from_secs(60);
 
 /// The grace period of a pod that has nothing left to do. Many plugins sleep, and ignore signals.
 const AT_ONCE: Duration = Duration::from_secs(1);
-
-/// Shorter secrets are not searched for in logs and results, where they would be found by chance.
-const SHORTEST_SECRET: usize = 8;
 
 /// A plugin on a cluster.
 pub(super) struct One<'a> {
@@ -195,7 +191,7 @@ impl One<'_> {
     async fn fetch(&self, pod: &PluginPod<'_>, wanted: Wanted, to: PathBuf) -> Result<(), Trouble> {
         let mut packed = tempfile::tempfile_in(&self.target)?;
         pod.fetch(wanted, &mut packed).await?;
-        let mask = Mask::of(self.secrets())?;
+        let mask = Mask::of(self.redactor().secrets().iter().map(String::as_str))?;
         Ok(tokio::task::spawn_blocking(move || unpack(packed, &to, &mask))
             .await
             .map_err(io::Error::other)??)
@@ -212,17 +208,12 @@ impl One<'_> {
     }
 
     pub(super) fn without_secrets(&self, text: String) -> String {
-        // One may be a part of another.
-        let mut secrets = Vec::from_iter(self.secrets());
-        secrets.sort_by_key(|secret| Reverse(secret.len()));
-        secrets.into_iter().fold(text, |text, secret| text.replace(secret, REDACTED))
+        self.redactor().redact(&text).into_owned()
     }
 
-    fn secrets(&self) -> impl Iterator<Item = &str> {
-        let variables = self.plugin.definition.variables();
-        let secrets = variables
-            .filter(|(name, value)| value.len() >= SHORTEST_SECRET && is_secret(name, value));
-        secrets.map(|(_, secret)| secret)
+    fn redactor(&self) -> Redactor {
+        let secrets = self.plugin.definition.variables().filter(|(name, it)| is_secret(name, it));
+        Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
     }
 }
 

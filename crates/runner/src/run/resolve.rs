@@ -70,6 +70,7 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
             Start::Resume { force: *force }
         }
     };
+    scrub::scrub(location.results(), &run.notices);
     let (mut plugins, mut snapshot) = (None, None);
     if let Start::New(spec) = &mut start {
         let is_here = location.endpoint.is_none();
@@ -81,7 +82,6 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
         snapshot = run.snapshot.clone().map(|it| Planned::new(spec, it, is_here)).transpose()?;
         plugins = plan_plugins(&run, spec, file.as_ref(), &shards)?;
     }
-    scrub::scrub(location.results(), &run.notices);
     Ok(Resolved {
         start,
         file,
