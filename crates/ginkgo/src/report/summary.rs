@@ -110,7 +110,8 @@ impl SpecSummary {
         full_text(&self.container_texts, &self.leaf_text, ginkgo)
     }
 
-    /// Whether the spec was not selected or is pending: it is `skipped` without a message, or `pending`.
+    /// Whether the spec was not selected or is pending: it is `skipped` without a message, or `pending`. That
+    /// includes `Skip("")`, which Ginkgo's JUnit files do not tell apart either.
     pub fn is_unselected(&self) -> bool {
         match self.state {
             SpecState::Pending => true,

@@ -50,8 +50,8 @@ impl Run {
         let is_busy = !process.running().is_empty();
         // With more than one process another one could begin it earlier.
         let is_overdue =
-            || horizon.processes() > 1 && process.running().iter().any(|it| self.is_overdue(it));
-        if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes() || is_overdue()) {
+            || horizon.processes > 1 && process.running().iter().any(|it| self.is_overdue(it));
+        if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
             return None;
         }
         let usage = self.usage_if_open_to(session, process)?;
@@ -85,7 +85,7 @@ impl Run {
         // groups are to begin early.
         let may_queue = || {
             let time = self.group(session.target, group).map_or(Duration::MAX, |g| g.plan.expected);
-            let is_in_turn = target.turns.is_last(group) || horizon.processes() == 1;
+            let is_in_turn = target.turns.is_last(group) || horizon.processes == 1;
             time <= horizon.longest_prefetch(session.id, load) && is_in_turn
         };
         (!is_busy || may_queue()).then_some(group)

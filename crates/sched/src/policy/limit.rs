@@ -35,7 +35,7 @@ const TIMEOUT_WORDS: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout
 
 /// Readings above one of these show overload, and twice as much is severe. Below half of all, the cluster is calm.
 /// Kubernetes' own objectives are 1 s for nearly all requests and 5 s for the start of a pod. Specs give up after 30 s
-/// or more. On a host where work took about 14 times as long, no conformance spec failed.
+/// or more. No conformance spec failed on a host with about 14 runnable threads for each processor.
 const API_DELAY: Duration = Duration::from_millis(500);
 const POD_WAIT: Duration = Duration::from_secs(5);
 const HOST_SLOWDOWN: f64 = 16.0;

@@ -40,7 +40,7 @@ impl Run {
         target: TargetId,
         horizon: &Horizon,
     ) -> Vec<(ProcessId, AttemptId)> {
-        let state = self.target(target).filter(|it| it.is_open() && horizon.processes() > 1);
+        let state = self.target(target).filter(|it| it.is_open() && horizon.processes > 1);
         let Some(state) = state else {
             return Vec::new();
         };
@@ -48,7 +48,7 @@ impl Run {
         let is_late = |running: &Running| {
             self.is_overdue(running) && self.remaining(running).mul_f64(pace) > WORTH
         };
-        let least = longest.max(horizon.level() / SHORT);
+        let least = longest.max(horizon.level / SHORT);
         self.processes_of(target)
             .filter(|(_, holder)| holder.running().iter().any(is_late))
             .filter_map(|(_, holder)| Some((holder.id, can_ask_back(holder)?)))

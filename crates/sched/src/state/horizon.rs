@@ -60,14 +60,4 @@ impl Horizon {
     pub(crate) fn age(&self, now: Moment) -> Duration {
         now.since(self.at)
     }
-
-    /// When everything would be over if the groups of the pool could be cut at will.
-    pub(crate) fn level(&self) -> Duration {
-        self.level
-    }
-
-    /// How many processes of the target may be assigned groups.
-    pub(crate) fn processes(&self) -> usize {
-        self.processes
-    }
 }
