@@ -53,7 +53,7 @@ pub struct Hub {
     role: watch::Receiver<Role>,
     metrics: CoordinatorMetrics,
     /// Whether [`Hub::standing`] has returned anything yet.
-    told: bool,
+    has_logged: bool,
 }
 
 /// What this coordinator is.
@@ -92,7 +92,7 @@ impl Hub {
             task.run(messages, until).await;
             role_tx.send_replace(Role::Standby("none".to_owned()));
         });
-        Ok(Self { spawner: spawner.clone(), ledger, role, metrics, told: false })
+        Ok(Self { spawner: spawner.clone(), ledger, role, metrics, has_logged: false })
     }
 
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, it takes over
@@ -122,7 +122,7 @@ impl Hub {
         spawner.spawn("hub", async move {
             candidate.run(drain).await;
         });
-        Self { spawner: spawner.clone(), ledger, role, metrics, told: false }
+        Self { spawner: spawner.clone(), ledger, role, metrics, has_logged: false }
     }
 
     /// Registers `coordinator_*`: what is under way while it is active, and how much it has assigned and lost.
@@ -134,10 +134,10 @@ impl Hub {
     /// otherwise the name of the active one, or why that is not known. The first call returns at once.
     pub async fn role_changed(&mut self) -> Option<String> {
         // The sender lives as long as the hub's task. After that, nothing changes.
-        if self.told && self.role.changed().await.is_err() {
+        if self.has_logged && self.role.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
-        self.told = true;
+        self.has_logged = true;
         match &*self.role.borrow_and_update() {
             Role::Active(_) => None,
             Role::Standby(who) => Some(who.clone()),
@@ -160,7 +160,7 @@ impl Hub {
     #[cfg(test)]
     pub(crate) fn of(active: ActiveHub, ledger: Ledger, spawner: Spawner) -> Self {
         let (_, role) = watch::channel(Role::Active(active));
-        Self { spawner, ledger, role, metrics: CoordinatorMetrics::default(), told: false }
+        Self { spawner, ledger, role, metrics: CoordinatorMetrics::default(), has_logged: false }
     }
 
     /// The hub itself.

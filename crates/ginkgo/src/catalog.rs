@@ -217,7 +217,7 @@ impl Catalog {
                 return Err(CatalogError::OrderVaries { spec: spec.header.key().to_string() });
             }
         }
-        let headers = probe.serial.iter().map(|told| &told.header);
+        let headers = probe.serial.iter().map(|listed| &listed.header);
         let serial_groups: Vec<Vec<SpecIndex>> = serial::groups(headers, discovered.lasting)
             .into_iter()
             .map(|group| group.into_iter().map(|position| serial[position]).collect())

@@ -62,12 +62,12 @@ fn follow(
 ) -> Result<Conclusion, Gap> {
     let (probe, order, last) = (&probes[0], &orders[0], &orders[orders.len() - 1]);
     let alone = order.alone(ordered)?;
-    let specs: Vec<_> = probe.specs().map(|told| &told.header).collect();
+    let specs: Vec<_> = probe.specs().map(|listed| &listed.header).collect();
     // The suite's own code may set the seed.
     let (used, _) = order.shuffle();
     let seed_of = |number| if used == seed { seed.wrapping_add(number) } else { used };
 
-    let mut lasting = Neighbours::of(probe.serial.iter().map(|told| &told.header));
+    let mut lasting = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
     lasting.intersect(&Neighbours::of(alone.iter().map(|place| specs[*place])));
     let mut lasting = Lasting::new(lasting);
     if may_be_divided(probe) {
@@ -99,5 +99,5 @@ fn take_as_told(probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
 
 /// Whether there are several serial specs to run, which could be on different clusters.
 fn may_be_divided(probe: &ProbeOutcome) -> bool {
-    probe.serial.iter().filter(|told| told.selected).count() > 1
+    probe.serial.iter().filter(|listed| listed.selected).count() > 1
 }

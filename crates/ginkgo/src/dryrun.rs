@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use thiserror::Error;
 
 use crate::go_json::null_is_default;
-use crate::probe::{ProbeOutcome, Told};
+use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::report::SuiteConfig;
 use crate::spec::{SpecHeader, SpecState};
 use crate::version::GinkgoVersion;
@@ -218,15 +218,15 @@ pub fn made_of(
     let config = to_raw_value(&config)?;
     let succeeded = to_raw_value(&true)?;
     fields.extend([("SuiteConfig", &*config), ("SuiteSucceeded", &*succeeded)]);
-    let told: Vec<&Told> = probe.specs().collect();
-    let specs = alone.iter().map(|place| planned(told[*place])).collect::<Result<Vec<_>, _>>()?;
+    let listed: Vec<&ListedSpec> = probe.specs().collect();
+    let specs = alone.iter().map(|place| planned(listed[*place])).collect::<Result<Vec<_>, _>>()?;
     let specs = to_raw_value(&specs)?;
     fields.insert("SpecReports", &specs);
     Ok(serde_json::to_vec(&[fields])?.into())
 }
 
 /// The report of a spec, with the few values that are different in a dry run.
-fn planned(told: &Told) -> Result<Box<RawValue>, DryRunError> {
+fn planned(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Others<'a> {
@@ -235,9 +235,9 @@ fn planned(told: &Told) -> Result<Box<RawValue>, DryRunError> {
         #[serde(borrow)]
         running_in_parallel: Option<&'a RawValue>,
     }
-    let text = serde_json::from_slice::<&RawValue>(&told.raw)?.get();
+    let text = serde_json::from_slice::<&RawValue>(&listed.raw)?.get();
     let others: Others<'_> = serde_json::from_str(text)?;
-    let state = others.state.filter(|_| told.selected).map(|old| (old.get(), "\"passed\""));
+    let state = others.state.filter(|_| listed.selected).map(|old| (old.get(), "\"passed\""));
     let parallel = others.running_in_parallel.map(|old| (old.get(), "false"));
     let mut places: Vec<(usize, &str, &str)> = [state, parallel]
         .into_iter()

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 pub use self::shuffle::permutation;
-use crate::probe::{ProbeOutcome, Told};
+use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::serial::Neighbours;
 use crate::spec::{CodeLocation, SpecHeader};
 
@@ -55,7 +55,7 @@ pub struct Order<'a> {
     seed: i64,
     randomize_all: bool,
     /// The parallel groups, then the serial specs.
-    told: Vec<&'a Told>,
+    listed: Vec<&'a ListedSpec>,
     parallel: Vec<Group>,
     serial: Vec<Group>,
     /// Containers whose specs are all serial and follow one another, so that they can be Ordered.
@@ -83,7 +83,7 @@ impl<'a> Order<'a> {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
         let fits = |order: &Self| explanations(std::slice::from_ref(order)).is_ok();
         let reported = Self::with_priorities(probe, |spec| spec.spec_priority);
-        if !probe.specs().any(|told| is_slow(&told.header)) || fits(&reported) {
+        if !probe.specs().any(|listed| is_slow(&listed.header)) || fits(&reported) {
             return reported;
         }
         let slow_first = Self::with_priorities(probe, |spec| is_slow(spec).into());
@@ -92,9 +92,9 @@ impl<'a> Order<'a> {
 
     fn with_priorities(probe: &'a ProbeOutcome, priority: impl Fn(&SpecHeader) -> i64) -> Self {
         let config = &probe.suite.header.suite_config;
-        let told: Vec<&Told> = probe.specs().collect();
-        let serial_from = told.len() - probe.serial.len();
-        let whole = |at: usize| Node { spec: &told[at].header, depth: usize::MAX };
+        let listed: Vec<&ListedSpec> = probe.specs().collect();
+        let serial_from = listed.len() - probe.serial.len();
+        let whole = |at: usize| Node { spec: &listed[at].header, depth: usize::MAX };
 
         let mut parallel = Vec::with_capacity(probe.parallel.len());
         let mut first = 0;
@@ -106,8 +106,8 @@ impl<'a> Order<'a> {
             parallel.push((node, first, group.len()));
             first += group.len();
         }
-        let serial: Vec<_> = (serial_from..told.len()).map(|at| (whole(at), at, 1)).collect();
-        let containers = serial_containers(&told, serial_from);
+        let serial: Vec<_> = (serial_from..listed.len()).map(|at| (whole(at), at, 1)).collect();
+        let containers = serial_containers(&listed, serial_from);
 
         let mut nodes: BTreeSet<Node<'_>> = BTreeSet::new();
         for (node, ..) in parallel.iter().chain(&serial).chain(&containers) {
@@ -117,7 +117,10 @@ impl<'a> Order<'a> {
         let group = |(node, first, length): (Node<'a>, usize, usize)| Group {
             rank: ranks[&node],
             outermost: ranks[&node.outermost()],
-            priority: told[first..first + length].iter().map(|told| priority(&told.header)).max(),
+            priority: listed[first..first + length]
+                .iter()
+                .map(|listed| priority(&listed.header))
+                .max(),
             serial: first >= serial_from,
             first,
             length,
@@ -128,7 +131,7 @@ impl<'a> Order<'a> {
             parallel: parallel.into_iter().map(group).collect(),
             serial: serial.into_iter().map(group).collect(),
             containers: containers.into_iter().map(|found| (found.0, group(found))).collect(),
-            told,
+            listed,
         }
     }
 
@@ -152,7 +155,7 @@ impl<'a> Order<'a> {
     /// [`Gap`] if this depends on `ordered`, which is unknown, or contradicts what was reported.
     pub fn alone(&self, ordered: &Result<Containers<'_>, Gap>) -> Result<Vec<usize>, Gap> {
         if self.parallel.is_empty() || self.serial.is_empty() {
-            return Ok((0..self.told.len()).collect());
+            return Ok((0..self.listed.len()).collect());
         }
         let groups = match ordered {
             // If only outermost nodes are shuffled, it makes no difference which containers are Ordered.
@@ -184,7 +187,7 @@ impl<'a> Order<'a> {
     }
 
     fn neighbours_among(&self, groups: &[Group]) -> Neighbours {
-        Neighbours::of(groups.iter().flat_map(Group::specs).map(|at| &self.told[at].header))
+        Neighbours::of(groups.iter().flat_map(Group::specs).map(|at| &self.listed[at].header))
     }
 
     /// The groups in the order that a single process would have with another seed: whether each is serial, and
@@ -223,11 +226,11 @@ impl<'a> Order<'a> {
         let (parallel, serial) = groups.split_at(self.parallel.len());
         let (mut parallel, mut serial) = (parallel.iter(), serial.iter());
         let arranged = arrange(groups.clone(), self.seed, self.randomize_all);
-        let told = arranged.iter().map(|group| {
+        let listed = arranged.iter().map(|group| {
             let next = if group.serial { serial.next() } else { parallel.next() };
             next.filter(|next| next.rank == group.rank).copied()
         });
-        told.collect()
+        listed.collect()
     }
 }
 
@@ -245,7 +248,7 @@ pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, Gap
     let candidates: Vec<Node<'_>> = first.containers.keys().filter(everywhere).copied().collect();
 
     let mut found: Vec<(Containers<'_>, Vec<Group>)> = Vec::new();
-    let guesses = ARRANGED / first.told.len().max(1);
+    let guesses = ARRANGED / first.listed.len().max(1);
     for exceptions in choices(candidates.len()).take(guesses.max(1)) {
         let but = |(at, node): (usize, &Node<'a>)| (!exceptions.contains(&at)).then_some(*node);
         let guess: Containers<'_> = candidates.iter().enumerate().filter_map(but).collect();
@@ -293,13 +296,16 @@ fn arrange(mut groups: Vec<Group>, seed: i64, randomize_all: bool) -> Vec<Group>
 
 /// Containers whose specs are all serial and follow one another, with the index of the first spec and their
 /// number. If several containers have the same specs, this is the innermost one.
-fn serial_containers<'a>(told: &[&'a Told], serial_from: usize) -> Vec<(Node<'a>, usize, usize)> {
+fn serial_containers<'a>(
+    listed: &[&'a ListedSpec],
+    serial_from: usize,
+) -> Vec<(Node<'a>, usize, usize)> {
     let around = |at: usize| {
-        let spec = &told[at].header;
+        let spec = &listed[at].header;
         (1..=spec.container_hierarchy_texts.len()).map(move |depth| Node { spec, depth })
     };
     let mut members: BTreeMap<Node<'_>, Vec<usize>> = BTreeMap::new();
-    for at in serial_from..told.len() {
+    for at in serial_from..listed.len() {
         for node in around(at) {
             members.entry(node).or_default().push(at);
         }
@@ -318,13 +324,13 @@ fn serial_containers<'a>(told: &[&'a Told], serial_from: usize) -> Vec<(Node<'a>
 }
 
 /// How many containers all specs of a group have in common.
-fn shared_depth(specs: &[Told]) -> usize {
-    let containers = |told: &Told| told.header.container_hierarchy_texts.len();
+fn shared_depth(specs: &[ListedSpec]) -> usize {
+    let containers = |listed: &ListedSpec| listed.header.container_hierarchy_texts.len();
     let most = specs.iter().map(containers).min().unwrap_or_default();
     let shared = |depth: &usize| {
-        let node = |told: &'_ Told| -> bool {
+        let node = |listed: &'_ ListedSpec| -> bool {
             let at = |spec| Node { spec, depth: *depth };
-            at(&told.header) == at(&specs[0].header)
+            at(&listed.header) == at(&specs[0].header)
         };
         specs.iter().all(node)
     };

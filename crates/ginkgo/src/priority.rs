@@ -14,7 +14,7 @@ use serde::Deserialize;
 use crate::admission::Admission;
 use crate::catalog::SpecIndex;
 use crate::order::Order;
-use crate::probe::{ProbeOutcome, Told};
+use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::spec::SpecKey;
 use crate::version::Version;
 
@@ -48,9 +48,9 @@ pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
     let priorities = priorities(probes)?;
     let groups = probes.iter_mut().take(1).flat_map(|probe| &mut probe.parallel);
     for (group, priority) in groups.zip(priorities).filter(|(_, priority)| *priority != 0) {
-        for told in group.iter_mut().filter(|told| told.selected) {
-            if let Some(fields) = told.raw.strip_prefix(b"{") {
-                told.raw =
+        for listed in group.iter_mut().filter(|listed| listed.selected) {
+            if let Some(fields) = listed.raw.strip_prefix(b"{") {
+                listed.raw =
                     [format!("{{\"{INFERRED}\":{priority},").as_bytes(), fields].concat().into();
             }
         }
@@ -99,7 +99,7 @@ fn priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbes> {
 
 /// What identifies each parallel group in every order.
 fn keys(probe: &ProbeOutcome) -> impl Iterator<Item = SpecKey> {
-    let key = |group: &Vec<Told>| group.iter().map(|told| told.header.key()).min();
+    let key = |group: &Vec<ListedSpec>| group.iter().map(|listed| listed.header.key()).min();
     probe.parallel.iter().filter_map(key)
 }
 

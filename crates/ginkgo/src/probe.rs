@@ -45,8 +45,8 @@ pub struct Probe {
     kind: Kind,
     is_hasty: bool,
     phase: Phase,
-    parallel: Vec<Vec<Told>>,
-    serial: Vec<Told>,
+    parallel: Vec<Vec<ListedSpec>>,
+    serial: Vec<ListedSpec>,
     /// How often the process asked whether to stop since the last report.
     questions: u32,
     /// Whether it did so while its output was not captured.
@@ -72,15 +72,16 @@ enum Phase {
         /// How many interrupts have arrived.
         taken: u32,
         /// Whether it was told to stop. It asks for that every half second.
-        told: bool,
+        listed: bool,
     },
     Parallel,
     Serial,
 }
 
+pub use ListedSpec as Told; // Its earlier name.
 /// A spec as the process reported it.
 #[derive(Debug, Clone)]
-pub struct Told {
+pub struct ListedSpec {
     /// The fields that a run needs.
     pub header: SpecHeader,
     /// The complete report, as sent.
@@ -95,9 +96,9 @@ pub struct Told {
 #[derive(Debug)]
 pub struct ProbeOutcome {
     /// Execution groups in the order of `/counter`: the position is the index.
-    pub parallel: Vec<Vec<Told>>,
+    pub parallel: Vec<Vec<ListedSpec>>,
     /// Serial specs in the order in which process 1 runs them.
-    pub serial: Vec<Told>,
+    pub serial: Vec<ListedSpec>,
     /// The suite as the process saw it.
     pub suite: SuiteReport,
 }
@@ -174,7 +175,7 @@ impl Probe {
         Self::new(Kind::Quiet)
     }
 
-    /// The same, but faster for a small suite. Its [`Told::questions`] may be one too many, and so its
+    /// The same, but faster for a small suite. Its [`ListedSpec::questions`] may be one too many, and so its
     /// [`ProbeOutcome::tells_selection`] false.
     pub fn hasty() -> Self {
         Self { is_hasty: true, ..Self::quiet() }
@@ -257,8 +258,8 @@ impl Probe {
             // The Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
-        let told = self.is_hasty && stats.total_specs <= FEW_SPECS;
-        self.phase = Phase::Interrupting { taken: 0, told };
+        let listed = self.is_hasty && stats.total_specs <= FEW_SPECS;
+        self.phase = Phase::Interrupting { taken: 0, listed };
         Ok(Step::Hold)
     }
 
@@ -278,8 +279,8 @@ impl Probe {
 
     fn told_to_stop(&mut self, captured: bool) -> Step {
         match &mut self.phase {
-            Phase::Interrupting { told, .. } => {
-                *told = true;
+            Phase::Interrupting { listed, .. } => {
+                *listed = true;
                 self.release_if_quiet(Answer::Gone)
             }
             _ => {
@@ -291,7 +292,7 @@ impl Probe {
     }
 
     fn release_if_quiet(&mut self, answer: Answer) -> Step {
-        if self.phase == (Phase::Interrupting { taken: INTERRUPTS, told: true }) {
+        if self.phase == (Phase::Interrupting { taken: INTERRUPTS, listed: true }) {
             self.phase = Phase::Starting;
             return Step::Release(answer);
         }
@@ -335,7 +336,7 @@ impl Probe {
             (Phase::Parallel, Some(group)) => group,
             _ => return Err(ProbeError::EarlySpec { spec: spec() }),
         };
-        list.push(Told { header, raw, selected, questions });
+        list.push(ListedSpec { header, raw, selected, questions });
         Ok(())
     }
 
@@ -368,7 +369,7 @@ impl Probe {
 
 impl ProbeOutcome {
     /// All specs: the parallel groups, then the serial list.
-    pub fn specs(&self) -> impl Iterator<Item = &Told> {
+    pub fn specs(&self) -> impl Iterator<Item = &ListedSpec> {
         self.parallel.iter().flatten().chain(&self.serial)
     }
 
@@ -377,19 +378,19 @@ impl ProbeOutcome {
         self.suite.header.pre_run_stats.total_specs <= FEW_SPECS
     }
 
-    /// Sets [`Told::selected`] again: for a selected spec, there is one request more than in the baseline,
+    /// Sets [`ListedSpec::selected`] again: for a selected spec, there is one request more than in the baseline,
     /// which has the same order.
     pub fn select_against(&mut self, baseline: &Self) {
         let specs = self.parallel.iter_mut().flatten().chain(&mut self.serial);
-        for (told, unselected) in specs.zip(baseline.specs()) {
-            told.selected = told.questions > unselected.questions;
+        for (listed, unselected) in specs.zip(baseline.specs()) {
+            listed.selected = listed.questions > unselected.questions;
         }
     }
 
-    /// Whether [`Told::selected`] is right. Selected specs are never missed, so if their number is right,
+    /// Whether [`ListedSpec::selected`] is right. Selected specs are never missed, so if their number is right,
     /// they are the right ones.
     pub fn tells_selection(&self) -> bool {
-        let selected = self.specs().filter(|told| told.selected).count();
+        let selected = self.specs().filter(|listed| listed.selected).count();
         selected == self.suite.header.pre_run_stats.specs_that_will_run as usize
     }
 }

@@ -17,7 +17,7 @@ use crate::conclude::conclude;
 use crate::dryrun::{DryRun, Selection, made_of};
 use crate::order::{Order, explanations};
 use crate::priority::inferred;
-use crate::probe::{ProbeOutcome, Told};
+use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::SuiteReport;
 
 /// The catalog and the report of the dry run with another seed. `known` and `report` are those of an earlier
@@ -57,17 +57,17 @@ fn probe_of(known: &Catalog, report: &Bytes) -> Option<ProbeOutcome> {
     if dry_run.specs.len() != known.specs.len() {
         return None;
     }
-    let told = |index: &SpecIndex| {
+    let listed = |index: &SpecIndex| {
         let spec = &dry_run.specs[index.0 as usize];
         let selected = spec.selection() == Selection::Selected;
-        Told { header: spec.header.clone(), raw: spec.raw.clone(), selected, questions: 0 }
+        ListedSpec { header: spec.header.clone(), raw: spec.raw.clone(), selected, questions: 0 }
     };
     let serial = (0..).map(SpecIndex).zip(&known.specs).filter(|(_, spec)| spec.is_serial());
     let reports: Vec<&RawValue> = serde_json::from_slice(report).ok()?;
     let suite = report.slice_ref(reports.first()?.get().as_bytes());
     Some(ProbeOutcome {
-        parallel: known.groups.iter().map(|group| group.iter().map(told).collect()).collect(),
-        serial: serial.map(|(index, _)| told(&index)).collect(),
+        parallel: known.groups.iter().map(|group| group.iter().map(listed).collect()).collect(),
+        serial: serial.map(|(index, _)| listed(&index)).collect(),
         suite: SuiteReport::parse("/suite-will-begin", suite).ok()?,
     })
 }
@@ -79,18 +79,18 @@ fn shuffled(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     let guesses = explanations(&orders).ok()?;
     // If there are several, they lead to different orders.
     let [ordered] = &guesses[..] else { return None };
-    let told: Vec<&Told> = probe.specs().collect();
-    let (mut parallel, mut serial) = (Vec::<Vec<Told>>::new(), Vec::new());
+    let listed: Vec<&ListedSpec> = probe.specs().collect();
+    let (mut parallel, mut serial) = (Vec::<Vec<ListedSpec>>::new(), Vec::new());
     for (is_serial, specs) in orders[0].shuffled(ordered, seed) {
-        let specs = told[specs].iter().map(|told| (*told).clone());
+        let specs = listed[specs].iter().map(|listed| (*listed).clone());
         match is_serial {
             true => serial.extend(specs),
             false => parallel.push(specs.collect()),
         }
     }
     // Priorities that were only inferred are not part of the computation, and show if it is wrong.
-    let selected = parallel.iter().flatten().filter(|told| told.selected);
-    if !selected.map(|told| Reverse(inferred(&told.raw))).is_sorted() {
+    let selected = parallel.iter().flatten().filter(|listed| listed.selected);
+    if !selected.map(|listed| Reverse(inferred(&listed.raw))).is_sorted() {
         return None;
     }
     Some(ProbeOutcome { parallel, serial, suite: with_seed(&probe.suite, seed)? })

@@ -64,8 +64,8 @@ pub(crate) async fn take(
                 format!("expected its programs in at most {} GiB of layers", SUITE_LAYERS >> 30);
             return Err(ImageError::malformed(name, why));
         }
-        let told = |done| progress(Progress::Downloading { done: before + done, total });
-        let piece = image.blob(layer, scratch, &told).await?;
+        let on_bytes = |done| progress(Progress::Downloading { done: before + done, total });
+        let piece = image.blob(layer, scratch, &on_bytes).await?;
         before += layer.size;
         let archive = piece.clone();
         let listed;

@@ -57,14 +57,14 @@ impl Image<'_> {
         &self,
         blob: &Descriptor,
         scratch: &Path,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Piece, ImageError> {
         match self {
             Self::Remote(registry, image) => {
                 let path = scratch.join(blob.digest.hex());
                 // An image can have the same layer twice.
                 if !path.exists() {
-                    let downloaded = registry.download(image, blob, &path, told).await;
+                    let downloaded = registry.download(image, blob, &path, on_bytes).await;
                     downloaded.inspect_err(|_| drop(fs::remove_file(&path)))?;
                 }
                 File::open(&path).and_then(Piece::whole).map_err(ImageError::read(&path))

@@ -80,14 +80,14 @@ impl Cause<'_> {
 }
 
 /// What a summary says about the failures of a target. The names are squeezed.
-struct Told {
+struct Stated {
     lost: BTreeSet<String>,
     over_time: BTreeSet<String>,
 }
 
-// === impl Told ===
+// === impl Stated ===
 
-impl Told {
+impl Stated {
     fn of(target: &TargetJson) -> Self {
         let lost = lost_specs(target);
         let caused = target.failures.iter().filter(|failure| failure.cause.is_some());
@@ -111,12 +111,13 @@ impl Told {
 #[must_use]
 pub fn known(failure: &Failure, evidence: Option<Found<'_>>) -> Option<Proven> {
     let is_watched = evidence.is_some_and(|it| !it.spec.namespaces.is_empty());
-    let told = if is_watched { in_message(failure) } else { sign(failure) };
+    let stated = if is_watched { in_message(failure) } else { sign(failure) };
     let failed =
         Failed { message: &failure.message, log: &failure.log.before, at: Timestamp(failure.at) };
-    let evidence = evidence.filter(|_| !told.is_some_and(Sign::is_of_control_plane));
+    let evidence = evidence.filter(|_| !stated.is_some_and(Sign::is_of_control_plane));
     evidence.and_then(|it| cause(failed, it.spec, it.cluster)).or_else(|| {
-        let [key, title, advice] = [told?.title, told?.title, told?.advice].map(str::to_owned);
+        let [key, title, advice] =
+            [stated?.title, stated?.title, stated?.advice].map(str::to_owned);
         Some(Proven { key, title, advice, proof: String::new(), nodes: Vec::new() })
     })
 }
@@ -131,10 +132,10 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
     let mut messages: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
     let mut named: BTreeMap<Key, Known> = BTreeMap::new();
     for (index, target) in run.targets.iter().enumerate() {
-        let told = Told::of(&run.summary.targets[index]);
+        let stated = Stated::of(&run.summary.targets[index]);
         for failure in &target.reported.failures {
             let outcome = outcomes.targets[index].specs.get(&failure.name);
-            let (kind, evidence) = (told.kind(failure, outcome), target.evidence.of(failure));
+            let (kind, evidence) = (stated.kind(failure, outcome), target.evidence.of(failure));
             let found = match kind {
                 Kind::Failed => known(failure, evidence),
                 // A spec that took too long has failed if the cluster shows what it waited for.

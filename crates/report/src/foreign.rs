@@ -128,7 +128,7 @@ fn summary_of(
     let ended = |one: &Reported| one.suite.as_ref().map(|suite| suite.end_time);
     let latest = |times: Vec<GoTime>| times.into_iter().max_by(GoTime::cmp_instant);
     let first = targets.iter().filter_map(begun).min_by(GoTime::cmp_instant);
-    let told = started.map(|time| GoTime::from_unix_nanos(time.0));
+    let stated = started.map(|time| GoTime::from_unix_nanos(time.0));
     let targets_json: Vec<TargetJson> = targets
         .iter()
         .zip(ends)
@@ -162,7 +162,7 @@ fn summary_of(
         mode: None,
         not_certifiable: Vec::new(),
         notes: Vec::new(),
-        started: first.or(told).unwrap_or_default(),
+        started: first.or(stated).unwrap_or_default(),
         ended: latest(targets.iter().filter_map(ended).collect()),
         cancelled_by: None,
         resumed: Vec::new(),

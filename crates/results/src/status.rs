@@ -114,11 +114,11 @@ pub fn end_status(summary: &RunJson, watched: &RunStatus) -> RunStatus {
         }
         let (specs, nodes): (Vec<&Failure>, Vec<&Failure>) =
             watched.failures.iter().partition(|failure| failure.attempt.is_some());
-        let told: BTreeMap<&str, &Failure> =
+        let in_status: BTreeMap<&str, &Failure> =
             specs.into_iter().map(|failure| (failure.spec.as_str(), failure)).collect();
         for failure in &mut target.failures {
-            if let Some(told) = told.get(failure.spec.as_str()) {
-                failure.message.clone_from(&told.message);
+            if let Some(in_status) = in_status.get(failure.spec.as_str()) {
+                failure.message.clone_from(&in_status.message);
             }
         }
         let nodes: Vec<Failure> =

@@ -158,10 +158,10 @@ fn tell(stopped: &watch::Sender<End>, end: Result<(), LedgerError>) {
     if let Err(error) = &end {
         tracing::error!(%error, cause = ?std::error::Error::source(error), "the ledger stopped");
     }
-    stopped.send_if_modified(|told| {
-        let first = told.is_none();
+    stopped.send_if_modified(|stored| {
+        let first = stored.is_none();
         if first {
-            *told = Some(end.map_err(Arc::new));
+            *stored = Some(end.map_err(Arc::new));
         }
         first
     });

@@ -106,7 +106,7 @@ impl Running {
     async fn keep_sending(&self) {
         let timing = self.shared.config.timing;
         let mut failures = 0;
-        let mut told = String::new();
+        let mut logged = String::new();
         loop {
             let begun = Instant::now();
             let error = match self.attempt().await {
@@ -126,9 +126,9 @@ impl Running {
             }
             if begun.elapsed() >= timing.settled {
                 failures = 0;
-                told.clear();
+                logged.clear();
             }
-            self.log(&*error, &mut told);
+            self.log(&*error, &mut logged);
             let delay = timing.backoff.delay(failures, backoff::random());
             failures = failures.saturating_add(1);
             tokio::select! {
@@ -139,14 +139,14 @@ impl Running {
     }
 
     /// Logs the same failure only once as a warning, however often it occurs.
-    fn log(&self, error: &(dyn Error + Send + Sync), told: &mut String) {
+    fn log(&self, error: &(dyn Error + Send + Sync), logged: &mut String) {
         let text = chain(error);
         let (peer, address) = (self.to, &self.address);
-        if *told == text {
+        if *logged == text {
             tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
         } else {
             tracing::warn!(%peer, address, error = %text, "cannot reach a member");
-            *told = text;
+            *logged = text;
         }
     }
 

@@ -20,7 +20,7 @@ pub struct Follower {
     run: RunId,
     targets: Vec<TargetId>,
     spec: Option<String>,
-    told: BTreeSet<PayloadRef>,
+    sent: BTreeSet<PayloadRef>,
     catalogs: BTreeMap<TargetId, Catalog>,
 }
 
@@ -49,7 +49,7 @@ impl Follower {
             run: run.clone(),
             targets,
             spec,
-            told: BTreeSet::new(),
+            sent: BTreeSet::new(),
             catalogs: BTreeMap::new(),
         })
     }
@@ -69,7 +69,7 @@ impl Follower {
         };
         let spec = run_spec(&record)?;
         for (at, target) in self.news(&record) {
-            self.told.insert(at);
+            self.sent.insert(at);
             let lines = self.lines(&record, &spec, at, target)?;
             if !lines.is_empty() && !tell(lines) {
                 return Ok(true);
@@ -95,7 +95,7 @@ impl Follower {
                 }
             }
         }
-        news.retain(|at, _| !self.told.contains(at));
+        news.retain(|at, _| !self.sent.contains(at));
         news
     }
 

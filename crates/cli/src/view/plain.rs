@@ -29,13 +29,13 @@ pub struct PlainView<W> {
     out: W,
     style: Style,
     narrator: Narrator,
-    told: BTreeMap<TargetId, Timestamp>,
+    last_lines: BTreeMap<TargetId, Timestamp>,
 }
 
 impl<W: Write> PlainView<W> {
     /// A view that writes to `out`.
     pub fn new(out: W, style: Style) -> Self {
-        Self { out, style, narrator: Narrator::default(), told: BTreeMap::new() }
+        Self { out, style, narrator: Narrator::default(), last_lines: BTreeMap::new() }
     }
 
     fn print(&mut self, status: &RunStatus, at: Timestamp, note: &Note) -> io::Result<()> {
@@ -61,11 +61,11 @@ impl<W: Write> PlainView<W> {
     /// The progress of a target, unless it was printed a moment ago.
     fn progress(&mut self, status: &RunStatus, id: TargetId, at: Timestamp) -> Option<Note> {
         let target = status.targets.get(id.0 as usize)?;
-        let last = *self.told.entry(id).or_insert(target.prepared_at);
+        let last = *self.last_lines.entry(id).or_insert(target.prepared_at);
         if between(last, at) < PROGRESS_EVERY {
             return None;
         }
-        self.told.insert(id, at);
+        self.last_lines.insert(id, at);
         let mut text = tally(target);
         if target.lost_attempts > 0 {
             text += &format!(", {} lost", target.lost_attempts);

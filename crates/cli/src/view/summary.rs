@@ -60,8 +60,9 @@ pub(crate) fn full_summary(
 pub(super) fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
     let refused = status.targets.iter().flat_map(|target| {
         // Most of them are also among the warnings.
-        let told = |reason: &str| status.warnings.iter().any(|warning| warning.ends_with(reason));
-        let silent = target.refused.iter().filter(move |refused| !told(&refused.reason));
+        let is_shown =
+            |reason: &str| status.warnings.iter().any(|warning| warning.ends_with(reason));
+        let silent = target.refused.iter().filter(move |refused| !is_shown(&refused.reason));
         silent.map(|refused| refused.text(&target.name))
     });
     let warnings: Vec<String> = status.warnings.iter().cloned().chain(refused).collect();

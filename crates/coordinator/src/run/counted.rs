@@ -17,9 +17,9 @@ impl ActiveRun {
     /// Shows the results of a target's specs as they are in its report, or would be if it were written now.
     pub(super) fn show_counted(&mut self, target: TargetId, record: &RunRecord) {
         let Some(catalog) = self.catalog_of(target) else { return };
-        let told = self.status.targets.get(target.0 as usize);
-        let told = told.map_or(&[][..], |status| &status.failures);
-        let counted = count(target, record, catalog, told);
+        let in_status = self.status.targets.get(target.0 as usize);
+        let in_status = in_status.map_or(&[][..], |status| &status.failures);
+        let counted = count(target, record, catalog, in_status);
         self.show(What::TargetCounted { target, counted });
     }
 
@@ -30,12 +30,12 @@ impl ActiveRun {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let status = self.status.targets.get(attempt.target.0 as usize);
-        let told = status.and_then(|it| it.unsealed.iter().find(|it| it.attempt == attempt));
-        let told = told.map_or(0, |unsealed| unsealed.states.len());
+        let in_status = status.and_then(|it| it.unsealed.iter().find(|it| it.attempt == attempt));
+        let in_status = in_status.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected.in_target(attempt.target);
         let specs = events::specs_of(catalog, attempt.group).iter();
         let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
-        let done = selected.skip(told).filter_map(|spec| {
+        let done = selected.skip(in_status).filter_map(|spec| {
             let report = found.received.values().find(|report| report.spec.0 == spec.0)?;
             let text = catalog.full_text(*spec);
             Some(What::SpecDone {
@@ -60,9 +60,14 @@ impl ActiveRun {
 
 /// Counts what goes into the report of a target. `told` has the failures that were shown: only those have
 /// messages and names of suite nodes.
-fn count(target: TargetId, record: &RunRecord, catalog: &Catalog, told: &[Failure]) -> Counted {
+fn count(
+    target: TargetId,
+    record: &RunRecord,
+    catalog: &Catalog,
+    in_status: &[Failure],
+) -> Counted {
     let merged = merge(record, target, &catalog.planned());
-    let messages = told.iter().map(|it| ((it.attempt, it.spec.as_str()), it.message.as_str()));
+    let messages = in_status.iter().map(|it| ((it.attempt, it.spec.as_str()), it.message.as_str()));
     let messages: BTreeMap<_, _> = messages.collect();
     let cluster = |process: &ProcessId| {
         record.sessions.get(&process.session).map_or(ClusterId(0), |session| session.cluster)
@@ -91,7 +96,7 @@ fn count(target: TargetId, record: &RunRecord, catalog: &Catalog, told: &[Failur
     };
     // Failed nodes of a lost session do not count.
     let has_nodes = merged.failed_nodes + merged.failed_processes > 0;
-    let nodes = told.iter().filter(|failure| has_nodes && failure.attempt.is_none()).cloned();
+    let nodes = in_status.iter().filter(|failure| has_nodes && failure.attempt.is_none()).cloned();
     let attempts = record.attempts().filter(|(id, _)| id.target == target);
     let lost = attempts.filter(|(_, attempt)| matches!(attempt.state, AttemptState::Lost(_)));
     Counted {

@@ -9,8 +9,8 @@ impl ActiveRun {
     /// Shows watchers which run it waits for, unless they already know.
     pub(crate) fn wait_for(&mut self, run: &RunId, cluster: &str) {
         let Some(cluster) = self.cluster_named(cluster) else { return };
-        let told = self.status.queued.as_ref();
-        if told.is_none_or(|told| told.behind != run.0 || told.cluster != cluster) {
+        let shown = self.status.queued.as_ref();
+        if shown.is_none_or(|shown| shown.behind != run.0 || shown.cluster != cluster) {
             self.show(What::Queued { behind: run.clone(), cluster });
         }
     }

@@ -131,8 +131,8 @@ impl ActiveRun {
         cluster: ClusterId,
         reason: String,
     ) {
-        let (who, told) = (worker.0.clone(), reason.clone());
-        self.show(What::WorkerRefused { worker: who, cluster, target, reason: told });
+        let (who, why) = (worker.0.clone(), reason.clone());
+        self.show(What::WorkerRefused { worker: who, cluster, target, reason: why });
         let (worker, reason) = (worker.clone(), Some(reason));
         self.record(Incident::WorkerRefused { target, worker, cluster, reason });
     }

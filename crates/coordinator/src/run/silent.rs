@@ -18,7 +18,7 @@ const HEARTBEATS: u32 = 3;
 #[derive(Debug, Default)]
 pub(super) struct SilentWorkers {
     /// Those that watchers were told about.
-    told: BTreeSet<WorkerId>,
+    announced: BTreeSet<WorkerId>,
     /// Workers with processes of an earlier coordinator that have not come back.
     awaited: BTreeMap<WorkerId, Awaited>,
 }
@@ -75,10 +75,10 @@ impl ActiveRun {
         for (worker, cluster, at) in heard {
             self.silent.awaited.remove(&worker);
             let silent = now.since(at) > tolerated;
-            match (silent, self.silent.told.contains(&worker)) {
+            match (silent, self.silent.announced.contains(&worker)) {
                 (true, false) => self.show_silence(worker, cluster, (at, at + patience), now),
                 (false, true) => {
-                    self.silent.told.remove(&worker);
+                    self.silent.announced.remove(&worker);
                     self.show(What::WorkerHeard { worker: worker.0, cluster });
                 }
                 _ => {}
@@ -88,7 +88,7 @@ impl ActiveRun {
             let Awaited { cluster, since, until, stopped } = awaited;
             if now > until {
                 self.silent.awaited.remove(&worker);
-                self.silent.told.remove(&worker);
+                self.silent.announced.remove(&worker);
                 if !stopped {
                     let reason = "it has not come back".to_owned();
                     self.show(What::WorkerLeft { worker: worker.0, cluster, reason });
@@ -98,7 +98,7 @@ impl ActiveRun {
             }
             // Watchers already know that a stopped worker has left.
             let silent = !stopped && now.since(since) > tolerated;
-            if silent && !self.silent.told.contains(&worker) {
+            if silent && !self.silent.announced.contains(&worker) {
                 self.show_silence(worker, cluster, (since, until), now);
             }
         }
@@ -119,7 +119,7 @@ impl ActiveRun {
 
     /// Forgets a worker that has left or was given up.
     pub(super) fn forget_silence(&mut self, worker: &WorkerId) {
-        self.silent.told.remove(worker);
+        self.silent.announced.remove(worker);
         self.silent.awaited.remove(worker);
     }
 
@@ -134,7 +134,7 @@ impl ActiveRun {
         let since = Timestamp(wall.0.saturating_sub(nanos(now.since(since))));
         let until = Timestamp(wall.0.saturating_add(nanos(until.since(now))));
         self.show(What::WorkerSilent { worker: worker.0.clone(), cluster, since, until });
-        self.silent.told.insert(worker);
+        self.silent.announced.insert(worker);
     }
 }
 

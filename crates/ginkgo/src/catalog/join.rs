@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::{CatalogError, GroupIndex, Placement, SerialIndex, Spec, SpecIndex};
 use crate::dryrun::DryRun;
-use crate::probe::Told;
+use crate::probe::ListedSpec;
 use crate::spec::SpecKey;
 
 /// Assigns each spec of the dry run to exactly one report of the probe.
@@ -21,7 +21,10 @@ impl Join {
         Self { free }
     }
 
-    pub(super) fn take_all(&mut self, reports: &[Told]) -> Result<Vec<SpecIndex>, CatalogError> {
+    pub(super) fn take_all(
+        &mut self,
+        reports: &[ListedSpec],
+    ) -> Result<Vec<SpecIndex>, CatalogError> {
         let mut taken = Vec::with_capacity(reports.len());
         for report in reports {
             let key = report.header.key();

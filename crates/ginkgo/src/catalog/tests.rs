@@ -2,7 +2,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
-use crate::probe::{Probe, Told};
+use crate::probe::{ListedSpec, Probe};
 use crate::protocol::Request;
 
 /// A spec of the test suite: container, text, and state in the dry run.
@@ -47,7 +47,7 @@ fn probe(groups: &[Vec<Made>], serial: &[Made]) -> ProbeOutcome {
 
 fn join(dry_run: &DryRun, probe: &ProbeOutcome) -> Result<Catalog, CatalogError> {
     let mut lasting = Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header));
-    lasting.intersect(&Neighbours::of(probe.serial.iter().map(|told| &told.header)));
+    lasting.intersect(&Neighbours::of(probe.serial.iter().map(|listed| &listed.header)));
     Catalog::join(Discovered {
         suite_digest: "00".into(),
         arguments: vec!["--a".into()],
@@ -119,7 +119,7 @@ fn a_parallel_spec_with_a_serial_text_is_named() {
     let mut dry_run = dry_run(&[same.clone(), same.clone()]);
     dry_run.specs[1].header = serde_json::from_str(&serial_report).unwrap();
     let mut probe = probe(&[vec![same]], &[]);
-    probe.serial.push(Told {
+    probe.serial.push(ListedSpec {
         header: dry_run.specs[1].header.clone(),
         raw: Bytes::new(),
         selected: true,

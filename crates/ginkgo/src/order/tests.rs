@@ -50,12 +50,12 @@ fn shuffled(suite: &[Made], seed: i64) -> Vec<Made> {
 }
 
 fn probe(order: &[Made], seed: i64) -> ProbeOutcome {
-    let told = |made: &Made| -> Vec<Told> {
-        let told = |header: &SpecHeader| {
+    let listed = |made: &Made| -> Vec<ListedSpec> {
+        let listed = |header: &SpecHeader| {
             let header = SpecHeader { spec_priority: made.priority, ..header.clone() };
-            Told { header, raw: Bytes::new(), selected: true, questions: 1 }
+            ListedSpec { header, raw: Bytes::new(), selected: true, questions: 1 }
         };
-        made.specs.iter().map(told).collect()
+        made.specs.iter().map(listed).collect()
     };
     let count: usize = order.iter().map(|made| made.specs.len()).sum();
     let suite = json!({
@@ -65,8 +65,8 @@ fn probe(order: &[Made], seed: i64) -> ProbeOutcome {
     let suite = Request::parse("POST", "/suite-will-begin", suite.to_string().into());
     let Ok(Request::SuiteWillBegin(suite)) = suite else { panic!("the report is valid") };
     ProbeOutcome {
-        parallel: order.iter().filter(|made| !made.serial).map(told).collect(),
-        serial: order.iter().filter(|made| made.serial).flat_map(told).collect(),
+        parallel: order.iter().filter(|made| !made.serial).map(listed).collect(),
+        serial: order.iter().filter(|made| made.serial).flat_map(listed).collect(),
         suite,
     }
 }
@@ -90,7 +90,7 @@ fn find(suite: &[Made], first: i64) -> Result<(Vec<ProbeOutcome>, Conclusion), G
 }
 
 fn alone(probes: &[ProbeOutcome], found: &Conclusion) -> Vec<String> {
-    let specs: Vec<&SpecHeader> = probes[0].specs().map(|told| &told.header).collect();
+    let specs: Vec<&SpecHeader> = probes[0].specs().map(|listed| &listed.header).collect();
     texts(found.alone.iter().map(|place| specs[*place]))
 }
 
@@ -152,7 +152,7 @@ fn if_the_rules_do_not_explain_an_order_it_is_used_as_reported() {
     for (number, made) in (0..).zip(&mut suite) {
         made.priority = number % 3;
     }
-    let hide = |told: &mut Told| told.header.spec_priority = 0;
+    let hide = |listed: &mut ListedSpec| listed.header.spec_priority = 0;
     let mut probes = Vec::new();
     let found = loop {
         let seed = 5 + i64::try_from(probes.len()).unwrap();

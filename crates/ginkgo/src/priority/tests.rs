@@ -9,7 +9,7 @@ fn probe(seed: i64, shuffled: bool, order: &str) -> ProbeOutcome {
     let group = |name: char| {
         let raw = json!({"LeafNodeType": "It", "LeafNodeText": name}).to_string();
         let SpecReport { header, raw } = SpecReport::parse(raw.into()).unwrap();
-        vec![Told { header, raw, selected: true, questions: 0 }]
+        vec![ListedSpec { header, raw, selected: true, questions: 0 }]
     };
     let suite = json!({"SuiteConfig": {"RandomSeed": seed, "RandomizeAllSpecs": shuffled}});
     let suite = SuiteReport::parse("/suite-will-begin", suite.to_string().into()).unwrap();
@@ -27,7 +27,7 @@ fn groups_that_are_first_in_every_order_have_a_priority() {
     assert_eq!(priorities(&shuffled(&orders[..2])), Err(MoreProbes(4)), "it may be chance");
     let mut probes = shuffled(&orders);
     infer(&mut probes).unwrap();
-    let found: Vec<_> = probes[0].specs().map(|told| inferred(&told.raw)).collect();
+    let found: Vec<_> = probes[0].specs().map(|listed| inferred(&listed.raw)).collect();
     assert_eq!(found, [Some(2), Some(1), Some(1), Some(1), None]);
 }
 

@@ -104,16 +104,16 @@ proptest! {
             let baseline = after_interrupts(Probe::baseline(), 0);
             found.select_against(&play(baseline, captures, &groups, &serial, repeat));
         }
-        let texts = |told: &[Told]| -> Vec<String> {
-            told.iter().map(|told| told.header.leaf_node_text.clone()).collect()
+        let texts = |listed: &[ListedSpec]| -> Vec<String> {
+            listed.iter().map(|listed| listed.header.leaf_node_text.clone()).collect()
         };
         let parallel: Vec<_> = found.parallel.iter().map(|group| texts(group)).collect();
         prop_assert_eq!(parallel, groups);
         prop_assert_eq!(texts(&found.serial), serial);
         prop_assert_eq!(&found.suite.header.suite_description, "s");
         prop_assert!(found.tells_selection());
-        for told in found.specs() {
-            prop_assert_eq!(told.selected, told.header.leaf_node_text.contains('a'));
+        for listed in found.specs() {
+            prop_assert_eq!(listed.selected, listed.header.leaf_node_text.contains('a'));
         }
     }
 }

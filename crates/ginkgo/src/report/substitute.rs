@@ -66,8 +66,8 @@ impl Substitute {
                 "FailureNodeLocation": place,
             });
         }
-        for told in ["ReportEntries", "ProgressReports", "AdditionalFailures", "SpecEvents"] {
-            fields.remove(told);
+        for field in ["ReportEntries", "ProgressReports", "AdditionalFailures", "SpecEvents"] {
+            fields.remove(field);
         }
         fields.remove("CapturedGinkgoWriterOutput");
         fields.remove(crate::priority::INFERRED);

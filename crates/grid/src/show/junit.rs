@@ -35,14 +35,14 @@ fn cases(series: &Series<'_>, news: &TargetNews, decides: bool) -> Vec<Case> {
     });
     let tests = series.tests.iter().filter_map(|row| {
         let newest = series.newest()?;
-        let told = news.tests.iter().find(|it| it.test == row.name);
+        let entry = news.tests.iter().find(|it| it.test == row.name);
         let outcome = match row.sign(newest) {
-            _ if !news.stale && told.is_some_and(|it| it.kind == Kind::Failing) => Outcome::Failed,
+            _ if !news.stale && entry.is_some_and(|it| it.kind == Kind::Failing) => Outcome::Failed,
             Sign::Nothing => return None,
             sign if sign < Sign::Passed || news.unclear.is_some() => Outcome::Skipped,
             _ => Outcome::Passed,
         };
-        let said = told.map(|it| (words::test(it), it.message.as_str()));
+        let said = entry.map(|it| (words::test(it), it.message.as_str()));
         Some(case(row.name, row.seconds(newest), outcome, said))
     });
     whole.into_iter().chain(tests).collect()

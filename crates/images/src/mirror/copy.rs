@@ -31,7 +31,7 @@ pub(super) async fn copy(
     platforms: &[Platform],
     target: &mut Target,
     scratch: &Path,
-    told: &(dyn Fn(u64, u64) + Send + Sync),
+    on_bytes: &(dyn Fn(u64, u64) + Send + Sync),
 ) -> Result<u64, ImageError> {
     target.enter(image).await?;
     let refused = |expected: String| ImageError::malformed(image.whole(), too_much(expected));
@@ -60,7 +60,7 @@ pub(super) async fn copy(
     let (moved, sent) = (AtomicU64::new(0), AtomicU64::new(0));
     let on = |bytes: u64| {
         let moved = moved.fetch_add(bytes, Ordering::Relaxed).wrapping_add(bytes);
-        told(moved / ways, total);
+        on_bytes(moved / ways, total);
     };
     let (on, sent, to) = (&on, &sent, &*target);
     let one = |blob: &'_ Descriptor| {

@@ -111,9 +111,9 @@ pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, Im
 /// When nothing can be copied at all: a wrong name, or a place that cannot be read or written.
 pub async fn mirror(
     what: &Mirroring<'_>,
-    told: impl Fn(MirrorEvent<'_>) + Send + Sync,
+    on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<Mirrored>, ImageError> {
-    mirror_with(&RegistryAccess::from_environment(), what, told).await
+    mirror_with(&RegistryAccess::from_environment(), what, on_event).await
 }
 
 /// The same as [`mirror`], with other settings for registries than those of this process.
@@ -123,9 +123,9 @@ pub async fn mirror(
 pub async fn mirror_with(
     access: &RegistryAccess,
     what: &Mirroring<'_>,
-    told: impl Fn(MirrorEvent<'_>) + Send + Sync,
+    on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<Mirrored>, ImageError> {
-    copy_all(access, what, plan(what.images, what.to)?, false, &told).await
+    copy_all(access, what, plan(what.images, what.to)?, false, &on_event).await
 }
 
 /// Copies images to the names that the caller has chosen, which may be in several registries. `from`, `platforms`,
@@ -138,7 +138,7 @@ pub async fn mirror_as(
     from: Option<&Path>,
     platforms: &[String],
     cache: &Path,
-    told: impl Fn(MirrorEvent<'_>) + Send + Sync,
+    on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<Mirrored>, ImageError> {
     let mut by_registry: BTreeMap<String, Vec<PlannedCopy>> = BTreeMap::new();
     let mut taken = BTreeMap::new();
@@ -154,7 +154,7 @@ pub async fn mirror_as(
     for (registry, planned) in by_registry {
         let to = MirrorTarget::Registry(registry);
         let what = Mirroring { images: &[], from, to: &to, platforms, cache };
-        all.extend(copy_all(&access, &what, planned, true, &told).await?);
+        all.extend(copy_all(&access, &what, planned, true, &on_event).await?);
     }
     Ok(all)
 }
@@ -165,7 +165,7 @@ async fn copy_all(
     what: &Mirroring<'_>,
     planned: Vec<PlannedCopy>,
     renames: bool,
-    told: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
+    on_event: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
 ) -> Result<Vec<Mirrored>, ImageError> {
     let platforms = what
         .platforms
@@ -182,8 +182,8 @@ async fn copy_all(
     let mut unreachable: BTreeMap<String, String> = BTreeMap::new();
     for PlannedCopy { image, to } in planned {
         let reference = names::image(&image)?;
-        told(MirrorEvent::Begun { image: &image });
-        let progress = |done, total| told(MirrorEvent::Copying { image: &image, done, total });
+        on_event(MirrorEvent::Begun { image: &image });
+        let progress = |done, total| on_event(MirrorEvent::Copying { image: &image, done, total });
         let one = async {
             if let Some(why) = unreachable.get(reference.registry()).filter(|_| what.from.is_none())
             {
@@ -203,7 +203,7 @@ async fn copy_all(
             unreachable.insert(registry.clone(), why.clone());
         }
         let mirrored = Mirrored { result, image: image.clone(), to };
-        told(MirrorEvent::Ended { mirrored: &mirrored });
+        on_event(MirrorEvent::Ended { mirrored: &mirrored });
         all.push(mirrored);
     }
     target.finish(all.iter().all(|mirrored| mirrored.result.is_ok()))?;

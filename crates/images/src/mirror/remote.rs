@@ -65,10 +65,10 @@ impl Remote {
         image: &Reference,
         blob: &Descriptor,
         piece: &Piece,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         let (registry, image) = self.place(image).await?;
-        registry.upload(&image, &blob.digest, piece, told).await?;
+        registry.upload(&image, &blob.digest, piece, on_bytes).await?;
         self.hold(&blob.digest, &image);
         Ok(())
     }

@@ -118,10 +118,10 @@ impl Target {
         image: &Reference,
         blob: &Descriptor,
         piece: Piece,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         match self {
-            Self::Registry(remote) => remote.put(image, blob, &piece, told).await,
+            Self::Registry(remote) => remote.put(image, blob, &piece, on_bytes).await,
             Self::Folder(folder) | Self::Archive(folder, _) => {
                 folder.put(&blob.digest, &mut piece.reader())
             }

@@ -26,14 +26,14 @@ impl Registry {
         image: &Reference,
         blob: &Descriptor,
         path: &Path,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         let file = File::create_new(path).await.map_err(ImageError::write(path))?;
         let mut download = Download { file, hash: Sha256::new(), done: 0 };
         let (mut tries, mut furthest) = (Tries::default(), 0);
         while download.done < blob.size {
             let is_resumed = download.done > 0;
-            let fault = match self.part(image, blob, &mut download, told).await {
+            let fault = match self.part(image, blob, &mut download, on_bytes).await {
                 Ok(()) => continue,
                 Err(Stop::Disk(error)) => return Err(ImageError::write(path)(error)),
                 Err(Stop::Fault(fault)) => fault,
@@ -71,7 +71,7 @@ impl Registry {
         image: &Reference,
         blob: &Descriptor,
         download: &mut Download,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), Stop> {
         let from = download.done;
         let fill = |request: RequestBuilder| match from {
@@ -103,7 +103,7 @@ impl Registry {
             download.hash.update(&bytes);
             download.file.write_all(&bytes).await.map_err(Stop::Disk)?;
             download.done += bytes.len() as u64;
-            told(download.done);
+            on_bytes(download.done);
         }
         Ok(())
     }

@@ -174,19 +174,19 @@ pub(super) fn innermost(error: &dyn Error) -> String {
 pub(super) fn said(body: &[u8]) -> String {
     #[derive(Deserialize)]
     struct Envelope {
-        errors: Vec<Told>,
+        errors: Vec<Entry>,
     }
     #[derive(Deserialize)]
-    struct Told {
+    struct Entry {
         code: Option<String>,
         message: Option<String>,
         detail: Option<serde_json::Value>,
     }
     let text = match serde_json::from_slice::<Envelope>(body) {
         Ok(Envelope { errors }) => {
-            let one = |told: Told| {
-                let detail = told.detail.and_then(|detail| Some(detail.as_str()?.to_owned()));
-                let parts = [told.code, told.message, detail].into_iter().flatten();
+            let one = |entry: Entry| {
+                let detail = entry.detail.and_then(|detail| Some(detail.as_str()?.to_owned()));
+                let parts = [entry.code, entry.message, detail].into_iter().flatten();
                 parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
             };
             errors.into_iter().map(one).collect::<Vec<_>>().join("; ")

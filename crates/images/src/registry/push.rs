@@ -51,13 +51,13 @@ impl Registry {
         image: &Reference,
         digest: &Digest,
         blob: &Piece,
-        told: &(dyn Fn(u64) + Send + Sync),
+        on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         let mut tries = Tries::default();
         loop {
             let sent = Arc::new(AtomicU64::new(0));
             let push = self.send_blob(image.repository(), digest, blob, &sent);
-            let Err(fault) = watched(push, &sent, told).await.flatten() else { return Ok(()) };
+            let Err(fault) = watched(push, &sent, on_bytes).await.flatten() else { return Ok(()) };
             self.pause(&mut tries, fault).await.map_err(|fault| self.push_error(image, fault))?;
         }
     }
@@ -147,7 +147,7 @@ fn body(
 async fn watched<T>(
     upload: impl Future<Output = T>,
     sent: &AtomicU64,
-    told: &(dyn Fn(u64) + Send + Sync),
+    on_bytes: &(dyn Fn(u64) + Send + Sync),
 ) -> Result<T, Fault> {
     let mut upload = pin!(upload);
     let mut looks = interval(LOOK);
@@ -159,7 +159,7 @@ async fn watched<T>(
                 let count = sent.load(Ordering::Relaxed);
                 if count != last {
                     (last, since) = (count, now);
-                    told(count);
+                    on_bytes(count);
                 } else if now.duration_since(since) > SILENCE {
                     return Err(Fault::silent(Kind::Cut, SILENCE));
                 }

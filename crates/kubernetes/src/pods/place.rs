@@ -201,7 +201,7 @@ impl RunPods {
     /// # Errors
     /// If it has ended, or does not start in time.
     pub async fn started(&self, pod: &str, mut tell: impl FnMut(&str)) -> Result<String, PodError> {
-        let (end, mut told) = (Instant::now() + START, String::new());
+        let (end, mut shown) = (Instant::now() + START, String::new());
         let mut unpulled: Option<Instant> = None;
         let failed = |why| PodError::NotStarted {
             cluster: self.cluster.name().to_owned(),
@@ -222,9 +222,9 @@ impl RunPods {
             if Instant::now() >= end {
                 return Err(failed(format!("{why}, for {} minutes", START.as_secs() / 60)));
             }
-            if why != told {
+            if why != shown {
                 tell(&why);
-                told = why;
+                shown = why;
             }
             sleep(LOOK).await;
         }

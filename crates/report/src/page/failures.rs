@@ -49,21 +49,22 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
     let names: usize = all().map(|member| member.name.len() + AROUND_NAME).sum();
     let mut room = Room::new(all().map(|member| member.failures.len()).sum(), others + names);
     let mut last = 0;
-    let mut shown = |cause: &Cause<'_>, room: &mut Room, told: Option<&str>| {
+    let mut shown = |cause: &Cause<'_>, room: &mut Room, shown_message: Option<&str>| {
         let all = cause.members.iter().map(|member| {
             last += 1;
             let failing = comparisons.get(member.name).copied();
-            details::member(run, told, member, failing, (&id(last), members <= OPEN), room).0
+            details::member(run, shown_message, member, failing, (&id(last), members <= OPEN), room)
+                .0
         });
         PreEscaped(all.collect::<String>())
     };
     let mut cards = Vec::new();
     for (cause, number) in causes.iter().zip(1..).take(MOST_CAUSES) {
         let is_shared = cause.is_one_message && cause.members.len() > 1 && room.is_left();
-        let told = is_shared.then_some(cause.first().message.as_str());
-        let about = about(run, cause, told);
+        let shown_message = is_shared.then_some(cause.first().message.as_str());
+        let about = about(run, cause, shown_message);
         room.took(about.0.len());
-        let content = html! { (about) div.failures { (shown(cause, &mut room, told)) } };
+        let content = html! { (about) div.failures { (shown(cause, &mut room, shown_message)) } };
         let heading = format!("{number}. {}", heading(cause));
         cards.push(card(&format!("cause-{number}"), state(cause.kind), &heading, &content));
     }

@@ -41,9 +41,9 @@ pub fn read(file: &Path) -> Result<Description, Error> {
 
 /// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
 pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<Minor, Vec<u8>> {
-    let told = futures::future::join_all(spec.clusters.iter().map(release)).await;
+    let answers = futures::future::join_all(spec.clusters.iter().map(release)).await;
     let (known, mut found) = (releases(), BTreeMap::new());
-    for (cluster, release) in spec.clusters.iter().zip(told) {
+    for (cluster, release) in spec.clusters.iter().zip(answers) {
         let is_wanted = |it: &Minor| !known.contains(it) && !found.contains_key(it);
         let Some(release) = release.filter(is_wanted) else { continue };
         match timeout(DESCRIBE, ask(kubectl(spec), cluster)).await.ok().flatten() {

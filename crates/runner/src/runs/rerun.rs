@@ -29,16 +29,16 @@ pub async fn failures_of(
     only: Option<&str>,
     notices: &Notices,
 ) -> Result<(RunSpec, RunJson), Error> {
-    let told = match look(location, Some(run), notices).await? {
+    let previous = match look(location, Some(run), notices).await? {
         Found::Served(served) => earlier(&served.results, &served.run).await,
         Found::Left(directory) => {
             let stored = Stored::open(&directory).await?;
-            let told = earlier(&stored.results, &stored.record.run.0).await;
+            let previous = earlier(&stored.results, &stored.record.run.0).await;
             stored.close().await;
-            told
+            previous
         }
     };
-    let (spec, mut summary) = told?;
+    let (spec, mut summary) = previous?;
     let spec = decrypted(&spec)?;
     if let Some(only) = only {
         keep(only, &mut summary);

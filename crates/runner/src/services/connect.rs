@@ -105,7 +105,7 @@ pub(crate) async fn find_active(
     let client = CoordinatorClient::new(endpoints.clone());
     let end = tokio::time::Instant::now() + ACTIVATION;
     let mut failures = 0;
-    let (mut waits, mut told) = (false, false);
+    let (mut waits, mut has_warned) = (false, false);
     loop {
         // This run does not exist. Only the active coordinator says so.
         let asked = client.clone().status(StatusRequest { run: String::new() }).await;
@@ -120,7 +120,7 @@ pub(crate) async fn find_active(
             if !waits || tokio::time::Instant::now() >= end {
                 return Err(status);
             }
-            if !std::mem::replace(&mut told, true) {
+            if !std::mem::replace(&mut has_warned, true) {
                 notices.info(format_args!(
                     "waiting for a coordinator to become active: {}",
                     innermost(&status)

@@ -84,7 +84,7 @@ pub(crate) struct Limit {
     /// Whether it was lowered then.
     fell: bool,
     /// The lowest limit that people were told of, until it has recovered.
-    told: Option<u32>,
+    announced: Option<u32>,
     /// How many groups have begun and finished since it was set.
     groups: u32,
     /// How many of them timed out.
@@ -188,12 +188,12 @@ impl Limit {
         self.set(now, limit, next, bounds);
         match state {
             // Steps above the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. } if next < self.told.unwrap_or(USUAL + 1) => {
-                self.told = Some(next);
+            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL + 1) => {
+                self.announced = Some(next);
                 Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
             }
             State::Calm if next >= bounds.first => {
-                self.told.take().map(|_| format!("it has recovered: {next} specs at once"))
+                self.announced.take().map(|_| format!("it has recovered: {next} specs at once"))
             }
             _ => None,
         }
@@ -228,8 +228,8 @@ impl Limit {
 
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
-        let (since, fell, told) = (Some(now), next < before, self.told);
-        *self = Self { limit, since, fell, told, ..Self::default() };
+        let (since, fell, announced) = (Some(now), next < before, self.announced);
+        *self = Self { limit, since, fell, announced, ..Self::default() };
     }
 }
 

@@ -139,9 +139,9 @@ fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<Su
         suite.pre_run_stats.specs_that_will_run =
             i64::try_from(divided.division.selected().len()).ok()?;
     }
-    let mut told = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let reasons = problems.iter().chain(suites().flat_map(|it| &it.special_suite_failure_reasons));
-    suite.special_suite_failure_reasons = reasons.filter(|it| told.insert(*it)).cloned().collect();
+    suite.special_suite_failure_reasons = reasons.filter(|it| seen.insert(*it)).cloned().collect();
     Some(suite)
 }
 

@@ -86,11 +86,11 @@ impl Agent {
                     }
                     Some(Received::Refused(_)) | None => return false,
                 },
-                Some((permit, told)) = async {
+                Some((permit, notice)) = async {
                     let permit = outgoing.reserve().await.ok()?;
                     Some((permit, news.recv().await?))
-                } => if counts(&told) {
-                    permit.send(told);
+                } => if counts(&notice) {
+                    permit.send(notice);
                 },
                 () = runs.all_ended() => break,
                 _ = beat.tick() => {
@@ -101,8 +101,8 @@ impl Agent {
             }
         }
         // Their last news comes before the message that the worker leaves.
-        while let Ok(told) = news.try_recv() {
-            if counts(&told) && outgoing.send(told).await.is_err() {
+        while let Ok(notice) = news.try_recv() {
+            if counts(&notice) && outgoing.send(notice).await.is_err() {
                 return false;
             }
         }
@@ -133,6 +133,6 @@ async fn hear(
 
 /// Whether news is still sent. The ends of interrupted processes are left out: they say nothing about the
 /// suite, and the coordinator would start other processes here.
-fn counts(told: &WorkerMessage) -> bool {
-    !matches!(told, WorkerMessage::Process { news: ProcessNews::Ended { .. }, .. })
+fn counts(notice: &WorkerMessage) -> bool {
+    !matches!(notice, WorkerMessage::Process { news: ProcessNews::Ended { .. }, .. })
 }

@@ -198,7 +198,7 @@ impl Agent {
         let memory = self.config.limits.memory.clone();
         tasks.spawner().spawn("memory", async move { memory.run().await });
         let mut last_beat: Option<tokio::time::Instant> = None;
-        let mut told = self.runs.epoch();
+        let mut known_epoch = self.runs.epoch();
         // Output gets too old even if no run ends.
         let mut tidying = tokio::time::interval(TIDYING);
         tidying.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -233,7 +233,7 @@ impl Agent {
                 // includes, and before any later news.
                 Some((permit, news)) = async {
                     let permit = outgoing.reserve().await.ok()?;
-                    if told != self.runs.epoch() {
+                    if known_epoch != self.runs.epoch() {
                         return Some((permit, None));
                     }
                     Some((permit, Some(self.news.recv().await?)))
@@ -243,7 +243,7 @@ impl Agent {
                         permit.send(news);
                     }
                     None => {
-                        told = self.runs.epoch();
+                        known_epoch = self.runs.epoch();
                         permit.send(self.runs.inventory());
                     }
                 },

@@ -38,11 +38,11 @@ impl Teller {
             target: self.target.0,
             remark_json: serde_json::to_vec(remark).unwrap_or_default().into(),
         };
-        let told = retry(Backoff::SERVICE, random, || {
+        let sent = retry(Backoff::SERVICE, random, || {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.tell(request).await }
         });
-        if !matches!(tokio::time::timeout(PATIENCE, told).await, Ok(Ok(_))) {
+        if !matches!(tokio::time::timeout(PATIENCE, sent).await, Ok(Ok(_))) {
             tracing::info!(?remark, "the coordinator did not take a remark");
         }
     }

@@ -94,7 +94,7 @@ impl Steps<'_> {
         dry_run: &DryRun,
         probe: &ProbeOutcome,
     ) -> Result<Neighbours, DiscoverError> {
-        let mut lasting = Neighbours::of(probe.serial.iter().map(|told| &told.header));
+        let mut lasting = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
         lasting.intersect(&Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header)));
         let mut lasting = Lasting::new(lasting);
         // A single serial spec cannot be divided.
@@ -119,7 +119,7 @@ impl Steps<'_> {
 fn expect_same_order(first: &ProbeOutcome, second: &ProbeOutcome) -> Result<(), DiscoverError> {
     let keys = |probe: &ProbeOutcome| -> Vec<Vec<SpecKey>> {
         let groups = probe.parallel.iter().chain([&probe.serial]);
-        groups.map(|group| group.iter().map(|told| told.header.key()).collect()).collect()
+        groups.map(|group| group.iter().map(|listed| listed.header.key()).collect()).collect()
     };
     let (first, second) = (keys(first), keys(second));
     if first == second {
@@ -133,7 +133,7 @@ fn expect_same_order(first: &ProbeOutcome, second: &ProbeOutcome) -> Result<(), 
 }
 
 fn selected_among(dry_run: &DryRun, probe: &ProbeOutcome) -> usize {
-    let serial: BTreeSet<SpecKey> = probe.serial.iter().map(|told| told.header.key()).collect();
+    let serial: BTreeSet<SpecKey> = probe.serial.iter().map(|listed| listed.header.key()).collect();
     let selected = dry_run.specs.iter().filter(|spec| spec.selection() == Selection::Selected);
     selected.filter(|spec| serial.contains(&spec.header.key())).count()
 }

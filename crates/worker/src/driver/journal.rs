@@ -63,11 +63,11 @@ impl Journal {
     /// The process is gone, and nothing more becomes durable: sends the news that is left.
     pub(super) fn close(&mut self, out: &mut Vec<Output>) {
         self.under_way = None;
-        let told = self.entries.drain(..).filter_map(|entry| match entry {
+        let released = self.entries.drain(..).filter_map(|entry| match entry {
             Entry::News(news) => Some(Output::News(news)),
             Entry::Shipment { .. } => None,
         });
-        out.extend(told);
+        out.extend(released);
     }
 
     fn advance(&mut self, out: &mut Vec<Output>) {

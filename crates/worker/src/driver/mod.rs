@@ -143,7 +143,7 @@ impl Driver {
                 }
             }
             Input::AbortSeen { ticket } => {
-                if let Recall::Told(held) = self.recall
+                if let Recall::Answered(held) = self.recall
                     && held == ticket
                 {
                     self.let_go_recalled(out);
@@ -259,7 +259,7 @@ impl Driver {
                     out.push(Output::Answer(ticket, Answer::Gone));
                     return out.push(Output::AwaitAbort(held));
                 }
-                None if self.recall.is_told() => Answer::Gone,
+                None if self.recall.is_answered() => Answer::Gone,
                 None => Answer::Ok,
             },
             Request::Abort => {

@@ -18,7 +18,7 @@ pub(super) enum Recall {
     /// The process is held between two groups.
     Held(Ticket),
     /// The process was told to abort, and is let go in a moment.
-    Told(Ticket),
+    Answered(Ticket),
     /// The process skips the rest of its list.
     Over,
 }
@@ -51,24 +51,24 @@ impl Recall {
         let Self::Held(ticket) = *self else {
             return None;
         };
-        *self = Self::Told(ticket);
+        *self = Self::Answered(ticket);
         Some(ticket)
     }
 
     /// Whether the process was told to abort. It may ask again if it did not get the answer.
-    pub(super) fn is_told(self) -> bool {
-        matches!(self, Self::Told(_))
+    pub(super) fn is_answered(self) -> bool {
+        matches!(self, Self::Answered(_))
     }
 
     /// Whether the suite may report that it was aborted because of this.
     pub(super) fn may_have_aborted(self) -> bool {
-        matches!(self, Self::Told(_) | Self::Over)
+        matches!(self, Self::Answered(_) | Self::Over)
     }
 
     /// Lets the process go. Returns the request that it was held by.
     pub(super) fn let_go(&mut self) -> Option<Ticket> {
         match *self {
-            Self::Held(ticket) | Self::Told(ticket) => {
+            Self::Held(ticket) | Self::Answered(ticket) => {
                 *self = Self::Over;
                 Some(ticket)
             }

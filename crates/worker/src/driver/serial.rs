@@ -23,7 +23,7 @@ pub(super) struct Serial {
     /// Where the next report belongs: the index of the serial group, and of the spec in it.
     cursor: (usize, usize),
     /// The group of the share whose start was reported last.
-    told: Option<usize>,
+    last_place: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ struct Share {
 
 impl Serial {
     pub(super) fn new(map: Arc<SuiteMap>) -> Self {
-        Self { map, share: None, begun: false, cursor: (0, 0), told: None }
+        Self { map, share: None, begun: false, cursor: (0, 0), last_place: None }
     }
 
     /// The others have finished, and these attempts are in the ledger.
@@ -122,8 +122,8 @@ impl Serial {
     pub(super) fn next_started(&mut self) -> Option<AttemptId> {
         let share = self.share.as_ref().filter(|_| self.begun)?;
         let (place, next) = share.range(self.cursor.0..).find(|(_, next)| !next.void)?;
-        let told = self.told.replace(*place);
-        (told != Some(*place)).then_some(next.attempt)
+        let last_place = self.last_place.replace(*place);
+        (last_place != Some(*place)).then_some(next.attempt)
     }
 
     /// Ignores the rest of a group.

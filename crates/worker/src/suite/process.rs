@@ -273,7 +273,13 @@ pub(crate) async fn spawn_without(
         reason = "it ends with the guard, which ends when `orders_tx` is dropped, and must not end \
                   earlier: it reaps the guard and tells the exit"
     )]
-    tokio::spawn(attend(child, stdin, reports, orders_rx, Told { exit: exit_tx, loss: loss_tx }));
+    tokio::spawn(attend(
+        child,
+        stdin,
+        reports,
+        orders_rx,
+        Senders { exit: exit_tx, loss: loss_tx },
+    ));
     let control = Control { orders: orders_tx };
     Ok(Handle { control, exit: exit_rx, loss: loss_rx, pid, spool: launch.spool })
 }
@@ -296,7 +302,7 @@ impl Reports {
 }
 
 /// What a guard has reported about its suite.
-struct Told {
+struct Senders {
     exit: watch::Sender<Option<Exit>>,
     loss: watch::Sender<Option<Loss>>,
 }
@@ -306,7 +312,7 @@ async fn attend(
     stdin: ChildStdin,
     mut reports: Reports,
     mut orders: mpsc::Receiver<Order>,
-    told: Told,
+    senders: Senders,
 ) {
     let mut stdin = Some(stdin);
     let exit = loop {
@@ -315,7 +321,7 @@ async fn attend(
                 Some(Report::Ended(exit)) => break exit,
                 Some(Report::Lost(loss)) => {
                     tracing::warn!(bytes = loss.bytes, error = loss.error, "output is not kept");
-                    told.loss.send_replace(Some(loss));
+                    senders.loss.send_replace(Some(loss));
                 }
                 Some(_) => {}
                 None => break Exit::GuardLost,
@@ -336,5 +342,5 @@ async fn attend(
     };
     drop(stdin);
     let _ = child.wait().await;
-    told.exit.send_replace(Some(exit));
+    senders.exit.send_replace(Some(exit));
 }

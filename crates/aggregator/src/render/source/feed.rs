@@ -20,7 +20,7 @@ pub struct Feed {
     target: TargetId,
     /// `None` until the suite is known.
     groups: Option<Vec<PlannedGroup>>,
-    told: BTreeSet<PayloadRef>,
+    sent: BTreeSet<PayloadRef>,
 }
 
 /// What comes next.
@@ -36,9 +36,9 @@ impl Feed {
     /// The feed of a target.
     #[must_use]
     pub fn new(ledger: &Handle, run: RunId, target: TargetId) -> Self {
-        let (mut applied, told) = (ledger.applied(), BTreeSet::new());
+        let (mut applied, sent) = (ledger.applied(), BTreeSet::new());
         applied.mark_changed();
-        Self { ledger: ledger.clone(), applied, run, target, groups: None, told }
+        Self { ledger: ledger.clone(), applied, run, target, groups: None, sent }
     }
 
     /// Passes on what is new.
@@ -72,7 +72,7 @@ impl Feed {
             _ => None,
         });
         // In the order in which they came.
-        for at in received.filter(|at| self.told.insert(*at)).collect::<BTreeSet<_>>() {
+        for at in received.filter(|at| self.sent.insert(*at)).collect::<BTreeSet<_>>() {
             tell(Piece::Spec(&payload(&self.ledger, at)?));
         }
         Ok(())

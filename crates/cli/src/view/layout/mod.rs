@@ -39,11 +39,11 @@ pub(crate) fn status_text(
     width: usize,
     style: Style,
 ) -> String {
-    let mut told = Vec::new();
-    summary::causes(status, &mut told);
-    summary::warnings(status, &mut told);
+    let mut notes = Vec::new();
+    summary::causes(status, &mut notes);
+    summary::warnings(status, &mut notes);
     let mut lines = render(status, now, width, usize::MAX, style);
-    lines.extend(told.into_iter().map(|line| line.paint(style)));
+    lines.extend(notes.into_iter().map(|line| line.paint(style)));
     lines.into_iter().map(|line| line + "\n").collect()
 }
 

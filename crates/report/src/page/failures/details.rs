@@ -19,7 +19,7 @@ use crate::source;
 /// A failure with its details, as far as there is room. `told` is a message that stands above it already.
 pub(super) fn member(
     run: &Run,
-    told: Option<&str>,
+    shown_message: Option<&str>,
     member: &Member<'_>,
     comparison: Option<(&Group, &FailingSpec)>,
     (id, is_open): (&str, bool),
@@ -28,7 +28,8 @@ pub(super) fn member(
     let mut parts = Vec::new();
     for (index, failure) in &member.failures {
         let Some(share) = room.next() else { continue };
-        let part = one(run, *index, failure, told == Some(failure.message.as_str()), share);
+        let part =
+            one(run, *index, failure, shown_message == Some(failure.message.as_str()), share);
         room.took(part.0.len());
         parts.push((*index, part));
     }
