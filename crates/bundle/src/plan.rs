@@ -140,6 +140,16 @@ pub fn of_the_example(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     keys
 }
 
+/// The same for the values that a product file has for all releases and targets.
+///
+/// # Panics
+/// When the example is invalid, which a test would have found.
+#[must_use]
+pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
+    let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
+    file.common.clone().into_product().in_common(&example.common.into_product())
+}
+
 // === impl Submission ===
 
 impl Submission<'_> {

@@ -9,7 +9,7 @@ use multibeam_model::markdown::{block, cell, code};
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
 
 use crate::Submission;
-use crate::run_file::{KUBECTL, command_line, run_file, values};
+use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
 
 /// The most characters of a cause. The rest is output of a process.
 const CAUSE: usize = 200;
@@ -54,6 +54,7 @@ pub fn readme(of: &Reproduction<'_>) -> String {
 }
 
 fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
+    let suite = &portable(suite);
     let version = suite.version.as_deref().unwrap_or("unknown");
     let clusters = of.submission.target.clusters.len();
     let _ = writeln!(
@@ -61,7 +62,8 @@ fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
         "## The run\n\nThe suite is the unmodified `e2e.test` of Kubernetes {}. On each cluster, \
          Multibeam starts it as the parallel processes of one Ginkgo run, and distributes the \
          specs among them. It merges all reports into one `e2e.log` and one `junit_01.xml`.\n\nPut \
-         `e2e.test` and {} next to this `run.yaml`. Some specs call `kubectl`, which must be {}.\n",
+         `e2e.test` and {} next to this `run.yaml`. Some specs call `kubectl`, which must be {}. \
+         Both programs are in `/usr/local/bin` of the release's image `registry.k8s.io/conformance`.\n",
         code(version),
         match clusters {
             1 => "the cluster's kubeconfig (`cluster-1.kubeconfig`)".to_owned(),
@@ -138,7 +140,11 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
     let clusters: Vec<String> = target.clusters.iter().map(|cluster| code(cluster)).collect();
     let processes = of.evidence.read_junit().and_then(|(_, junit)| junit.property("ParallelTotal"));
     let processes = processes.map_or(String::new(), |(total, _)| {
-        format!(", with {} suite processes in all", code(total))
+        format!(
+            ", with {} suite {}",
+            code(total),
+            if total == "1" { "process" } else { "processes in all" }
+        )
     });
     let _ = match clusters.as_slice() {
         [one] => writeln!(out, "All specs ran on one cluster, {one}{processes}."),

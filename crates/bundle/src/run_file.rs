@@ -13,6 +13,17 @@ const LABEL_FILTER: &str = "--ginkgo.label-filter=";
 /// The flag for the path of `kubectl`, if it is not on the `PATH`.
 pub(crate) const KUBECTL: &str = "--kubectl-path=";
 
+/// The suite as others can start it. Where `kubectl` was on the vendor's machine is of no use to them, and private.
+pub(crate) fn portable(suite: &SuiteJson) -> SuiteJson {
+    let mut suite = suite.clone();
+    for argument in &mut suite.arguments {
+        if argument.strip_prefix(KUBECTL).is_some_and(|path| path.starts_with('/')) {
+            *argument = format!("{KUBECTL}./kubectl");
+        }
+    }
+    suite
+}
+
 /// A run file for the same run, on clusters with the same names. Strings are written as JSON, which is also
 /// valid YAML.
 pub(crate) fn run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) -> String {

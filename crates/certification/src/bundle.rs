@@ -44,7 +44,7 @@ pub fn bundle(
             "the product file has settings for a target {name}, which is not in these runs"
         ));
     }
-    note_example(&submissions, notices);
+    note_example(&of_the_example(&submissions), notices);
     let used: BTreeSet<usize> = submissions.iter().map(|submission| submission.run).collect();
     for run in used.into_iter().map(|index| &runs[index]) {
         for why in &run.not_certifiable {
@@ -76,8 +76,7 @@ pub fn bundle(
 
 /// Notes keys that still have the example's values. Such a submission passes every rule, but the product does
 /// not exist.
-fn note_example(submissions: &[Submission<'_>], notices: &Notices) {
-    let keys = of_the_example(submissions);
+pub fn note_example(keys: &[&str], notices: &Notices) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
         notices.note(format_args!(

@@ -116,15 +116,7 @@ impl ProductFile {
         for more in [self.releases.get(&release), self.targets.get(target)].into_iter().flatten() {
             changes.take(more.clone());
         }
-        let mut fields = changes.fields;
-        Product {
-            directory: changes.directory.unwrap_or_default(),
-            setup: changes.setup.unwrap_or_default(),
-            fields: FIELDS
-                .iter()
-                .filter_map(|info| Some((info.name, fields.remove(info.name)?)))
-                .collect(),
-        }
+        changes.into_product()
     }
 
     /// Targets that have values of their own in the file.
@@ -141,6 +133,15 @@ fn entries<'a>(root: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, &'a 
 // === impl Changes ===
 
 impl Changes {
+    pub(crate) fn into_product(mut self) -> Product {
+        let fields = FIELDS.iter().filter_map(|it| Some((it.name, self.fields.remove(it.name)?)));
+        Product {
+            fields: fields.collect(),
+            directory: self.directory.unwrap_or_default(),
+            setup: self.setup.unwrap_or_default(),
+        }
+    }
+
     fn of(node: &Node) -> Self {
         let text = |node: &Node, key| node.get(key).and_then(Node::string).map(str::to_owned);
         let product = node.get("product");

@@ -21,10 +21,11 @@ fn the_example_is_good_and_shows_every_key() {
         assert!(EXAMPLE.contains(&format!("{key}:")), "{key}");
     }
     // What is commented out is good as well.
-    let whole = EXAMPLE.replace("# qualifying:", "qualifying:");
-    let (before, targets) = whole.split_once("\n# targets:").unwrap();
-    let targets = format!("\n# targets:{targets}").replace("\n# ", "\n");
-    let file = read(&format!("{before}{targets}")).unwrap_or_else(|e| panic!("{e}"));
+    let whole = EXAMPLE.replace("\n#   ", "\n  ");
+    let whole =
+        keys.iter().fold(whole, |text, key| text.replace(&format!("# {key}:"), &format!("{key}:")));
+    let file = read(&whole).unwrap_or_else(|e| panic!("{e}"));
+    assert_eq!(file.releases.len(), 1);
     assert_eq!(file.targets().collect::<Vec<_>>(), ["v1.38-ipvs"]);
     assert_eq!(file.qualifying.len(), 3);
 }
@@ -98,7 +99,7 @@ fn values_are_held_against_the_rules_of_a_submission() {
         ("turbo.svg", "turbo.png", "is not the URL of a vector graphic"),
         ("certificates@yoyo.dyne", "certificates", "is not an e-mail address"),
         ("kind: Product", "kind: Run", "a product file has kind: Product"),
-        ("releases:\n", "qualifying: ['1.34']\nreleases:\n", "is not a release such as v1.36"),
+        ("# releases:\n", "qualifying: ['1.34']\n", "is not a release such as v1.36"),
     ] {
         let said = with(from, to).unwrap_err();
         assert!(said.contains(expected), "{from} -> {to}: {said}");

@@ -50,7 +50,9 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
         }
     })?;
     if !refused.is_empty() {
-        note("refused submissions were not written (hint: --force writes them anyway)");
+        note(
+            "refused submissions were not written (hint: --force writes them anyway, but the CNCF's bot will refuse them too)",
+        );
     }
     let worst = refused.iter().map(|made| made.checked.verdict).max();
     Ok(worst.map_or(Exit::SUCCESS, exit_of))

@@ -1,6 +1,7 @@
 //! `multibeam check`
 
-use multibeam_bundle::{is_product_file, parse};
+use multibeam_bundle::{example_keys, is_product_file, parse};
+use multibeam_certification::bundle::note_example;
 use multibeam_runfile::{self as runfile, Diagnostics};
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::{Source, examine, load_source};
@@ -52,7 +53,7 @@ fn check_product(source: &Source, json: bool) -> Result<Exit, CliError> {
             Err(mistakes) => print_json(mistakes, false),
         };
     }
-    product::content(parsed)?;
+    note_example(&example_keys(&product::content(parsed)?), &notices());
     print_text(&format!("{}: good\n", source.name))?;
     Ok(Exit::SUCCESS)
 }

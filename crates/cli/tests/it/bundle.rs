@@ -58,7 +58,14 @@ fn write_run(home: &Path, directory: &str, targets: Vec<Value>) {
 fn product(home: &Path) {
     let (code, text, _) = run(home, &["init", "--example", "product"]);
     assert_eq!(code, 0);
-    fs::write(home.join("product.yaml"), text.replace("  v1.36:", "  v1.35:")).unwrap();
+    fs::write(
+        home.join("product.yaml"),
+        text.replace(
+            "# releases:\n#   v1.36:\n#     product:\n#  ",
+            "releases:\n  v1.35:\n    product:\n ",
+        ),
+    )
+    .unwrap();
 }
 
 /// Every file below a directory, by its path in it.
@@ -310,12 +317,15 @@ fn product_files_are_checked_by_themselves() {
     let at = home.path();
     product(at);
     let (code, text, errors) = run(at, &["check", "-f", "product.yaml"]);
-    assert_eq!((code, text.as_str(), errors.as_str()), (0, "product.yaml: good\n", ""));
+    assert_eq!((code, text.as_str()), (0, "product.yaml: good\n"));
+    assert!(
+        errors.starts_with("note: the product file still has values of the example"),
+        "{errors}"
+    );
     // A pipe can be read only once.
     let piped = fs::File::open(at.join("product.yaml")).unwrap();
-    let (code, text, errors) =
-        crate::common::run(multibeam(at).args(["check", "-f", "-"]).stdin(piped));
-    assert_eq!((code, text.as_str(), errors.as_str()), (0, "-: good\n", ""));
+    let (code, text, _) = crate::common::run(multibeam(at).args(["check", "-f", "-"]).stdin(piped));
+    assert_eq!((code, text.as_str()), (0, "-: good\n"));
     let text = fs::read_to_string(at.join("product.yaml")).unwrap();
     fs::write(at.join("product.yaml"), text.replacen("directory: turbo", "directory: a/b", 1))
         .unwrap();
@@ -325,4 +335,12 @@ fn product_files_are_checked_by_themselves() {
     let (code, text, _) = run(at, &["check", "--schema=product"]);
     let schema: Value = serde_json::from_str(&text).unwrap();
     assert_eq!((code, &schema["title"]), (0, &json!("Multibeam product file")), "{text}");
+}
+
+#[test]
+fn a_run_can_be_named_by_a_relative_path() {
+    let home = tempfile::tempdir().unwrap();
+    let directory = results(home.path(), &RELEASES);
+    let (code, text, errors) = run(home.path(), &["results", &format!("./{directory}/")]);
+    assert!(code == 0 && text.contains("v1.36"), "{code}: {text}{errors}");
 }

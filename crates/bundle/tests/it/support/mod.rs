@@ -16,7 +16,13 @@ use serde_json::Value;
 /// The product file of the example, with a target that is different.
 pub(crate) fn product_file() -> ProductFile {
     let target = "targets: {v1.36-ipvs: {directory: turbo-ipvs}}";
-    let text = format!("{}\n{target}\n", multibeam_bundle::EXAMPLE.replace("  v1.36:", "  v1.35:"));
+    let text = format!(
+        "{}\n{target}\n",
+        multibeam_bundle::EXAMPLE.replace(
+            "# releases:\n#   v1.36:\n#     product:\n#  ",
+            "releases:\n  v1.35:\n    product:\n "
+        )
+    );
     parse("product.yaml", text.as_bytes()).unwrap().file
 }
 
