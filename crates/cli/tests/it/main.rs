@@ -14,6 +14,7 @@ mod grid;
 mod help;
 mod images;
 mod offline;
+mod pull_requests;
 mod releases;
 mod report;
 mod results;
