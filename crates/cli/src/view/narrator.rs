@@ -89,8 +89,10 @@ impl Narrator {
                 lasting(Role::Good, &target_name(status, *target), text)
             }
             What::WorkerJoined { worker, cluster, slots } => {
-                let text =
-                    format!("worker {worker} joined with {}", count(*slots as usize, "process"));
+                let text = format!(
+                    "worker {worker} joined, for up to {}",
+                    count(*slots as usize, "process")
+                );
                 passing(&cluster_name(status, *cluster), text)
             }
             What::WorkerLeft { worker, cluster, reason } => {

@@ -74,7 +74,7 @@ fn plain_lines_tell_the_story() {
         plain(&eventful()),
         "\
 [    0.0s] run 20260101-000000-ab12 of nightly: 2 targets, 2 clusters
-[    0.5s] a               worker w0 joined with 2 processes
+[    0.5s] a               worker w0 joined, for up to 2 processes
 [    1.0s] v1.36 / cilium  40 of 80 specs selected, 4 serial, about 10m00s
 [    1.0s] v1.36 / cilium  starting 2 processes on a
 [    1.0s] v1.36 / cilium  parallel specs on a

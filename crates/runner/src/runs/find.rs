@@ -84,7 +84,7 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
         }
         Err(_) if directory.path().join(multibeam_shards::MERGED_JSON).exists() => {
             Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
-                .hint(written))
+                .hint("the output of its specs is in its e2e.log, and that of failed ones in its index.html"))
         }
         Err(_) if crate::plugins::plan::path(directory).exists() => {
             Err(Error::input(format!("{path} has no ledger, because only plugins ran"))

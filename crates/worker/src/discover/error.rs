@@ -24,7 +24,9 @@ pub enum DiscoverError {
         suite: PathBuf,
     },
     /// It is a directory or a device.
-    #[error("expected a suite binary at {suite}, but that is not a file")]
+    #[error(
+        "expected a suite binary at {suite}, but that is not a file (hint: name the program itself, such as FOLDER/e2e.test)"
+    )]
     NotAFile {
         /// Path of the suite.
         suite: PathBuf,
