@@ -4,14 +4,18 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
 
-use multibeam_conformance::input::{self, InputError};
-use multibeam_conformance::limits::ARCHIVE;
+use multibeam_conformance::input::{self, EntryFault, InputError};
+use multibeam_conformance::limits::{ARCHIVE, RATIO, RATIO_FROM};
+use multibeam_text::shorten;
 use zip::ZipArchive;
 
 use crate::limits::FILES;
 
+/// How a zip file begins, and an empty one.
+const ZIP: [&[u8; 4]; 2] = [b"PK\x03\x04", b"PK\x05\x06"];
+
 /// Calls `each` with the path and the content of every regular file in an archive; `shown` is its name in messages.
-/// Returns false if the file is not an archive. The paths of a zip file may lead out of it.
+/// Returns false if the file is not an archive.
 ///
 /// # Errors
 /// When it is damaged, refused, or too large.
@@ -20,26 +24,42 @@ pub fn archive_files(
     shown: &str,
     each: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
-    let mut magic = [0; 2];
-    if file.read_exact_at(&mut magic, 0).is_err() || magic != *b"PK" {
+    let mut magic = [0; 4];
+    if file.read_exact_at(&mut magic, 0).is_err() || !ZIP.contains(&&magic) {
         return input::archive_files(BufReader::new(file), shown, each);
     }
     let path = || shown.to_owned();
-    let broken = |error| InputError::Archive { path: path(), source: io::Error::from(error) };
-    let mut zip = ZipArchive::new(BufReader::new(file)).map_err(broken)?;
+    let broken = |source| InputError::Archive { path: path(), source };
+    let packed = file.metadata().map_err(broken)?.len();
+    let most = packed.saturating_mul(RATIO).clamp(RATIO_FROM, ARCHIVE);
+    let mut zip = ZipArchive::new(BufReader::new(file)).map_err(|error| broken(error.into()))?;
     let (count, mut bytes) = (zip.len(), 0_u64);
     for index in 0..count {
-        let entry = zip.by_index(index).map_err(broken)?;
+        let entry = zip.by_index(index).map_err(|error| broken(error.into()))?;
         bytes = bytes.saturating_add(entry.size());
-        if bytes > ARCHIVE || count > FILES {
-            let what = format!("more than {FILES} files, or {ARCHIVE} bytes after decompression");
+        if bytes > most || count > FILES {
+            let what = format!("more than {FILES} files, or {most} bytes after decompression");
             return Err(InputError::Limit { path: path(), what });
         }
+        let Some(name) = inside(entry.name()) else {
+            let entry = shorten(entry.name(), 120).into_owned();
+            return Err(InputError::Entry { path: path(), entry, fault: EntryFault::Path });
+        };
         if entry.is_file() {
             // One byte more, so that the end is reached, where the checksum is compared.
-            let (name, most) = (entry.name().replace('\\', "/"), entry.size() + 1);
-            each(name.trim_start_matches("./"), &mut entry.take(most));
+            let most = entry.size() + 1;
+            let mut content = entry.take(most);
+            each(&name, &mut content);
+            if content.limit() == 0 {
+                return Err(broken(io::Error::other("a file is larger than its header says")));
+            }
         }
     }
     Ok(true)
+}
+
+/// The path of an entry with `/` and without `.`; `None` if it leads out of the archive.
+fn inside(name: &str) -> Option<String> {
+    let parts = Vec::from_iter(name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")));
+    (!name.starts_with(['/', '\\']) && !parts.contains(&"..")).then(|| parts.join("/"))
 }

@@ -122,6 +122,10 @@ impl<'a, 'o> Collector<'a, 'o> {
                 return Ok(());
             }
             Format::Unrelated => return Ok(()),
+            Format::Json(tool) => {
+                self.warnings.push(Warning::Json { path: path.to_owned(), tool });
+                return Ok(());
+            }
             Format::Other(found) => {
                 self.warnings.push(Warning::Format { path: path.to_owned(), found });
                 return Ok(());

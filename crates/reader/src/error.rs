@@ -105,6 +105,9 @@ pub enum Warning {
     /// A file has results in a format that is not read, such as NUnit's.
     #[error("{} is left out: expected JUnit's <testsuite>, found {found}", path.display())]
     Format { path: PathBuf, found: String },
+    /// A file is a JSON report that is not read.
+    #[error("{} is left out: expected JUnit, found the JSON of {tool}", path.display())]
+    Json { path: PathBuf, tool: &'static str },
     /// A link looks like a run or its results.
     #[error("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },

@@ -74,7 +74,7 @@ pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
         .collect()
 }
 
-/// Finds a run by its id, the beginning of it, or the path of its directory; without one, the newest run.
+/// Finds a run by its id, the beginning of it, or the path of its results; without one, the newest run.
 ///
 /// # Errors
 /// When there is no such run, or several ids begin like that.
@@ -91,7 +91,7 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError
         }
     }
     let path = run.filter(|run| run.contains('/')).and_then(|run| fs::canonicalize(run).ok());
-    runs.pop().or(path.map(|it| RunDirectory::at(&it)).filter(exists)).ok_or_else(|| {
+    runs.pop().or(path.filter(|it| is_run(it)).map(|it| RunDirectory::at(&it))).ok_or_else(|| {
         ReadError::NoRun { results: results.to_owned(), run: run.map(str::to_owned) }
     })
 }

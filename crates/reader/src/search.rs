@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use multibeam_results::layout::{REPORT, RUN_JSON};
 
+use crate::archive::archive_files;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, name};
 use crate::formats::{self, Format, is_usual_name};
@@ -66,7 +68,7 @@ impl Search<'_> {
             return Ok(true);
         }
         let Listing { mut files, archives, directories, is_used } = listing;
-        files.retain(|file| is_results(file));
+        files.retain(|file| self.is_results(file));
         let is_named = is_run(&name(path));
         let is_numbered = |stem: &str| !is_named && stem.bytes().all(|byte| byte.is_ascii_digit());
         // The files of one run may have dates too, but not those of three days.
@@ -84,7 +86,20 @@ impl Search<'_> {
         };
         let (mut runs, mut files): (Vec<_>, Vec<_>) = files.into_iter().partition(is_own_run);
         let in_run = in_run || files.iter().any(|file| is_named || is_usual_name(&name(file)));
-        runs.extend(archives.into_iter().filter(|_| !in_run));
+        let is_run_archive = |archive: &PathBuf| {
+            let stem = stem(archive);
+            let is_named = is_run(&stem) || stem.contains("sonobuoy");
+            match name(archive).ends_with(".zip") {
+                false => is_named || is_above_runs || files.is_empty(),
+                // Most zip files are screenshots or traces, or lie beside what was unpacked from them.
+                true if directories.contains(&path.join(&stem)) => false,
+                true => {
+                    is_named && is_above_runs
+                        || (is_named || files.is_empty()) && has_tests(archive)
+                }
+            }
+        };
+        runs.extend(archives.into_iter().filter(|archive| !in_run && is_run_archive(archive)));
         let (mut has_runs, mut has_results) = (!runs.is_empty(), false);
         runs.into_iter().for_each(|file| self.file(file));
         for below in &directories {
@@ -103,6 +118,22 @@ impl Search<'_> {
             self.empty.push(path.to_owned());
         }
         Ok(has_results)
+    }
+
+    /// Whether a file has results. One that cannot be opened may have some.
+    fn is_results(&mut self, file: &Path) -> bool {
+        let name = name(file);
+        if formats::is_always_results(&name) {
+            return true;
+        }
+        match File::open(file).and_then(|input| formats::open(&name, false, input)) {
+            Ok((Format::Unrelated, _)) => false,
+            Ok((Format::Json(tool), _)) => {
+                self.warnings.push(Warning::Json { path: file.to_owned(), tool });
+                false
+            }
+            _ => true,
+        }
     }
 
     /// Takes a file as a run.
@@ -180,11 +211,17 @@ fn is_dated(stem: &str) -> bool {
     time::in_name(stem).is_some() && stem.chars().filter(char::is_ascii_alphabetic).count() <= 10
 }
 
-/// Whether a file has results. One that cannot be opened may have some.
-fn is_results(file: &Path) -> bool {
-    let name = name(file);
-    formats::is_always_results(&name)
-        || File::open(file)
-            .and_then(|input| formats::open(&name, false, input))
-            .map_or(true, |(format, _)| format != Format::Unrelated)
+/// Whether an archive has a file with tests.
+fn has_tests(archive: &Path) -> bool {
+    let mut found = false;
+    let mut look = |path: &str, content: &mut dyn Read| {
+        let name = name(Path::new(path));
+        let format = || formats::open(&name, false, content).map(|(format, _)| format);
+        found = found
+            || formats::may_be_results(&name)
+                && matches!(format(), Ok(Format::Junit | Format::Ginkgo | Format::Go));
+    };
+    // Of one that is damaged, the rest is not known.
+    let _ = File::open(archive).map(|file| archive_files(file, "", &mut look));
+    found
 }

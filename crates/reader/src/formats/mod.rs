@@ -36,6 +36,8 @@ pub(crate) enum Format {
     Finished,
     /// Results that are not read: the name of their format, or their root element.
     Other(String),
+    /// The JSON report of this tool. It is not read, and mostly repeats a JUnit file.
+    Json(&'static str),
     Unrelated,
 }
 
@@ -119,7 +121,7 @@ fn format(name: &str, is_meant: bool, head: &str) -> Format {
         _ if name.ends_with(".json")
             && let Some(tool) = other_json(head) =>
         {
-            Format::Other(format!("the JSON of {tool}"))
+            Format::Json(tool)
         }
         _ if name.ends_with(".json") && is_meant
             || name == REPORT && matches!(head.trim_end(), "" | "[" | "[{") =>

@@ -1,6 +1,10 @@
 //! Which files belong to which run.
 
-use multibeam_reader::{End, Warning, find};
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+
+use multibeam_reader::{End, Warning, archive_files, find};
 
 use super::{NOW, tree};
 
@@ -77,39 +81,87 @@ fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
     assert_eq!((runs(&days).0.len(), runs(&days[..2]).0.len()), (3, 1));
 }
 
-#[test]
-fn the_newest_run_may_be_a_zip_file() {
-    use std::io::Write as _;
-    let home = tree(&[("job/1/junit.xml", JUNIT), ("job/3.zip", "PK, but cut off")]);
-    let mut zip =
-        zip::ZipWriter::new(std::fs::File::create(home.path().join("job/2.zip")).unwrap());
-    zip.start_file("./artifacts\\junit.xml", zip::write::SimpleFileOptions::default()).unwrap();
-    zip.write_all(b"<testsuite><testcase name='a'><failure/></testcase></testsuite>").unwrap();
+fn zip(to: &Path, name: &str, content: &[u8]) {
+    std::fs::create_dir_all(to.parent().unwrap()).unwrap();
+    let mut zip = zip::ZipWriter::new(File::create(to).unwrap());
+    zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
+    zip.write_all(content).unwrap();
     zip.finish().unwrap();
-    let places = find(home.path()).unwrap().places;
-    let ends = places.iter().map(|place| {
+}
+
+/// Each run in a tree as `TARGET RUN END`.
+fn ends(root: &Path) -> Vec<String> {
+    let ends = find(root).unwrap().places.into_iter().map(|place| {
         let run = place.read(NOW).unwrap_or_else(|error| place.unreadable(error, NOW));
-        (run.name, run.targets[0].name.clone(), run.targets[0].end.clone())
+        format!("{} {} {:?}", run.targets[0].name, run.name, run.targets[0].end)
     });
-    let damaged = End::Incomplete(multibeam_reader::Reason::Unreadable);
-    let expected = [("1", End::NoFailure), ("2", End::Failed), ("3", damaged)];
-    let expected = expected.map(|(run, end)| (run.to_owned(), "job".to_owned(), end));
-    assert_eq!(Vec::from_iter(ends), expected);
+    ends.collect()
 }
 
 #[test]
-fn json_reports_that_are_not_read_make_their_run_incomplete() {
-    let end = |json: &str| {
-        let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/more.json", json)]);
-        let run = find(home.path()).unwrap().places[0].read(NOW).unwrap();
-        (run.targets[0].end == End::NoFailure, run.warnings.len())
+fn the_newest_run_may_be_a_zip_file() {
+    let home = tree(&[("job/1/junit.xml", JUNIT), ("job/3.zip", "PK\x03\x04, but cut off")]);
+    let failure = b"<testsuite><testcase name='a'><failure/></testcase></testsuite>";
+    zip(&home.path().join("job/2.zip"), "./artifacts\\./junit.xml", failure);
+    zip(&home.path().join("job/4.zip"), "../junit.xml", JUNIT.as_bytes());
+    zip(&home.path().join("job/5/artifacts.zip"), "results.xml", failure);
+    let damaged = "Incomplete(Unreadable)";
+    let expected = ["NoFailure", "Failed", damaged, damaged, "Failed"];
+    let expected = Vec::from_iter((1..).zip(expected).map(|(run, end)| format!("job {run} {end}")));
+    assert_eq!(ends(home.path()), expected);
+}
+
+#[test]
+fn other_archives_are_no_runs_and_hide_none() {
+    let home = tree(&[
+        ("job/7/artifacts/TEST-a.xml", JUNIT),
+        ("job/7/artifacts/logs.tar.gz", ""),
+        ("job/encrypted.zip", "PK\x03\x04"),
+    ]);
+    let trace = "job/7/report/data/3f786850e387550fdab836ed7e6dc881de23001b.zip";
+    for path in ["job/7/artifacts/screenshots.zip", trace] {
+        zip(&home.path().join(path), "resources/a.json", b"{}");
+    }
+    zip(&home.path().join("job/7.zip"), "artifacts/TEST-a.xml", JUNIT.as_bytes());
+    assert_eq!(ends(home.path()), ["job 7 NoFailure"]);
+}
+
+#[test]
+fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
+    let home = tree(&[]);
+    let path = home.path().join("a.zip");
+    zip(&path, "junit.xml", JUNIT.as_bytes());
+    let mut bytes = std::fs::read(&path).unwrap();
+    // Where the central directory has the size of the file.
+    let at = bytes.windows(4).position(|it| it == b"PK\x01\x02").unwrap() + 24;
+    for (size, is_limit) in [(5_u32, false), (1 << 31, true)] {
+        bytes[at..at + 4].copy_from_slice(&size.to_le_bytes());
+        std::fs::write(&path, &bytes).unwrap();
+        let mut failed = false;
+        let read = archive_files(File::open(&path).unwrap(), "it", &mut |_, content| {
+            failed = content.read_to_end(&mut Vec::new()).is_err();
+        });
+        assert!(failed || read.is_err(), "{size}");
+        assert_eq!(read.is_err_and(|it| it.to_string().contains("after decompression")), is_limit);
+    }
+}
+
+#[test]
+fn json_reports_that_are_not_read_are_named() {
+    let warnings = |json: &str| {
+        let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
+        assert_eq!(ends(home.path()), ["job 1 NoFailure"]);
+        let of_run = multibeam_reader::read(&home.path().join("job/1"), NOW).unwrap().warnings;
+        [find(home.path()).unwrap().warnings.len(), of_run.len()]
     };
     for json in [
         r#"{"numFailedTests":1,"numPassedTests":0,"numTotalTestSuites":1}"#,
         r#"{ "stats": { "suites": 1, "passes": 0, "failures": 1 } }"#,
+        r#"{"config": {"rootDir": "/", "forbidOnly": true}, "suites": []}"#,
         r#"{"exitcode": 1, "summary": {"failed": 1, "collected": 1}}"#,
+        r#"{"results": {"tool": {"name": "a"}, "summary": {"pending": 0}}}"#,
     ] {
-        assert_eq!(end(json), (false, 1), "{json}");
+        assert_eq!(warnings(json), [1, 1], "{json}");
     }
-    assert_eq!(end(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), (true, 0));
+    assert_eq!(warnings(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), [0, 0]);
 }
