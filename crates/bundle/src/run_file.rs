@@ -15,13 +15,16 @@ pub(crate) const KUBECTL: &str = "--kubectl-path=";
 
 /// The suite as others can start it. Where `kubectl` was on the vendor's machine is of no use to them, and private.
 pub(crate) fn portable(suite: &SuiteJson) -> SuiteJson {
-    let mut suite = suite.clone();
-    for argument in &mut suite.arguments {
-        if argument.strip_prefix(KUBECTL).is_some_and(|path| path.starts_with('/')) {
-            *argument = format!("{KUBECTL}./kubectl");
-        }
+    let (mut given, mut arguments) = (suite.arguments.iter(), Vec::new());
+    while let Some(argument) = given.next() {
+        let path = match argument.trim_start_matches('-') {
+            "kubectl-path" => given.next().map(String::as_str),
+            flag => flag.strip_prefix("kubectl-path="),
+        };
+        let path = path.map(|path| if path.starts_with('/') { "./kubectl" } else { path });
+        arguments.push(path.map_or_else(|| argument.clone(), |path| format!("{KUBECTL}{path}")));
     }
-    suite
+    SuiteJson { arguments, ..suite.clone() }
 }
 
 /// A run file for the same run, on clusters with the same names. Strings are written as JSON, which is also

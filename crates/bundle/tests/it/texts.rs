@@ -59,9 +59,11 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
     quiet["targets"][0]["suite"]["arguments"] = json!(["--kubectl-path=./kubectl"]);
     let quiet = bundle(&quiet).text("README.md");
     assert!(quiet.contains("Some specs call `kubectl`, which must be at `./kubectl`."), "{quiet}");
-    let mut local = run_json();
-    local["targets"][0]["suite"]["arguments"] = json!(["--kubectl-path=/home/me/.cache/kubectl"]);
-    assert_eq!(bundle(&local).text("README.md"), quiet);
+    for arguments in [json!(["--kubectl-path=/home/me/k"]), json!(["-kubectl-path", "/opt/k"])] {
+        let mut local = run_json();
+        local["targets"][0]["suite"]["arguments"] = arguments;
+        assert_eq!(bundle(&local).text("README.md"), quiet);
+    }
     assert!(quiet.contains("None: every spec ran once."), "{quiet}");
     assert!(!quiet.contains("environment variable"), "{quiet}");
     assert!(quiet.contains("removed nothing"), "{quiet}");
