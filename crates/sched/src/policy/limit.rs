@@ -187,8 +187,8 @@ impl Limit {
         }
         self.set(now, limit, next, bounds);
         match state {
-            // Steps above the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL + 1) => {
+            // Steps down to the usual number are how the limit is found, and nothing to act on.
+            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL) => {
                 self.announced = Some(next);
                 Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
             }
@@ -325,9 +325,9 @@ mod tests {
         assert_eq!([46, 56, 66].map(|at| read(at, 30, 9)), [3, 2, 2], "severe");
         assert_eq!(read(76, 4, 9), 2, "busy");
         assert_eq!((8..18).map(|at| read(at * 10, 1, 12)).last(), Some(12));
-        assert_eq!(said.len(), 4, "{said:?}");
-        assert!(said[0].starts_with("its pods take over 6 s to start: down to 4 specs"));
-        assert_eq!(said[3], "it has recovered: 12 specs at once");
+        assert_eq!(said.len(), 3, "{said:?}");
+        assert!(said[0].starts_with("its pods take over 30 s to start: down to 3 specs"));
+        assert_eq!(said[2], "it has recovered: 12 specs at once");
     }
 
     #[test]
