@@ -49,7 +49,7 @@ pub(super) async fn follow(
     front.send(Event::Following).await;
     let mut status = RunStatus::default();
     tokio::select! {
-        relayed = relay(served, updates, &mut status, front) => relayed?,
+        relayed = relay(served, workers.is_none(), updates, &mut status, front) => relayed?,
         () = stopped => front.send(Event::Stopped).await,
         left = control.left(workers.is_none()) => return Err(left),
     }
@@ -59,10 +59,15 @@ pub(super) async fn follow(
 /// Passes updates on until the run has ended.
 async fn relay(
     served: &Served,
+    is_elsewhere: bool,
     mut updates: Streaming<WatchResponse>,
     status: &mut RunStatus,
     front: &FrontEnd,
 ) -> Result<(), Error> {
+    // When a program ends, its coordinator may drop the run before its server cuts the connection.
+    let has_ended = |error: &Status| {
+        error.code() == Code::Unavailable || is_elsewhere && error.code() == Code::Aborted
+    };
     loop {
         match updates.message().await {
             Ok(None) => return Ok(()),
@@ -77,7 +82,7 @@ async fn relay(
                 updates = open_after_takeover(served).await?;
             }
             // The program of a run in another process was asked to end.
-            Err(error) if !served.is_service() && error.code() == Code::Unavailable => {
+            Err(error) if !served.is_service() && has_ended(&error) => {
                 front.send(Event::Stopped).await;
                 let run = &served.run;
                 return Err(Error::new(ErrorKind::Interrupted, format!("run {run} was stopped"))
