@@ -65,18 +65,18 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
                 json!({"Action": action, "Package": "p", "Test": test, "Elapsed": 2}).to_string()
                     + "\n"
             };
-            let actions = |letter| match letter {
-                'P' => "run pass",
-                'F' => "run fail",
-                'S' => "run skip",
-                _ => "run fail run pass",
+            let ran = |name: &str, end| event("run", name) + &event(end, name);
+            let end = |letter| match letter {
+                'P' => "pass",
+                'S' => "skip",
+                _ => "fail",
             };
-            let events: String = tests()
-                .flat_map(|(name, it)| {
-                    actions(it).split(' ').map(move |action| event(action, &name))
-                })
-                .collect();
-            ("go.out", events + &event(if letters.contains('F') { "fail" } else { "pass" }, ""))
+            let mut events: String = tests().map(|(name, it)| ran(&name, end(it))).collect();
+            events += &event(if letters.contains(['F', 'R']) { "fail" } else { "pass" }, "");
+            // gotestsum runs the package again for each retry.
+            let retried = tests().filter(|it| it.1 == 'R');
+            events.extend(retried.map(|(name, _)| ran(&name, "pass") + &event("pass", "")));
+            ("go.out", events)
         }
         Dialect::Surefire => {
             let file = |(name, letter): (String, char)| {
