@@ -99,7 +99,11 @@ var _ = func() bool {
 		}
 		config, _ := GinkgoConfiguration()
 		return make([]byte, config.ParallelTotal)
-	}, func(databases []byte) {
+	}, func(ctx SpecContext, databases []byte) {
+		if (quirk == "seed" || quirk == "uneven") && GinkgoParallelProcess() == 1 {
+			// It is as discovery saw it, and could run specs before process 2 has started and is refused.
+			<-ctx.Done()
+		}
 		if quirk == "databases" {
 			// Process 1 has prepared one for each process that it was told of.
 			databases[GinkgoParallelProcess()-1]++
