@@ -22,6 +22,7 @@ mod event;
 mod install;
 mod link;
 mod queue;
+mod send;
 mod send_state;
 mod shared;
 pub mod sum;
@@ -43,7 +44,6 @@ pub use config::{PeerConfig, PeerLimits, PeerTiming};
 pub use connect::{Connect, ConnectError, InMemory};
 pub use event::{PeerEvent, Reply};
 
-use link::Link;
 use send_state::{Parcel, send_state};
 use shared::Shared;
 
@@ -104,7 +104,7 @@ impl Peers {
         for (node, address) in &table.members {
             table.learned.remove(node);
             if !table.links.contains_key(node) {
-                table.links.insert(*node, Link::start(&self.shared, *node, address.clone()));
+                table.links.insert(*node, send::start(&self.shared, *node, address.clone()));
             }
         }
     }
@@ -119,12 +119,12 @@ impl Peers {
         };
         // A node that is not a member may have moved.
         if table.links.get(&to).is_none_or(|link| link.address != address)
-            && let Some(old) = table.links.insert(to, Link::start(&self.shared, to, address))
+            && let Some(old) = table.links.insert(to, send::start(&self.shared, to, address))
         {
             old.abort();
         }
         if let Some(link) = table.links.get(&to) {
-            link.send(&self.shared, message);
+            link.send(&self.shared.events, message);
         }
     }
 

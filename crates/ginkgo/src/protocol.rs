@@ -2,6 +2,7 @@
 //! `internal/parallel_support` of Ginkgo uses with `GINKGO_PARALLEL_PROTOCOL=HTTP`.
 
 mod body;
+mod header;
 mod peer;
 
 use std::str;
@@ -12,8 +13,8 @@ use serde_json::value::RawValue;
 use thiserror::Error;
 
 pub use self::body::{Body, Received};
+pub use self::header::{PreRunStats, SuiteHeader};
 pub use self::peer::{Message, MessageError, Peer, UnknownProtocol};
-use crate::dryrun::SuiteHeader;
 use crate::spec::{SpecHeader, SpecState};
 
 /// All requests of a suite process.

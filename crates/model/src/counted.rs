@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::ids::{AttemptId, ClusterId};
 use crate::outcome::SpecState;
-use crate::status::Failure;
 
 /// How the specs of a target have ended so far, according to the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -22,4 +22,25 @@ pub struct Counted {
     pub failed_suite_nodes: u32,
     /// Specs that failed, and those failed suite nodes that workers have reported.
     pub failures: Vec<Failure>,
+}
+
+/// One failure.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Failure {
+    /// The attempt that reported it; `None` for suite nodes.
+    #[serde(default)]
+    pub attempt: Option<AttemptId>,
+    /// The spec's full text, or the suite node's name.
+    pub spec: String,
+    /// Its state.
+    pub state: SpecState,
+    /// Where it ran.
+    pub cluster: ClusterId,
+    /// The failure's first lines.
+    pub message: String,
+    /// Whether its state is not from the suite, because all its attempts were lost, and not by a forced
+    /// cancellation.
+    #[serde(default)]
+    pub lost: bool,
 }

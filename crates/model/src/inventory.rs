@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::ids::{AttemptId, ProcessId, RunId};
-use crate::link::{ProcessNews, ProcessOrder, StopHow};
 use crate::outcome::SpecState;
+use crate::process::{ProcessNews, ProcessOrder, StopHow};
 use crate::time::Moment;
 
 /// A suite process as its worker knows it.

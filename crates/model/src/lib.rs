@@ -18,6 +18,7 @@ pub mod markdown;
 pub mod measurement;
 pub mod outcome;
 pub mod plan;
+mod process;
 pub mod record;
 pub mod relay;
 pub mod remark;

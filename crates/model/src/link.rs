@@ -2,13 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{
-    AttemptId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex, TargetId,
-    WorkerId,
-};
-use crate::incident::OutputCut;
+use crate::ids::{Epoch, ProcessId, RunId, SessionId, TargetId, WorkerId};
 use crate::inventory::ListedProcess;
-use crate::outcome::{LossCause, ProcessEnd, SpecState};
+pub use crate::process::{ProcessNews, ProcessOrder, SessionFact, StartProcess, StopHow};
 use crate::run::{Limits, SuiteSpec};
 use crate::time::Moment;
 
@@ -120,105 +116,6 @@ pub struct PrepareError {
     pub message: String,
 }
 
-/// What happened to a process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessNews {
-    /// It has built its spec tree and connected to the server.
-    Up,
-    /// A fact of its session is in the ledger.
-    Fact(SessionFact),
-    /// It needs another group, because it runs its last one or none.
-    WantsGroup,
-    /// It asked for its next group and got this one.
-    Started {
-        /// The attempt.
-        attempt: AttemptId,
-    },
-    /// A spec was reported. This also means that the next one of its group has begun.
-    SpecDone {
-        /// The attempt.
-        attempt: AttemptId,
-        /// The spec.
-        spec: SpecIndex,
-        /// Its state.
-        state: SpecState,
-        /// How long it ran, in microseconds.
-        run_time_us: u64,
-        /// The failure's first lines; empty if it did not fail.
-        message: String,
-    },
-    /// A suite node ended.
-    SuiteNodeDone {
-        /// Ginkgo's name of it, such as `SynchronizedBeforeSuite`.
-        node: String,
-        /// Its state.
-        state: SpecState,
-        /// The failure's first lines; empty if it did not fail.
-        message: String,
-    },
-    /// The ledger has sealed the attempt.
-    Sealed {
-        /// The attempt.
-        attempt: AttemptId,
-        /// Whether one of its specs failed.
-        failed: bool,
-    },
-    /// The attempt is lost, but the process continues.
-    Lost {
-        /// The attempt.
-        attempt: AttemptId,
-        /// Why.
-        cause: LossCause,
-    },
-    /// A selected spec was reported as not run, because of an interrupt or the suite's timeout. The group is
-    /// returned.
-    NotRun {
-        /// The attempt.
-        attempt: AttemptId,
-    },
-    /// A queued attempt was taken back before it began, so the process needs another group.
-    GivenBack {
-        /// The attempt.
-        attempt: AttemptId,
-    },
-    /// The suite ran a different spec than the one that was assigned, so it cannot be sharded.
-    Mismatch {
-        /// What was expected and what came.
-        message: String,
-    },
-    /// The suite called `AbortSuite()`, or failed under its own fail-fast.
-    Aborted,
-    /// A part of its output is not kept. Sent when that begins, and with the whole amount when the process
-    /// ends.
-    OutputCut(OutputCut),
-    /// It is gone, and so are all its descendants.
-    Ended {
-        /// How.
-        end: ProcessEnd,
-        /// Whether it had posted `/suite-did-end`. Only then did it end by itself.
-        complete: bool,
-        /// The last lines it wrote outside of captured specs; bounded.
-        last_output: String,
-    },
-}
-
-/// A fact that all processes of a session, present and future, must agree on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SessionFact {
-    /// Process 1 has run the ReportBeforeSuite nodes.
-    ReportBeforeSuite {
-        /// How they ended.
-        state: SpecState,
-    },
-    /// Process 1 has run its half of the before-suite.
-    BeforeSuite {
-        /// How it ended.
-        state: SpecState,
-        /// What SynchronizedBeforeSuite returned for the others.
-        data: Option<Vec<u8>>,
-    },
-}
-
 /// A message from a coordinator.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CoordinatorMessage {
@@ -292,85 +189,4 @@ pub struct Prepare {
     pub limits: Limits,
     /// The name of the holder for the Lease object in the cluster. Its duration and so on are in `limits`.
     pub holder: String,
-}
-
-/// An order for a suite process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessOrder {
-    /// Start it.
-    Start(StartProcess),
-    /// Assign this group to it when it asks for one.
-    HandOut {
-        /// The attempt; its group is the `/counter` index.
-        attempt: AttemptId,
-    },
-    /// Take this group back, unless the process has already begun it.
-    TakeBack {
-        /// The attempt.
-        attempt: AttemptId,
-    },
-    /// Answer `/counter` with "no more" once it has run everything that was assigned to it.
-    NoMoreGroups,
-    /// Let process 1 begin its serial share, because all others have finished.
-    SerialPhase {
-        /// The attempts, in suite order.
-        attempts: Vec<AttemptId>,
-    },
-    /// End it.
-    Stop(StopHow),
-}
-
-impl ProcessOrder {
-    /// The format that a worker has to understand to get this order. Older workers never get it, and the
-    /// scheduler is not told. So orders of newer formats must be ones that a run can do without.
-    #[must_use]
-    pub fn format(&self) -> u32 {
-        match self {
-            Self::Start(_)
-            | Self::HandOut { .. }
-            | Self::NoMoreGroups
-            | Self::SerialPhase { .. }
-            | Self::Stop(_) => 0,
-            Self::TakeBack { .. } => 1,
-        }
-    }
-}
-
-/// How a process is stopped. A later variant replaces an earlier one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum StopHow {
-    /// Let it finish the running group, and begin no other: those that have not started are returned. This is
-    /// for a process 1 in its serial phase whose share will be divided again.
-    Recall,
-    /// Interrupt the running spec through Ginkgo, so that its clean-up runs.
-    Interrupt,
-    /// For a hung spec: ask for a progress report, interrupt it, wait for the grace period, and then kill the
-    /// process.
-    Hung,
-    /// Kill the whole process tree now.
-    Kill,
-}
-
-/// How to start a process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StartProcess {
-    /// The target.
-    pub target: TargetId,
-    /// Ginkgo's `parallel.total` for it.
-    pub total: u32,
-    /// The serial groups that process 1 runs; empty for others.
-    pub serial_share: Vec<GroupId>,
-    /// Facts about the session that are already known.
-    pub facts: Vec<SessionFact>,
-}
-
-impl StartProcess {
-    /// The smallest `total` that makes Ginkgo use a server. With 1 it runs on its own.
-    pub const MIN_TOTAL: u32 = 2;
-
-    /// The total of a session that starts with `processes`.
-    #[must_use]
-    pub fn total_for(processes: u32, number: ProcessNumber) -> u32 {
-        processes.max(number.0).max(Self::MIN_TOTAL)
-    }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::counted::Failure;
 use crate::event::{Phase, Work};
 use crate::ids::{AttemptId, ClusterId, ProcessId, SessionId, TargetId};
 use crate::outcome::{Cause, SpecState, Verdict};
@@ -178,27 +179,6 @@ pub struct Unsealed {
     /// Their share of [`TargetStatus::left`].
     #[serde(default)]
     pub work: Work,
-}
-
-/// One failure.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Failure {
-    /// The attempt that reported it; `None` for suite nodes.
-    #[serde(default)]
-    pub attempt: Option<AttemptId>,
-    /// The spec's full text, or the suite node's name.
-    pub spec: String,
-    /// Its state.
-    pub state: SpecState,
-    /// Where it ran.
-    pub cluster: ClusterId,
-    /// The failure's first lines.
-    pub message: String,
-    /// Whether its state is not from the suite, because all its attempts were lost, and not by a forced
-    /// cancellation.
-    #[serde(default)]
-    pub lost: bool,
 }
 
 /// A cluster at one moment.

@@ -21,7 +21,7 @@ use super::config::{PeerConfig, WIRE_BYTES};
 use super::connect::ConnectError;
 use super::cut::{CutError, Cutter};
 use super::event::PeerEvent;
-use super::link::chain;
+use super::send::chain;
 use super::shared::Shared;
 
 /// How many parts may wait to be sent. Each has at most 512 KiB.

@@ -1,0 +1,189 @@
+//! The task that sends messages to one member.
+
+use std::error::Error;
+use std::pin::pin;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use multibeam_ledger::node::disk::NodeId;
+use multibeam_proto::aggregator::v1 as wire;
+use multibeam_proto::aggregator::v1::raft_client::RaftClient;
+use multibeam_rt::backoff;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+
+use super::config::WIRE_BYTES;
+use super::connect::ConnectError;
+use super::event::PeerEvent;
+use super::link::Link;
+use super::queue::Queue;
+use super::shared::Shared;
+
+/// Why an attempt to reach a member has ended.
+enum End {
+    /// There is nothing more to send.
+    Closed,
+    Failed(ConnectError),
+}
+
+/// Begins to send to a member.
+pub(super) fn start(shared: &Arc<Shared>, to: NodeId, address: String) -> Link {
+    let queue = Arc::new(Queue::new(shared.config.limits));
+    let running = Running {
+        shared: Arc::clone(shared),
+        to,
+        address: address.clone(),
+        queue: Arc::clone(&queue),
+    };
+    let task = shared.spawn(format!("peer {to}"), running.run());
+    Link { address, to, queue, task }
+}
+
+struct Running {
+    shared: Arc<Shared>,
+    to: NodeId,
+    address: String,
+    queue: Arc<Queue>,
+}
+
+// === impl Running ===
+
+impl Running {
+    async fn run(self) {
+        tokio::select! {
+            () = self.keep_sending() => {}
+            () = self.parting() => {}
+        }
+    }
+
+    /// Ends a while after the queue was closed. The last messages may matter: that another member should
+    /// lead, or that this one was removed.
+    async fn parting(&self) {
+        tokio::select! {
+            () = self.queue.closed() => {}
+            () = self.shared.spawner.drain().requested() => self.queue.close(),
+        }
+        tokio::time::sleep(self.shared.config.timing.farewell).await;
+    }
+
+    async fn keep_sending(&self) {
+        let timing = self.shared.config.timing;
+        let mut failures = 0;
+        let mut logged = String::new();
+        loop {
+            let begun = Instant::now();
+            let error = match self.attempt().await {
+                End::Closed => return,
+                End::Failed(error) => error,
+            };
+            if is_disowned(&*error) {
+                let by = self.to;
+                if self.shared.events.send(PeerEvent::Disowned { by }).await.is_err() {
+                    return;
+                }
+            }
+            // Messages that waited for a connection are outdated once there is one again.
+            self.queue.clear();
+            if self.shared.events.send(PeerEvent::Unreachable(self.to)).await.is_err() {
+                return;
+            }
+            if begun.elapsed() >= timing.settled {
+                failures = 0;
+                logged.clear();
+            }
+            self.log(&*error, &mut logged);
+            let delay = timing.backoff.delay(failures, backoff::random());
+            failures = failures.saturating_add(1);
+            tokio::select! {
+                () = tokio::time::sleep(delay) => {}
+                () = self.queue.closed() => return,
+            }
+        }
+    }
+
+    /// Logs the same failure only once as a warning, however often it occurs.
+    fn log(&self, error: &(dyn Error + Send + Sync), logged: &mut String) {
+        let text = chain(error);
+        let (peer, address) = (self.to, &self.address);
+        if *logged == text {
+            tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
+        } else {
+            tracing::warn!(%peer, address, error = %text, "cannot reach a member");
+            *logged = text;
+        }
+    }
+
+    /// Connects, and sends until the connection ends.
+    async fn attempt(&self) -> End {
+        let channel = match self.shared.connect(&self.address).await {
+            Ok(channel) => channel,
+            Err(error) => return End::Failed(error),
+        };
+        let mut client: RaftClient<Channel> =
+            RaftClient::new(channel).max_encoding_message_size(WIRE_BYTES);
+        let (envelopes, outgoing) = mpsc::channel(1);
+        let mut call = pin!(client.deliver(ReceiverStream::new(outgoing)));
+        // The first envelope identifies this member, even if there is nothing else to send.
+        let mut next = Some(Vec::new());
+        while let Some(messages) = next {
+            tokio::select! {
+                end = &mut call => return ended(end),
+                sent = envelopes.send(self.envelope(messages)) => if sent.is_err() {
+                    return ended(call.await);
+                }
+            }
+            next = tokio::select! {
+                end = &mut call => return ended(end),
+                messages = self.queue.take() => messages,
+            };
+        }
+        drop(envelopes);
+        // Whether it arrives does not matter any more.
+        let _ = call.await;
+        End::Closed
+    }
+
+    fn envelope(&self, messages: Vec<Bytes>) -> wire::Envelope {
+        let config = &self.shared.config;
+        wire::Envelope {
+            group: config.group.clone(),
+            from: config.node.0,
+            to: self.to.0,
+            from_address: config.address.clone(),
+            reads: config.reads.into(),
+            messages,
+            directory: config.acquaintances.own(),
+            receiver_directory: config.acquaintances.of(self.to).unwrap_or_default(),
+        }
+    }
+}
+
+fn ended(end: Result<tonic::Response<wire::DeliverResponse>, tonic::Status>) -> End {
+    End::Failed(match end {
+        Ok(_) => "the member ended the stream".into(),
+        Err(status) => status.into(),
+    })
+}
+
+/// Whether a member says that it knows this one with another directory.
+fn is_disowned(error: &(dyn Error + Send + Sync + 'static)) -> bool {
+    let status = error.downcast_ref::<tonic::Status>();
+    status.is_some_and(|status| status.metadata().contains_key(multibeam_proto::DISOWNED))
+}
+
+/// An error with its causes, in one line.
+pub(super) fn chain(error: &(dyn Error + Send + Sync)) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        let cause_text = cause.to_string();
+        if !text.ends_with(&cause_text) {
+            text.push_str(": ");
+            text.push_str(&cause_text);
+        }
+        source = cause.source();
+    }
+    text
+}
