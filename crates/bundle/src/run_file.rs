@@ -1,6 +1,7 @@
 //! How to repeat a run: a run file that selects the same specs, and the command line of the suite
 //! itself.
 
+use multibeam_ginkgo::argv::given::take;
 use multibeam_results::run_json::{RunJson, SuiteJson, TargetJson};
 
 /// The seed is a setting of the whole run, and each process gets it.
@@ -15,14 +16,10 @@ pub(crate) const KUBECTL: &str = "--kubectl-path=";
 
 /// The suite as others can start it. Where `kubectl` was on the vendor's machine is of no use to them, and private.
 pub(crate) fn portable(suite: &SuiteJson) -> SuiteJson {
-    let (mut given, mut arguments) = (suite.arguments.iter(), Vec::new());
-    while let Some(argument) = given.next() {
-        let path = match argument.trim_start_matches('-') {
-            "kubectl-path" => given.next().map(String::as_str),
-            flag => flag.strip_prefix("kubectl-path="),
-        };
-        let path = path.map(|path| if path.starts_with('/') { "./kubectl" } else { path });
-        arguments.push(path.map_or_else(|| argument.clone(), |path| format!("{KUBECTL}{path}")));
+    let mut arguments = suite.arguments.clone();
+    if let Some(path) = take(&mut arguments, &["kubectl-path"]).pop() {
+        let path = if path.starts_with('/') { "./kubectl" } else { &path };
+        arguments.push(format!("{KUBECTL}{path}"));
     }
     SuiteJson { arguments, ..suite.clone() }
 }
