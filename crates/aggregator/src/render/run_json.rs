@@ -38,7 +38,7 @@ pub(super) fn summary(
     if let Some(warning) = spec.mode.as_ref().and_then(RunMode::warning) {
         not_certifiable.push(warning);
     } else if !spec.certified {
-        not_certifiable.push("the run file does not ask for a certified run".to_owned());
+        not_certifiable.push("it does not ask for a certified run".to_owned());
     }
     if let Some(other) = &spec.rerun_of {
         not_certifiable.push(format!("it repeats the failures of run {other}"));
