@@ -7,7 +7,6 @@
 //! |---|---|
 //! | `commands` | the commands, one file each |
 //! | `running` | showing a run while it goes on, Ctrl-C, and runs in the background |
-//! | `services` | a coordinator, an aggregator, or a worker as a program of its own |
 //! | `default_results`, `product` | the results directory and the product file, if the user names none |
 //! | `notices` | printing what the libraries have to say |
 //! | [`view`] | how runs, suites, plans, and durations are shown |
@@ -27,7 +26,6 @@ mod notices;
 mod product;
 mod running;
 mod runtime;
-mod services;
 pub mod terminal;
 pub mod view;
 

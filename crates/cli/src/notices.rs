@@ -2,11 +2,12 @@
 
 use std::io::{self, IsTerminal as _};
 
+use multibeam_runner::doctor::Examined;
 use multibeam_runner::{Notice, Notices};
 
 use crate::error::CliError;
 use crate::terminal::{Meter, columns, error_style, finding_styles, note, print_error, say, warn};
-use crate::view::doctor::{Examined, text};
+use crate::view::doctor::text;
 
 /// Prints notices on standard error.
 pub(crate) fn notices() -> Notices {

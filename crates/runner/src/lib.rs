@@ -41,6 +41,7 @@
 //! | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
 //! | [`history`] | how long specs took in earlier runs |
 //! | [`coverage`] | the API coverage of a run |
+//! | [`doctor`] | whether clusters are ready for a suite |
 //! | [`snapshot`] | snapshots of clusters |
 //! | [`services`] | connecting to a coordinator, and what its servers have in common |
 //! | [`files`] | reading with a limit, and writing whole files |
@@ -50,6 +51,7 @@
 pub mod blocking;
 pub mod clock;
 pub mod coverage;
+pub mod doctor;
 pub mod error;
 pub mod files;
 pub mod history;

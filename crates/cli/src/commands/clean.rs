@@ -9,11 +9,11 @@ use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
 use multibeam_runner::run_file::clusters::{accesses, without_cluster};
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::load;
+use multibeam_runner::services::server::host_name;
 
 use crate::args::{CleanArgs, ColorChoice};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::services::lifecycle::host_name;
 use crate::terminal::{count, note, print, print_error, style};
 use crate::view::clean::{Cleaned, found, json, removed};
 

@@ -2,12 +2,13 @@
 
 use multibeam_runner::services::connect;
 use multibeam_runner::{Location, Tls};
+use multibeam_services::Addresses;
+use multibeam_services::coordinator::{Settings, serve};
 use multibeam_web::{Server, Source};
 
 use crate::args::CoordinatorArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::services::coordinator::serve;
 use crate::view::web::VIEWS;
 
 /// Runs a coordinator until it is asked to stop.
@@ -20,7 +21,13 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
     };
     // The commands on the pages are for users, who have certificates of their own.
     let tls = Tls { plaintext: args.tls.plaintext, ..Tls::default() };
-    let served = serve(args, security, |served, url, spawner| {
+    let settings = Settings {
+        addresses: Addresses { listen: args.listen, file: args.address_file, admin: args.admin },
+        aggregator: args.aggregator,
+        name: args.name,
+        take_over: args.take_over,
+    };
+    serve(settings, security, &notices(), |served, url, spawner| {
         if let Some(pages) = pages {
             let location = Location { results: None, endpoint: Some(vec![url]), tls };
             pages.serve(
@@ -28,6 +35,7 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
                 spawner,
             );
         }
-    });
-    served.await.map(|()| Exit::SUCCESS)
+    })
+    .await?;
+    Ok(Exit::SUCCESS)
 }

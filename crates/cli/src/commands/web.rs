@@ -1,11 +1,11 @@
 //! `multibeam web`
 
+use multibeam_services::signals;
 use multibeam_web::{Source, serve_during};
 
 use crate::args::WebArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::services::lifecycle::signals;
 use crate::terminal::say;
 use crate::view::web::VIEWS;
 

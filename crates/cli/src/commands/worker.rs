@@ -1,10 +1,33 @@
 //! `multibeam worker`
 
+use std::time::Duration;
+
+use multibeam_services::worker::{Settings, serve};
+
 use crate::args::WorkerArgs;
 use crate::error::{CliError, Exit};
-use crate::services::worker::serve;
+use crate::notices::notices;
 
 /// Runs a worker until it is asked to stop.
 pub(super) async fn run(args: WorkerArgs) -> Result<Exit, CliError> {
-    serve(args).await.map(|()| Exit::SUCCESS)
+    let settings = Settings {
+        cluster: args.cluster,
+        kubeconfig: args.kubeconfig,
+        context: args.context,
+        service_account: args.service_account,
+        suite: args.suite,
+        processes: args.processes,
+        data: args.data,
+        keep_days: args.keep_days,
+        keep_gib: args.keep_gib,
+        coordinator: args.coordinator,
+        aggregator: args.aggregator,
+        accept: args.accept,
+        patience: Duration::from_secs(args.patience),
+        pod: args.pod,
+        admin: args.admin,
+        tls: (&args.tls).into(),
+    };
+    serve(settings, &notices()).await?;
+    Ok(Exit::SUCCESS)
 }

@@ -3,8 +3,9 @@
 use std::io::{self, Write};
 
 use multibeam_kubernetes::pull::Unpulled;
-use multibeam_kubernetes::{Diagnosis, Finding, Severity};
+use multibeam_kubernetes::{Finding, Severity};
 use multibeam_probe::{Fault, Observations, diagnose};
+use multibeam_runner::doctor::Examined;
 use serde::Serialize;
 
 use crate::terminal::{Line, Role, Style, count, width};
@@ -14,21 +15,6 @@ const FORMAT: u32 = 1;
 
 /// Where the text of a finding begins.
 const MARGIN: usize = 11;
-
-/// A cluster that was looked at.
-#[derive(Debug)]
-pub(crate) struct Examined {
-    /// Its name.
-    pub(crate) name: String,
-    /// Its API server.
-    pub(crate) server: Option<String>,
-    /// What was found, or why nothing was seen.
-    pub(crate) outcome: Result<Diagnosis, String>,
-    /// Images that nodes did not get.
-    pub(crate) unpulled: Vec<Unpulled>,
-    /// What its probe has seen, if there was one.
-    pub(crate) probed: Option<Observations>,
-}
 
 #[derive(Serialize)]
 struct Document<'a> {

@@ -74,6 +74,10 @@ const TABLE: &[(&str, &[&str])] = &[
             "webhook",
         ],
     ),
+    (
+        "multibeam-services",
+        &["model", "proto", "rt", "kubernetes", "worker", "coordinator", "aggregator", "runner"],
+    ),
     ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner"]),
     ("multibeam-ginkgo-cli", &["model", "ginkgo", "runfile", "results", "kubernetes", "runner"]),
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
@@ -107,6 +111,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "aggregator",
             "webhook",
             "runner",
+            "services",
             "web",
             "certification",
             "switching",

@@ -23,7 +23,6 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("notices", &["error", "terminal", "view"]),
     ("default_results", &["args", "error", "notices"]),
     ("product", &["notices", "terminal"]),
-    ("services", &["args", "error", "notices", "terminal"]),
     ("running", &["args", "error", "terminal", "view"]),
     (
         "commands",
@@ -35,7 +34,6 @@ const LAYERS: &[(&str, &[&str])] = &[
             "product",
             "running",
             "runtime",
-            "services",
             "terminal",
             "view",
         ],

@@ -1,8 +1,10 @@
 //! `multibeam aggregator list`, `add`, and `remove`.
 
+use multibeam_services::group::{Group, no_leader};
+
 use crate::args::GroupLocation;
 use crate::error::{CliError, Exit};
-use crate::services::group::{Group, no_leader};
+use crate::notices::notices;
 use crate::terminal::{print_line, print_text};
 use crate::view::members::{table, to_json};
 
@@ -12,7 +14,7 @@ pub(super) async fn list(
     stale: bool,
     as_json: bool,
 ) -> Result<Exit, CliError> {
-    let group = Group::at(location)?;
+    let group = group_at(location)?;
     let led = if stale { None } else { group.members().await? };
     let has_leader = led.is_some();
     let list = match led {
@@ -21,7 +23,7 @@ pub(super) async fn list(
     };
     let text = if as_json { to_json(&list) } else { table(&list) };
     print_text(&text)?;
-    if has_leader || stale { Ok(Exit::SUCCESS) } else { Err(no_leader()) }
+    if has_leader || stale { Ok(Exit::SUCCESS) } else { Err(no_leader().into()) }
 }
 
 /// Adds a member, and waits until it votes unless the user does not want to.
@@ -31,11 +33,11 @@ pub(super) async fn add(
     address: &str,
     no_wait: bool,
 ) -> Result<Exit, CliError> {
-    let group = Group::at(location)?;
+    let group = group_at(location)?;
     group.add(node, address).await?;
     print_line(format_args!("member {node} was added and is catching up"))?;
     if !no_wait {
-        group.until_it_votes(node).await?;
+        group.until_it_votes(node, &notices()).await?;
         print_line(format_args!("member {node} has caught up and votes"))?;
     }
     Ok(Exit::SUCCESS)
@@ -47,7 +49,11 @@ pub(super) async fn remove(
     node: u64,
     force: bool,
 ) -> Result<Exit, CliError> {
-    Group::at(location)?.remove(node, force).await?;
+    group_at(location)?.remove(node, force).await?;
     print_line(format_args!("member {node} was removed"))?;
     Ok(Exit::SUCCESS)
+}
+
+fn group_at(location: &GroupLocation) -> Result<Group, CliError> {
+    Ok(Group::at(&location.aggregator, &(&location.tls).into())?)
 }

@@ -3,14 +3,16 @@
 mod directory;
 mod members;
 
-use crate::args::{AggregatorArgs, AggregatorCommand};
+use multibeam_services::{Addresses, aggregator};
+
+use crate::args::{AggregatorArgs, AggregatorCommand, AggregatorServeArgs};
 use crate::error::{CliError, Exit};
-use crate::services::aggregator::serve;
+use crate::notices::notices;
 
 /// Runs the subcommand; without one, serves.
 pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
     match args.command {
-        None => serve(args.serve).await.map(|()| Exit::SUCCESS),
+        None => serve(args.serve).await,
         Some(AggregatorCommand::List { location, stale, json }) => {
             members::list(&location, stale, json).await
         }
@@ -30,4 +32,21 @@ pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
             }
         }
     }
+}
+
+async fn serve(args: AggregatorServeArgs) -> Result<Exit, CliError> {
+    let settings = aggregator::Settings {
+        addresses: Addresses { listen: args.listen, file: args.address_file, admin: args.admin },
+        data: args.data,
+        node: (!args.node_from_hostname).then_some(args.node),
+        members: args.members.into_iter().map(|member| (member.node, member.address)).collect(),
+        join: args.join,
+        address: args.address,
+        group: args.group,
+        keep_days: args.keep_days,
+        tls: (&args.tls).into(),
+    };
+    let abort = || std::process::exit(Exit::ENVIRONMENT.0.into());
+    aggregator::serve(settings, &notices(), abort).await?;
+    Ok(Exit::SUCCESS)
 }

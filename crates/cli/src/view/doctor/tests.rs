@@ -1,3 +1,4 @@
+use multibeam_kubernetes::Diagnosis;
 use multibeam_kubernetes::Facts;
 
 use super::*;

@@ -7,17 +7,15 @@ use multibeam_kubernetes::pods::OwnPod;
 use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_rt::reverse::Accepted;
 use multibeam_rt::tasks::Spawner;
-
-use crate::args::WorkerArgs;
-use crate::error::{CliError, Exit, OrFail as _};
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 
 /// Listens for connections.
 ///
 /// # Errors
 /// When the port cannot be used.
-pub(super) async fn listen(port: u16, spawner: &Spawner) -> Result<Accepted, CliError> {
+pub(crate) async fn listen(port: u16, spawner: &Spawner) -> Result<Accepted, Error> {
     let accepted = Accepted::listen(port, spawner).await.map_err(|error| {
-        CliError::environment(format!(
+        Error::environment(format!(
             "cannot listen on port {port} of the loopback interface: {error}"
         ))
     })?;
@@ -29,26 +27,28 @@ pub(super) async fn listen(port: u16, spawner: &Spawner) -> Result<Accepted, Cli
 ///
 /// # Errors
 /// When its name or its credentials cannot be used.
-pub(super) async fn own_pod(
-    args: &WorkerArgs,
+pub(crate) async fn own_pod(
+    pod: Option<&str>,
+    cluster: &str,
     kubeconfig: Option<&Path>,
-) -> Result<Option<OwnPod>, CliError> {
-    let Some(pod) = &args.pod else { return Ok(None) };
+) -> Result<Option<OwnPod>, Error> {
+    let Some(pod) = pod else { return Ok(None) };
     let Some((namespace, name)) = pod.split_once('/') else {
-        return Err(CliError::input(format!("--pod is `{pod}`, expected NAMESPACE/NAME")));
+        return Err(Error::input(format!("--pod is `{pod}`, expected NAMESPACE/NAME")));
     };
     let access = Access {
-        cluster: args.cluster.clone(),
+        cluster: cluster.to_owned(),
         kubeconfig: kubeconfig.map(Path::to_owned),
         context: None,
     };
-    let cluster = Cluster::open(&access, Timeouts::default()).await.or_fail(Exit::ENVIRONMENT)?;
+    let cluster =
+        Cluster::open(&access, Timeouts::default()).await.or_fail(ErrorKind::Environment)?;
     Ok(Some(OwnPod::new(cluster, namespace, name)))
 }
 
 /// Waits until nobody needs this worker. In a namespace of its run, a worker stays as long as others are
 /// needed: a pod that ends could disturb their specs.
-pub(super) async fn abandoned(accepted: Accepted, patience: Duration, pod: Option<OwnPod>) {
+pub(crate) async fn abandoned(accepted: Accepted, patience: Duration, pod: Option<OwnPod>) {
     loop {
         accepted.abandoned(patience).await;
         tracing::warn!(?patience, "no client has connected within the time limit");

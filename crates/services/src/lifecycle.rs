@@ -1,7 +1,7 @@
 //! What all services have in common: addresses, pages for operators, signals, and shutdown.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use multibeam_rt::admin::{Admin, Latch, Readiness};
@@ -10,29 +10,39 @@ use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
-pub(crate) use multibeam_runner::services::server::{host_name, listen, spawn_server, url};
+use multibeam_runner::Notices;
 
-use crate::error::{CliError, Exit, OrFail as _};
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 
 /// A day.
-pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Where a service can be reached.
+#[derive(Clone, Debug)]
+pub struct Addresses {
+    /// For its calls. With port 0, the system picks a port.
+    pub listen: SocketAddr,
+    /// A file that gets that address once the service accepts connections.
+    pub file: Option<PathBuf>,
+    /// For `/live`, `/ready`, and `/metrics`.
+    pub admin: Option<SocketAddr>,
+}
 
 /// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
 ///
 /// # Errors
 /// When the file cannot be written.
-pub(super) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), CliError> {
+pub(crate) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
     let unfinished = file.with_extension("part");
     let written = std::fs::write(&unfinished, format!("{address}\n"))
         .and_then(|()| std::fs::rename(&unfinished, file));
-    written
-        .map_err(|error| CliError::environment(format!("cannot write {}: {error}", file.display())))
+    written.map_err(|error| Error::environment(format!("cannot write {}: {error}", file.display())))
 }
 
 /// Reloads certificates when they change, and at once on SIGHUP. (Without a handler, SIGHUP would end the
 /// program.) With an expired certificate a service is not ready, even if its open connections still work.
-pub(super) fn keep_fresh(
+pub(crate) fn keep_fresh(
     security: &Security,
     spawner: &Spawner,
     metrics: &Metrics,
@@ -49,39 +59,38 @@ pub(super) fn keep_fresh(
 ///
 /// # Errors
 /// When the address cannot be used.
-pub(super) fn admin(
+pub(crate) fn admin(
     address: Option<SocketAddr>,
     readiness: &Readiness,
     metrics: &Metrics,
-) -> Result<Option<Admin>, CliError> {
+) -> Result<Option<Admin>, Error> {
     let start = |address| Admin::start(address, readiness.clone(), metrics.clone());
-    address.map(start).transpose().or_fail(Exit::ENVIRONMENT)
+    address.map(start).transpose().or_fail(ErrorKind::Environment)
 }
 
 /// The signals that end a service.
 ///
 /// # Errors
 /// When they cannot be caught.
-pub(crate) fn signals() -> Result<Signals, CliError> {
-    Signals::new()
-        .map_err(|error| CliError::environment(format!("cannot wait for signals: {error}")))
+pub fn signals() -> Result<Signals, Error> {
+    Signals::new().map_err(|error| Error::environment(format!("cannot wait for signals: {error}")))
 }
 
 /// Why a service ends.
 #[derive(Debug)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// It was asked to.
     Asked(Asked),
     /// It has failed, or its work is done.
-    Over(Result<(), CliError>),
+    Over(Result<(), Error>),
 }
 
 // === impl Cause ===
 
 impl Cause {
-    /// It has failed. The error is printed now, before the log lines of the shutdown.
-    pub(super) fn failed(error: &dyn std::error::Error) -> Self {
-        Self::Over(Err(CliError::of(Exit::ENVIRONMENT, error).print_now()))
+    /// It has failed. The error is announced now, before the log lines of the shutdown.
+    pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {
+        Self::Over(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
     }
 }
 
@@ -89,16 +98,16 @@ impl Cause {
 ///
 /// # Errors
 /// When the service has failed, or fails during the shutdown.
-pub(super) async fn end(
+pub(crate) async fn end(
     cause: Cause,
     mut signals: Signals,
     serving: &Latch,
     tasks: TaskGroup,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     match cause {
         Cause::Asked(asked) => {
             let ended = drain(asked, &mut signals, serving, tasks, limits::DRAIN_GRACE).await;
-            ended.map(drop).or_fail(Exit::ENVIRONMENT)
+            ended.map(drop).or_fail(ErrorKind::Environment)
         }
         Cause::Over(result) => {
             let _ = tasks.shutdown(limits::DRAIN_GRACE).await;

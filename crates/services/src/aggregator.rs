@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,14 +19,13 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _, both};
+use multibeam_runner::services::server::{host_name, listen, spawn_server};
 use multibeam_runner::services::{connect, roles};
+use multibeam_runner::{Notices, Tls};
 use tokio::sync::mpsc;
 
-use super::lifecycle::{
-    Cause, DAY, admin, announce, end, host_name, keep_fresh, listen, signals, spawn_server,
-};
-use crate::args::AggregatorServeArgs;
-use crate::error::{CliError, Exit, OrFail as _, both};
+use crate::lifecycle::{Addresses, Cause, DAY, admin, announce, end, keep_fresh, signals};
 
 /// How many events of other members may wait for the thread that owns the ledger.
 const EVENTS: usize = 1024;
@@ -33,45 +33,69 @@ const EVENTS: usize = 1024;
 /// How often to check for probes whether there is a leader.
 const LEADER_LOOK: Duration = Duration::from_millis(500);
 
-/// Serves a ledger, alone or as a member of a group, until it is asked to stop.
+/// How an aggregator runs.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Where it is reached.
+    pub addresses: Addresses,
+    /// The directory of its ledger.
+    pub data: PathBuf,
+    /// Its number in the group. Default: one more than the number at the end of the host name.
+    pub node: Option<u64>,
+    /// The founding members, each with its URL. Without any, it is the only one.
+    pub members: Vec<(u64, String)>,
+    /// Whether it waits to be added to a group that exists.
+    pub join: bool,
+    /// The URL where the other members reach it.
+    pub address: Option<String>,
+    /// The name of the group.
+    pub group: String,
+    /// For how many days runs are kept after their end. 0 is forever.
+    pub keep_days: u32,
+    /// Its certificates.
+    pub tls: Tls,
+}
+
+/// Serves a ledger, alone or as a member of a group, until it is asked to stop. If the ledger hangs, there can be no
+/// clean shutdown: the error is announced, and `abort` is called.
 ///
 /// # Errors
 /// When it cannot start or has failed.
-pub(crate) async fn serve(args: AggregatorServeArgs) -> Result<(), CliError> {
+pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> Result<(), Error> {
     let readiness = Readiness::new();
     let (serving, led) = (readiness.latch("serving"), readiness.latch("leader"));
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
-    let admin = admin(args.admin, &readiness, &metrics)?;
-    let security = connect::security(&(&args.tls).into())?;
-    let (mut incoming, bound) = listen(args.listen, &security).await?;
-    let node = node(&args)?;
-    let (membership, address) = membership(&args, node, bound, &security)?;
-    let disk = Store::open(&args.data).or_fail(Exit::ENVIRONMENT)?;
+    let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
+    let security = connect::security(&settings.tls)?;
+    let (mut incoming, bound) = listen(settings.addresses.listen, &security).await?;
+    let node = node(&settings)?;
+    let (membership, address) = membership(&settings, node, bound, &security)?;
+    let disk = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
     let (events_tx, events) = mpsc::channel(EVENTS);
-    let acquaintances = Acquaintances::open(&args.data).or_fail(Exit::ENVIRONMENT)?;
-    let config = PeerConfig::new(node, args.group.clone(), address, acquaintances);
+    let acquaintances = Acquaintances::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let config = PeerConfig::new(node, settings.group.clone(), address, acquaintances);
     let acquaintances = Arc::clone(&config.acquaintances);
     let peers = Peers::new(config, Arc::new(security.clone()), events_tx, spawner.clone());
     let setup = Setup {
         disk,
-        identity: Identity { node, group: args.group },
+        identity: Identity { node, group: settings.group },
         membership,
         peers: Some((peers.clone(), events)),
         config: Aggregator::config(node),
         limits: Limits::default(),
         looks: Looks::default(),
     };
-    let ledger = Aggregator::start(setup).or_fail(Exit::ENVIRONMENT)?;
+    let ledger = Aggregator::start(setup).or_fail(ErrorKind::Environment)?;
     let dial = security.clone();
     let forward = Forward::new(Arc::new(move |address: &str| {
         dial.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
     }));
     metrics.register(|registry| ledger.register(registry));
     spawner.spawn("leader watch", watch_leader(ledger.clone(), led));
-    if args.keep_days > 0 {
-        let retention = retention::run(ledger.clone(), DAY * args.keep_days);
+    if settings.keep_days > 0 {
+        let retention = retention::run(ledger.clone(), DAY * settings.keep_days);
         spawner.spawn_until_drain("retention", retention);
     }
     let plaintext = matches!(security, Security::Plaintext);
@@ -92,30 +116,30 @@ pub(crate) async fn serve(args: AggregatorServeArgs) -> Result<(), CliError> {
     spawn_server(&spawner, "aggregator", cutter, served);
     // Not earlier: if the start hangs, the first signal must end the program.
     let mut signals = signals()?;
-    announce(bound, args.address_file.as_deref())?;
-    tracing::info!(address = %bound, %node, data = %args.data.display(), "aggregator ready");
+    announce(bound, settings.addresses.file.as_deref())?;
+    tracing::info!(address = %bound, %node, data = %settings.data.display(), "aggregator ready");
     serving.ready();
     let cause = tokio::select! {
         asked = signals.asked() => Cause::Asked(asked),
         stopped = ledger.stopped() => match stopped {
             Ok(()) => Cause::Over(Ok(())),
             Err(error) => {
-                let cause = Cause::failed(&*error);
+                let cause = Cause::failed(&*error, notices);
                 if matches!(*error, LedgerError::Standstill { .. }) {
                     // Do not drain: other threads may be blocked by the one that hangs.
-                    std::process::exit(Exit::ENVIRONMENT.0.into());
+                    abort();
                 }
                 cause
             }
         },
-        panicked = tasks.panicked() => Cause::failed(&panicked),
+        panicked = tasks.panicked() => Cause::failed(&panicked, notices),
     };
     // Shut down the ledger first: waiting calls are answered, and another member becomes leader before this
     // one is gone.
     let finished = match &cause {
         Cause::Asked(_) => {
             let finished = ledger.shutdown().await;
-            finished.map_err(|error| CliError::of(Exit::ENVIRONMENT, &*error))
+            finished.map_err(|error| Error::of(ErrorKind::Environment, &*error))
         }
         Cause::Over(_) => Ok(()),
     };
@@ -142,9 +166,9 @@ async fn watch_leader(ledger: Handle, led: Latch) {
 }
 
 /// The number of this member.
-fn node(args: &AggregatorServeArgs) -> Result<NodeId, CliError> {
-    if !args.node_from_hostname {
-        return Ok(NodeId(args.node));
+fn node(settings: &Settings) -> Result<NodeId, Error> {
+    if let Some(node) = settings.node {
+        return Ok(NodeId(node));
     }
     let host = host_name();
     let digits = host.trim_end_matches(|c: char| c.is_ascii_digit()).len();
@@ -152,32 +176,30 @@ fn node(args: &AggregatorServeArgs) -> Result<NodeId, CliError> {
         Ok(ordinal) if digits > 0 => Ok(NodeId(ordinal + 1)),
         _ => {
             let what = format!("expected a host name that ends with a number, got {host:?}");
-            Err(CliError::input(what).hint("set the number with --node"))
+            Err(Error::input(what).hint("set the number with --node"))
         }
     }
 }
 
 /// How this member begins with an empty directory, and the address at which the others reach it.
 fn membership(
-    args: &AggregatorServeArgs,
+    settings: &Settings,
     node: NodeId,
     bound: SocketAddr,
     security: &Security,
-) -> Result<(Membership, String), CliError> {
-    if args.join {
-        return Ok((Membership::Joining, args.address.clone().unwrap_or_default()));
+) -> Result<(Membership, String), Error> {
+    if settings.join {
+        return Ok((Membership::Joining, settings.address.clone().unwrap_or_default()));
     }
     let mut members = BTreeMap::new();
-    for member in &args.members {
-        let address = member.address.clone();
-        if members.insert(NodeId(member.node), Member { address }).is_some() {
-            let what = format!("two founding members have the number {}", member.node);
-            return Err(CliError::input(what));
+    for (number, address) in settings.members.iter().cloned() {
+        if members.insert(NodeId(number), Member { address }).is_some() {
+            return Err(Error::input(format!("two founding members have the number {number}")));
         }
     }
     if members.is_empty() {
         let scheme = if matches!(security, Security::Plaintext) { "http" } else { "https" };
-        let address = args.address.clone().unwrap_or_else(|| format!("{scheme}://{bound}"));
+        let address = settings.address.clone().unwrap_or_else(|| format!("{scheme}://{bound}"));
         members.insert(node, Member { address });
     }
     match members.get(&node) {
@@ -189,7 +211,7 @@ fn membership(
             let known: Vec<String> = members.keys().map(ToString::to_string).collect();
             let what =
                 format!("member {node} is not one of the founding members ({})", known.join(", "));
-            Err(CliError::input(what)
+            Err(Error::input(what)
                 .hint("to add a member to an existing group, start it with --join"))
         }
     }

@@ -9,11 +9,8 @@ use multibeam_proto::aggregator::v1::{
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::services::connect;
+use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
-
-use crate::args::GroupLocation;
-use crate::error::CliError;
-use crate::terminal::say;
 
 /// How long to wait for a leader before a change fails.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -28,25 +25,25 @@ const LOOK: Duration = Duration::from_millis(500);
 const UNHEARD: u32 = 20;
 
 /// A group of aggregators.
-pub(crate) struct Group(GroupClient<Endpoints>);
+#[derive(Debug)]
+pub struct Group(GroupClient<Endpoints>);
 
 // === impl Group ===
 
 impl Group {
-    /// The group at this location.
+    /// The group that has members at these URLs.
     ///
     /// # Errors
     /// When a URL or the certificates cannot be used.
-    pub(crate) fn at(location: &GroupLocation) -> Result<Self, CliError> {
-        let endpoints = connect::endpoints(&location.aggregator, &(&location.tls).into())?;
-        Ok(Self(GroupClient::new(endpoints)))
+    pub fn at(urls: &[String], tls: &Tls) -> Result<Self, Error> {
+        Ok(Self(GroupClient::new(connect::endpoints(urls, tls)?)))
     }
 
     /// The members, as the leader knows them; `None` without a leader.
     ///
     /// # Errors
     /// When the group refuses.
-    pub(crate) async fn members(&self) -> Result<Option<ListMembersResponse>, CliError> {
+    pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
         within(LOOKING_PATIENCE, || self.ask(false)).await
     }
 
@@ -54,7 +51,7 @@ impl Group {
     ///
     /// # Errors
     /// When no member answers.
-    pub(crate) async fn known_members(&self) -> Result<ListMembersResponse, CliError> {
+    pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
         let found = within(LOOKING_PATIENCE, || self.ask(true)).await?;
         found.ok_or_else(|| unanswered("aggregator", LOOKING_PATIENCE))
     }
@@ -63,7 +60,7 @@ impl Group {
     ///
     /// # Errors
     /// When the group refuses it, or has no leader.
-    pub(crate) async fn add(&self, node: u64, address: &str) -> Result<(), CliError> {
+    pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
         patiently(|| {
             let (mut client, address) = (self.0.clone(), address.to_owned());
             async move { client.add_member(AddMemberRequest { node, address }).await }
@@ -76,7 +73,7 @@ impl Group {
     ///
     /// # Errors
     /// As for [`Group::add`].
-    pub(crate) async fn remove(&self, node: u64, force: bool) -> Result<(), CliError> {
+    pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
         patiently(|| {
             let mut client = self.0.clone();
             async move { client.remove_member(RemoveMemberRequest { node, force }).await }
@@ -85,31 +82,34 @@ impl Group {
         .map(drop)
     }
 
-    /// Waits until a new member votes, and prints its progress.
+    /// Waits until a new member votes, and tells its progress.
     ///
     /// # Errors
     /// When it is removed in the meantime, or the group has no leader.
-    pub(crate) async fn until_it_votes(&self, node: u64) -> Result<(), CliError> {
+    pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut seen, mut unheard) = (None, 0);
         loop {
             let list = patiently(|| self.ask(false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {
                 let what = format!("member {node} was removed meanwhile");
-                return Err(CliError::environment(what));
+                return Err(Error::environment(what));
             };
             if member.votes {
                 return Ok(());
             }
             let matched = member.matched();
             if seen != Some(matched) {
-                say(format_args!("member {node} has {matched} of {} entries", list.commit));
+                notices
+                    .info(format_args!("member {node} has {matched} of {} entries", list.commit));
             }
             // While a member receives a large state, it has no entries, but it is alive.
             unheard = if member.alive() { 0 } else { unheard + 1 };
             if unheard == UNHEARD {
                 let waited = (LOOK * UNHEARD).as_secs();
-                say(format_args!("no answer from member {node} for {waited} s; still waiting"));
-                say(format_args!(
+                notices.info(format_args!(
+                    "no answer from member {node} for {waited} s; still waiting"
+                ));
+                notices.info(format_args!(
                     "  (hint: it must be running with --join, be reachable at {}, and have a new number: \
                      the number of a removed member cannot be used again)",
                     member.address
@@ -130,20 +130,21 @@ impl Group {
 }
 
 /// The error when a group has no leader.
-pub(crate) fn no_leader() -> CliError {
+#[must_use]
+pub fn no_leader() -> Error {
     unanswered("leader", LOOKING_PATIENCE)
 }
 
-fn unanswered(who: &str, patience: Duration) -> CliError {
+fn unanswered(who: &str, patience: Duration) -> Error {
     let what = format!("no {who} answered in {} s", patience.as_secs());
-    CliError::environment(what).hint(
+    Error::environment(what).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
          --aggregator",
     )
 }
 
 /// Calls until there is an answer. An election takes a second or two.
-async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, CliError>
+async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
@@ -151,7 +152,7 @@ where
 }
 
 /// Calls one member after the other; `None` if none answers in time.
-async fn within<T, F>(patience: Duration, call: impl FnMut() -> F) -> Result<Option<T>, CliError>
+async fn within<T, F>(patience: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {

@@ -12,13 +12,24 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_runner::services::served::Served;
+use multibeam_runner::services::server::{host_name, listen, spawn_server, url};
 use multibeam_runner::services::{connect, roles};
+use multibeam_runner::{Error, Notices};
 
-use super::lifecycle::{
-    Cause, admin, announce, end, host_name, keep_fresh, listen, signals, spawn_server, url,
-};
-use crate::args::CoordinatorArgs;
-use crate::error::CliError;
+use crate::lifecycle::{Addresses, Cause, admin, announce, end, keep_fresh, signals};
+
+/// How a coordinator runs.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Where it is reached.
+    pub addresses: Addresses,
+    /// The URLs of the aggregators.
+    pub aggregator: Vec<String>,
+    /// Its name in the ledger and in messages. Default: its address and host name.
+    pub name: Option<String>,
+    /// Whether it becomes active at once, even if another one is active and healthy.
+    pub take_over: bool,
+}
 
 /// Runs a coordinator until it is asked to stop. While another coordinator is active, this one is a standby.
 /// `beside` starts what runs in the same process and acts as a user. It gets clients of the coordinator, and the URL
@@ -26,23 +37,24 @@ use crate::error::CliError;
 ///
 /// # Errors
 /// When it cannot start or has failed.
-pub(crate) async fn serve(
-    args: CoordinatorArgs,
+pub async fn serve(
+    settings: Settings,
     security: Security,
+    notices: &Notices,
     beside: impl FnOnce(Served, String, &Spawner),
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
-    let admin = admin(args.admin, &readiness, &metrics)?;
-    let (mut incoming, address) = listen(args.listen, &security).await?;
-    let aggregator = connect::endpoints_by(&args.aggregator, &security)?;
+    let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
+    let (mut incoming, address) = listen(settings.addresses.listen, &security).await?;
+    let aggregator = connect::endpoints_by(&settings.aggregator, &security)?;
     let tasks = TaskGroup::new();
     keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
     let host = host_name();
-    let name = args.name.unwrap_or_else(|| format!("{address} on {host}"));
+    let name = settings.name.unwrap_or_else(|| format!("{address} on {host}"));
     let spawner = tasks.spawner();
-    let hub = Hub::stand_by(aggregator.clone(), name, host.clone(), args.take_over, &spawner);
+    let hub = Hub::stand_by(aggregator.clone(), name, host.clone(), settings.take_over, &spawner);
     metrics.register(|registry| hub.register(registry));
     let (answers, asked) = (readiness.latch("ledger"), hub.clone());
     answers.ready();
@@ -97,12 +109,12 @@ pub(crate) async fn serve(
     spawn_server(&spawner, "coordinator", cutter, served);
     // Not earlier: if the start hangs, the first signal must end the program.
     let mut signals = signals()?;
-    announce(address, args.address_file.as_deref())?;
+    announce(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");
     serving.ready();
     let cause = tokio::select! {
         asked = signals.asked() => Cause::Asked(asked),
-        panicked = tasks.panicked() => Cause::failed(&panicked),
+        panicked = tasks.panicked() => Cause::failed(&panicked, notices),
     };
     let ended = end(cause, signals, &serving, tasks).await;
     if let Some(admin) = admin {

@@ -2,6 +2,7 @@
 
 use std::fs::{File, TryLockError};
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,34 +13,71 @@ use multibeam_rt::drain::Signals;
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::services::connect;
+use multibeam_runner::services::server::host_name;
 use multibeam_runner::suites::cache;
+use multibeam_runner::{Notices, Tls};
 use multibeam_worker::agent::{AgentConfig, HostLimits, Probing, check_binary, serve_and_rejoin};
 use multibeam_worker::metrics::{Coordinator, WorkerMetrics};
 use multibeam_worker::retention::Keep;
 use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
-use super::accepting::{abandoned, listen, own_pod};
-use super::lifecycle::{DAY, admin, host_name, keep_fresh, signals};
-use crate::args::WorkerArgs;
-use crate::error::{CliError, Exit, OrFail as _};
-use crate::notices::notices;
+use crate::accepting::{abandoned, listen, own_pod};
+use crate::lifecycle::{DAY, admin, keep_fresh, signals};
 
 /// How often a worker checks that its suite is there.
 const SUITE_LOOK: Duration = Duration::from_secs(10);
+
+/// How a worker runs.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The name of its cluster in run files.
+    pub cluster: String,
+    /// The kubeconfig of the cluster, if the suite needs one.
+    pub kubeconfig: Option<PathBuf>,
+    /// The context in it. Default: its current one.
+    pub context: Option<String>,
+    /// The directory with the token of a service account, in place of a kubeconfig.
+    pub service_account: Option<PathBuf>,
+    /// The suite on this host. Default: the path in the run file.
+    pub suite: Option<PathBuf>,
+    /// How many suite processes can run at once.
+    pub processes: u32,
+    /// The directory for their output. Default: `worker-` and the name of the cluster.
+    pub data: Option<PathBuf>,
+    /// For how many days the output of a run is kept. 0 is forever.
+    pub keep_days: u32,
+    /// How many GiB of output are kept. 0 is all.
+    pub keep_gib: u32,
+    /// The URLs of the coordinators.
+    pub coordinator: Vec<String>,
+    /// The URLs of the aggregators.
+    pub aggregator: Vec<String>,
+    /// A loopback port where it waits for a run to connect, in place of those URLs.
+    pub accept: Option<u16>,
+    /// How long it waits there.
+    pub patience: Duration,
+    /// Its pod as `NAMESPACE/NAME`, if that namespace is to be deleted when no run connects any more.
+    pub pod: Option<String>,
+    /// The address for `/live`, `/ready`, and `/metrics`.
+    pub admin: Option<SocketAddr>,
+    /// Its certificates.
+    pub tls: Tls,
+}
 
 /// Runs a worker until it is asked to stop. A worker that was given up starts again under a new name.
 ///
 /// # Errors
 /// When it cannot start, or is refused.
-pub(crate) async fn serve(args: WorkerArgs) -> Result<(), CliError> {
+pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
     let readiness = Readiness::new();
     let serving = readiness.latch("serving");
     let metrics = Metrics::new("worker", env!("CARGO_PKG_VERSION"));
-    let admin = admin(args.admin, &readiness, &metrics)?;
+    let admin = admin(settings.admin, &readiness, &metrics)?;
     let tasks = TaskGroup::new();
-    let accepted = match args.accept {
+    let accepted = match settings.accept {
         Some(port) => Some(listen(port, &tasks.spawner()).await?),
         None => None,
     };
@@ -47,53 +85,54 @@ pub(crate) async fn serve(args: WorkerArgs) -> Result<(), CliError> {
         // They are one program, but each gets a connection of its own: heartbeats do not wait for reports.
         Some(accepted) => (accepted.endpoints(), accepted.endpoints()),
         None => {
-            let security = connect::security(&(&args.tls).into())?;
+            let security = connect::security(&settings.tls)?;
             keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
             let servers = |urls: &[String]| connect::endpoints_by(urls, &security);
-            (servers(&args.coordinator)?, servers(&args.aggregator)?)
+            (servers(&settings.coordinator)?, servers(&settings.aggregator)?)
         }
     };
-    let guard = GuardProgram::this_program().or_fail(Exit::ENVIRONMENT)?;
+    let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
     let limits = HostLimits::of_this_host();
     let host = host_name();
-    let data = args.data.clone();
-    let data = data.unwrap_or_else(|| format!("worker-{}", args.cluster).into());
+    let data = settings.data.clone();
+    let data = data.unwrap_or_else(|| format!("worker-{}", settings.cluster).into());
     let _own = own_directory(&data)?;
-    let kubeconfig = match &args.service_account {
+    let kubeconfig = match &settings.service_account {
         Some(files) => {
             let variable = |name: &str| std::env::var(name).ok();
-            Some(write_kubeconfig(files, &data, variable).or_fail(Exit::INPUT)?)
+            Some(write_kubeconfig(files, &data, variable).or_fail(ErrorKind::Input)?)
         }
-        None => args.kubeconfig.clone(),
+        None => settings.kubeconfig.clone(),
     };
     let counted = WorkerMetrics::default();
     metrics.register(|registry| counted.register(registry, data.clone()));
     let (count, asked) = watch::channel(0);
     count_signals(signals()?, count.clone(), &tasks.spawner());
     if let Some(accepted) = accepted {
-        let pod = own_pod(&args, kubeconfig.as_deref()).await?;
-        let abandoned = abandoned(accepted, Duration::from_secs(args.patience), pod);
+        let pod =
+            own_pod(settings.pod.as_deref(), &settings.cluster, kubeconfig.as_deref()).await?;
+        let abandoned = abandoned(accepted, settings.patience, pod);
         tasks.spawner().spawn_until_drain("abandonment", async move {
             abandoned.await;
             count.send_modify(|count| *count += 1);
         });
     }
     let keep = Keep {
-        time: (args.keep_days > 0).then(|| DAY * args.keep_days),
-        bytes: (args.keep_gib > 0).then(|| u64::from(args.keep_gib) << 30),
+        time: (settings.keep_days > 0).then(|| DAY * settings.keep_days),
+        bytes: (settings.keep_gib > 0).then(|| u64::from(settings.keep_gib) << 30),
     };
-    tell_readiness(&readiness, &counted, args.suite.clone(), &tasks.spawner());
+    tell_readiness(&readiness, &counted, settings.suite.clone(), &tasks.spawner());
     serving.ready();
     let config = |start| AgentConfig {
-        worker: WorkerId(format!("{}-{host}-{}-{start}", args.cluster, std::process::id())),
-        cluster: args.cluster.clone(),
+        worker: WorkerId(format!("{}-{host}-{}-{start}", settings.cluster, std::process::id())),
+        cluster: settings.cluster.clone(),
         kubeconfig: kubeconfig.clone(),
-        context: args.context.clone(),
-        slots: args.processes,
-        suite: args.suite.clone(),
+        context: settings.context.clone(),
+        slots: settings.processes,
+        suite: settings.suite.clone(),
         data: std::path::absolute(&data).unwrap_or_else(|_| data.clone()),
         keep,
-        cache: cache::directory(&notices()),
+        cache: cache::directory(notices),
         guard: guard.clone(),
         limits: limits.clone(),
         host: host.clone(),
@@ -103,20 +142,20 @@ pub(crate) async fn serve(args: WorkerArgs) -> Result<(), CliError> {
     };
     let (shutdown, hurry) = (|| times(asked.clone(), 1), || times(asked.clone(), 2));
     let served = serve_and_rejoin(config, coordinator, aggregator, shutdown, hurry).await;
-    served.or_fail(Exit::INPUT)?;
+    served.or_fail(ErrorKind::Input)?;
     serving.unready("shutting down");
     let ended = tasks.shutdown(limits::DRAIN_GRACE).await;
     if let Some(admin) = admin {
         admin.shutdown();
     }
-    ended.map(drop).or_fail(Exit::ENVIRONMENT)
+    ended.map(drop).or_fail(ErrorKind::Environment)
 }
 
 /// Locks the directory for as long as the file is open. Two workers in one directory would mix up their
 /// kubeconfigs and processes.
-fn own_directory(data: &Path) -> Result<File, CliError> {
+fn own_directory(data: &Path) -> Result<File, Error> {
     let failed =
-        |error: io::Error| CliError::environment(format!("cannot use {}: {error}", data.display()));
+        |error: io::Error| Error::environment(format!("cannot use {}: {error}", data.display()));
     std::fs::create_dir_all(data).map_err(failed)?;
     let path = data.join("lock");
     let file = File::options().create(true).append(true).open(path).map_err(failed)?;
@@ -124,7 +163,7 @@ fn own_directory(data: &Path) -> Result<File, CliError> {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => {
             let what = format!("another worker uses the directory {}", data.display());
-            Err(CliError::input(what).hint("give every worker its own directory with --data"))
+            Err(Error::input(what).hint("give every worker its own directory with --data"))
         }
         Err(TryLockError::Error(error)) => Err(failed(error)),
     }

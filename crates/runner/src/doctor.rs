@@ -1,0 +1,267 @@
+//! Whether clusters are ready for a suite: by what they say, and by a few pods if that is wanted.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use multibeam_ginkgo::argv::given::value_of;
+use multibeam_kubernetes::host::missing_for_official_suite;
+use multibeam_kubernetes::probe::{ProbeSettings, probe};
+use multibeam_kubernetes::pull::{PullSettings, Unpulled, pull};
+use multibeam_kubernetes::{
+    Access, Cluster, ClusterError, Diagnosis, Finding, Timeouts, Wanted, diagnose,
+};
+use multibeam_probe::{Observations, agnhost};
+use multibeam_text::count;
+use multibeam_worker::agent::host;
+use tokio::sync::watch;
+
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::notice::Notices;
+use crate::run_file::clusters::without_cluster;
+use crate::run_file::load::Loaded;
+use crate::suites::pulls;
+use crate::suites::releases::{of_cluster, of_suites};
+use crate::suites::required::too_old;
+
+/// A probe waits for its namespace to go until this long after its beginning, and no longer than [`REMOVAL`].
+const WHOLE_PROBE: Duration = Duration::from_secs(53);
+
+/// The controller of namespaces begins to remove one after 5 s.
+const REMOVAL: Duration = Duration::from_secs(12);
+
+/// Clusters that were looked at, and that pods can try next.
+#[derive(Debug)]
+pub struct Examination {
+    run_file: Option<Loaded>,
+    release: Option<String>,
+    /// Each with its connection, if its kubeconfig can be used.
+    looked: Vec<(Option<Cluster>, Examined)>,
+}
+
+/// A cluster that was looked at.
+#[derive(Debug)]
+pub struct Examined {
+    /// Its name.
+    pub name: String,
+    /// Its API server.
+    pub server: Option<String>,
+    /// What was found, or why nothing was seen.
+    pub outcome: Result<Diagnosis, String>,
+    /// Images that nodes did not get.
+    pub unpulled: Vec<Unpulled>,
+    /// What its probe has seen, if there was one.
+    pub probed: Option<Observations>,
+}
+
+/// What pods are asked to try.
+#[derive(Clone, Debug)]
+pub struct Pods {
+    /// Whether every node pulls the images.
+    pub pull: bool,
+    /// Whether each cluster is probed.
+    pub probe: bool,
+    /// The images. Without any, those of the suites.
+    pub images: Vec<String>,
+    /// A mirror, archive, or directory with the suites.
+    pub registry: Option<String>,
+}
+
+/// What pods will try, from [`Examination::plan`].
+#[derive(Debug)]
+pub struct Tries {
+    clusters: Vec<InCluster>,
+    settings: PullSettings,
+}
+
+#[derive(Debug)]
+struct InCluster {
+    /// The images for every node.
+    images: Vec<String>,
+    probe: Option<ProbeSettings>,
+}
+
+// === impl Examination ===
+
+impl Examination {
+    /// Looks at clusters, and changes nothing in them. With a run file, they are its clusters in its order. `release`
+    /// is that of the suite, in place of what the run file says.
+    pub async fn look(
+        clusters: Vec<Access>,
+        run_file: Option<Loaded>,
+        release: Option<String>,
+        notices: &Notices,
+    ) -> Self {
+        let wanted = wanted(release.clone(), run_file.as_ref(), clusters.len(), notices).await;
+        let looks = clusters.into_iter().zip(&wanted).map(|(access, wanted)| look(access, wanted));
+        let mut looked = join_all(looks).await;
+        for ((index, (_, examined)), wanted) in (0..).zip(&mut looked).zip(&wanted) {
+            if let Ok(diagnosis) = &mut examined.outcome {
+                diagnosis.add(of_host(run_file.as_ref(), index, wanted));
+            }
+        }
+        Self { run_file, release, looked }
+    }
+
+    /// Finds the images for each cluster. That may download suites.
+    ///
+    /// # Errors
+    /// When a suite or the logins for its images cannot be had, or there is no image for the probe.
+    pub async fn plan(&mut self, pods: Pods, notices: &Notices) -> Result<Tries, Error> {
+        let Self { run_file, release, looked } = self;
+        let secret = pulls::secret_of(run_file.as_ref())?;
+        let settings = PullSettings { secret, ..PullSettings::default() };
+        let images = if pods.images.is_empty() {
+            let diagnoses = looked.iter().map(|(_, examined)| examined.outcome.as_ref().ok());
+            let versions = Vec::from_iter(diagnoses.map(|it| Some(it?.facts.git_version.as_str())));
+            let (release, registry) = (release.as_deref(), pods.registry.as_deref());
+            pulls::of_clusters(release, registry, run_file.as_mut(), &versions, notices).await?
+        } else {
+            vec![pods.images; looked.len()]
+        };
+        let mut clusters = Vec::new();
+        for (index, images) in (0..).zip(images) {
+            let mut targets = run_file.iter().flat_map(|loaded| &loaded.run.targets);
+            let target = targets.find(|target| target.clusters.contains(&index));
+            let domain = target.and_then(|target| value_of(&target.suite.args, "dns-domain"));
+            let image = agnhost(images.iter().map(String::as_str)).filter(|_| pods.probe);
+            if pods.probe && image.is_none() && !images.is_empty() {
+                return Err(Error::input("expected agnhost among the images, for the probe").hint(
+                    "name it with --image, such as registry.k8s.io/e2e-test-images/agnhost:2.55",
+                ));
+            }
+            let probe = image.map(|it| {
+                ProbeSettings::new(it.into(), settings.secret.clone(), domain.as_deref())
+            });
+            clusters.push(InCluster { images: if pods.pull { images } else { Vec::new() }, probe });
+        }
+        Ok(Tries { clusters, settings })
+    }
+
+    /// Tries all clusters at once. When `stopped` becomes true, it removes the pods and ends. Gives whether all was
+    /// tried.
+    ///
+    /// # Errors
+    /// When a cluster refuses the pods.
+    pub async fn try_all(
+        &mut self,
+        Tries { clusters, settings }: &Tries,
+        stopped: watch::Receiver<bool>,
+        notices: &Notices,
+    ) -> Result<bool, Error> {
+        let tries =
+            self.looked.iter_mut().zip(clusters).filter_map(|((cluster, examined), tries)| {
+                Some(try_one(
+                    cluster.as_ref()?,
+                    examined,
+                    tries,
+                    settings,
+                    stopped.clone(),
+                    notices,
+                ))
+            });
+        let what = match clusters.iter().map(|it| it.images.len()).max().unwrap_or_default() {
+            0 => "probing with a few pods".to_owned(),
+            most => format!("trying {} on every node", count(most, "image")),
+        };
+        let done = notices.while_waiting(&what, join_all(tries)).await;
+        let done = done.into_iter().collect::<Result<Vec<bool>, _>>();
+        Ok(done.or_fail(ErrorKind::Environment)?.into_iter().all(|whole| whole))
+    }
+
+    /// The clusters whose kubeconfigs can be used.
+    #[must_use]
+    pub fn reached(&self) -> Vec<&Cluster> {
+        self.looked.iter().filter_map(|(cluster, _)| cluster.as_ref()).collect()
+    }
+
+    /// What was found in each cluster.
+    #[must_use]
+    pub fn finish(self) -> Vec<Examined> {
+        self.looked.into_iter().map(|(_, examined)| examined).collect()
+    }
+}
+
+/// What each cluster is to be used for.
+async fn wanted(
+    named: Option<String>,
+    loaded: Option<&Loaded>,
+    clusters: usize,
+    notices: &Notices,
+) -> Vec<Wanted> {
+    let Some(Loaded { run, releases: unfetched, .. }) = loaded else {
+        return vec![Wanted { release: named, certified: true }; clusters];
+    };
+    let mut releases = of_suites(run, notices).await;
+    for one in unfetched {
+        releases[one.target] = Some(one.release.clone());
+    }
+    let wanted = (0..).take(clusters).map(|index| Wanted {
+        release: named.clone().or_else(|| of_cluster(run, &releases, index)),
+        certified: run.certified,
+    });
+    wanted.collect()
+}
+
+/// What this host lacks for the suite of a cluster.
+fn of_host(loaded: Option<&Loaded>, cluster: u32, wanted: &Wanted) -> Vec<Finding> {
+    let Some(Loaded { run, releases, .. }) = loaded else {
+        return missing_for_official_suite(&BTreeMap::new());
+    };
+    let target = run.targets.iter().position(|target| target.clusters.contains(&cluster));
+    let Some(target) = target.filter(|_| run.pods.is_none()) else { return Vec::new() };
+    let suite = &run.targets[target].suite;
+    match releases.iter().any(|unfetched| unfetched.target == target) {
+        true => missing_for_official_suite(&suite.env),
+        false => host::diagnose(suite, wanted.release.is_some()),
+    }
+}
+
+async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
+    let name = access.cluster.clone();
+    let looked = async {
+        let cluster = Cluster::open(&access, Timeouts::default()).await?;
+        let mut diagnosis = diagnose(&cluster, wanted).await?;
+        diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
+        Ok::<_, ClusterError>((cluster, diagnosis))
+    };
+    let (cluster, outcome) = match looked.await {
+        Ok((cluster, diagnosis)) => (Some(cluster), Ok(diagnosis)),
+        Err(error) => (None, Err(without_cluster(&error, &name))),
+    };
+    let server = cluster.as_ref().map(|cluster| cluster.server().to_owned());
+    (cluster, Examined { name, server, outcome, unpulled: Vec::new(), probed: None })
+}
+
+/// Pulls images in one cluster, and then probes it. Gives whether all was tried.
+async fn try_one(
+    cluster: &Cluster,
+    examined: &mut Examined,
+    tries: &InCluster,
+    settings: &PullSettings,
+    stopped: watch::Receiver<bool>,
+    notices: &Notices,
+) -> Result<bool, ClusterError> {
+    let Ok(diagnosis) = &mut examined.outcome else { return Ok(true) };
+    let stop = || async { drop(stopped.clone().wait_for(|stop| *stop).await) };
+    let warn_of = |left: Option<&str>| {
+        let Some(namespace) = left else { return };
+        notices.warn(format_args!(
+            "the namespace {namespace} is still being deleted (hint: `multibeam clean` removes what is left)"
+        ));
+    };
+    let nodes = &diagnosis.facts.usable_nodes;
+    let pulled = pull(cluster, nodes, &tries.images, settings, stop()).await?;
+    diagnosis.add(pulled.findings());
+    warn_of(pulled.left.as_deref());
+    examined.unpulled = pulled.failed;
+    let Some(settings) = tries.probe.as_ref().filter(|_| pulled.untried == 0) else {
+        return Ok(pulled.untried == 0);
+    };
+    let began = Instant::now();
+    let probed = probe(cluster, settings, stop()).await;
+    diagnosis.add(probed.findings());
+    warn_of(probed.left_after(WHOLE_PROBE.saturating_sub(began.elapsed()).min(REMOVAL)).await);
+    examined.probed = Some(probed.seen);
+    Ok(!probed.is_stopped)
+}
