@@ -2,12 +2,14 @@
 
 use std::fs::File;
 use std::io;
+use std::io::ErrorKind::{ConnectionRefused, NotFound};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use multibeam_runner::plugins;
 use multibeam_runner::runs::find::{Found, find, look};
 use multibeam_runner::runs::paste::{RunAt, command};
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::net::UnixStream;
@@ -19,6 +21,7 @@ use crate::terminal::say;
 
 /// Stops a run that is under way, like Ctrl-C in its terminal.
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
+    let over = || CliError::input("the run is not under way");
     let results = args.location.results();
     let (run, socket) = match look(&(&args.location).into(), args.run.as_deref(), &notices())
         .await?
@@ -31,10 +34,17 @@ pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
         Found::Left(left) if plugins::are_running(&left).await => {
             (left.name(), plugins::socket(&left))
         }
-        Found::Left(_) => return Err(CliError::input("the run is not under way")),
+        Found::Left(_) => return Err(over()),
     };
-    let program = program_at(&socket).await.or_fail(Exit::ENVIRONMENT)?;
-    kill(program, Signal::SIGTERM).or_fail(Exit::ENVIRONMENT)?;
+    // Its program may be ending just now.
+    let program = match program_at(&socket).await {
+        Err(error) if matches!(error.kind(), NotFound | ConnectionRefused) => return Err(over()),
+        program => program.or_fail(Exit::ENVIRONMENT)?,
+    };
+    match kill(program, Signal::SIGTERM) {
+        Err(Errno::ESRCH) => return Err(over()),
+        sent => sent.or_fail(Exit::ENVIRONMENT)?,
+    }
     let resume = command(&["run", "--resume", &run], RunAt::Here(results));
     say(format_args!("stopping {run}; `{resume}` continues"));
     Ok(Exit::SUCCESS)
