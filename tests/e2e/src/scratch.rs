@@ -143,6 +143,17 @@ impl Scratch {
         trace::read(&self.path.join(format!("{cluster}.trace")))
     }
 
+    /// Makes the specs of the shaped suite wait until [`Self::open_gate`].
+    pub fn gated(&self, file: RunFile) -> RunFile {
+        file.env("SHAPED_GATE", self.path.join("gate").to_str().unwrap())
+    }
+
+    /// Lets them go on. The files `gate.parallel` and `gate.serial` do that for one phase each.
+    pub fn open_gate(&self) {
+        self.write("gate.parallel", "");
+        self.write("gate.serial", "");
+    }
+
     /// Waits until a spec of the zoo hangs on a cluster. Ginkgo skips one that is interrupted before its body.
     pub fn wait_for_a_hang(&self, cluster: &str) {
         let hangs = |line: &Line| line.note == "hanging";

@@ -24,7 +24,7 @@ fn state(scratch: &Scratch) -> String {
 fn a_detached_run_is_found_stopped_and_resumed() {
     let scratch = Scratch::new();
     let _background = Background(&scratch);
-    let file = scratch.run_file("run.yaml", shaped(300));
+    let file = scratch.run_file("run.yaml", scratch.gated(shaped(1000)));
     let begun = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
     let run = scratch.results().run();
     assert_eq!(begun.stdout, format!("{run}\n"));
@@ -51,7 +51,10 @@ fn a_detached_run_is_found_stopped_and_resumed() {
 
     let resumed = scratch.run(["run", "--resume", "--detach"]).expect(0);
     assert_eq!(resumed.stdout, format!("{run}\n"));
-    let attached = scratch.run(["attach", "--plain"]).expect(0);
+    let attached = scratch.start(["attach", "--plain"]);
+    attached.wait_for_output("following run");
+    scratch.open_gate();
+    let attached = attached.wait().expect(0);
     assert!(attached.stdout.contains(&format!("run {run}: passed")), "{}", attached.stdout);
     // All files are there as soon as the command has ended.
     let results = scratch.results();

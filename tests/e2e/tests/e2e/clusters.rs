@@ -190,7 +190,7 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
     let lab = Lab::new();
     let (a, b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     let scratch = Scratch::new();
-    let file = small(100).target_json(target("one", &[&a, &b]));
+    let file = scratch.gated(small(100)).target_json(target("one", &[&a, &b]));
     let path = scratch.run_file("run.yaml", file);
     let program = start(&scratch, &[], Some(&path));
     for cluster in [&a, &b] {
@@ -200,9 +200,11 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
     }
     let mut given = Vec::new();
     for cluster in [&a, &b] {
-        let note = wait_for("a process", || {
-            let mut lines = scratch.trace(cluster.name).into_iter();
-            lines.find_map(|line| line.text.strip_prefix("KUBECONFIG=").map(str::to_owned))
+        let note = wait_for("two processes", || {
+            let lines = scratch.trace(cluster.name).into_iter();
+            let mut notes =
+                lines.filter_map(|it| it.text.strip_prefix("KUBECONFIG=").map(str::to_owned));
+            notes.nth(1)
         });
         let copy = Path::new(&note);
         assert_ne!(copy, cluster.kubeconfig);
@@ -211,13 +213,11 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
         given.push(note);
     }
     assert_ne!(given[0], given[1]);
+    scratch.open_gate();
     let _ = program.wait().expect(0);
     assert!(!given.iter().any(|copy| Path::new(copy).exists()), "{given:?}");
     for cluster in [&a, &b] {
         assert_eq!(cluster.holder(), None);
-        let notes = scratch.trace(cluster.name).into_iter();
-        let notes = notes.filter(|line| line.text.starts_with("KUBECONFIG="));
-        assert_eq!(notes.count(), 2, "one for each process");
     }
 }
 

@@ -52,9 +52,7 @@ fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
     offer_watches(&cluster);
-    let gate = scratch.path().join("gate");
-    let file = scratch
-        .run_file("run.yaml", one_failure(&cluster).env("SHAPED_GATE", gate.to_str().unwrap()));
+    let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
 
     cluster.leave_as_a_running_spec("own", &scratch);
@@ -108,9 +106,7 @@ fn without_the_right_to_watch_a_run_says_so_once_and_goes_on() {
     cluster.server.on(|asked, _| {
         asked.query.ends_with("limit=1").then(|| Reply::failure(403, "Forbidden", "no"))
     });
-    let gate = scratch.path().join("gate");
-    let file = scratch
-        .run_file("run.yaml", one_failure(&cluster).env("SHAPED_GATE", gate.to_str().unwrap()));
+    let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
     let program = scratch.start(["run", "--json", "-f", file.to_str().unwrap()]);
     let warning = "and services: the user may not list and watch them";
     wait_for("the warning", || {

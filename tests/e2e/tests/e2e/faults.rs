@@ -161,13 +161,18 @@ fn a_suite_that_aborts_itself() {
     assert!(not_run.iter().all(|spec| spec.message() == "not run: the suite aborted itself"));
 }
 
+/// A time limit for one spec. On a busy machine, others could exceed it too.
+fn timeout(spec: &str, time: &str) -> Value {
+    json!({"byTag": [{"match": spec, "timeout": time}]})
+}
+
 #[test]
 fn a_hung_spec_is_interrupted() {
     let scratch = Scratch::new();
     let file = file(json!({"ZOO_HANG": "1"}), &["--ginkgo.grace-period=1s"])
         // The process ends by itself, however slow the machine is.
         .set(&["limits", "grace"], "1m")
-        .set(&["specTimeout"], json!({"default": "3s"}));
+        .set(&["specTimeout"], timeout("hangs and does not listen", "3s"));
     let (ended, results) = scratch.run_to_end(file);
     let ended = ended.expect(1);
     check(&scratch, &ended, &results);
@@ -212,7 +217,8 @@ fn output_beyond_its_bound_is_named() {
 fn a_hung_spec_that_does_not_end_is_killed() {
     let scratch = Scratch::new();
     // Ginkgo would wait for 30 s, but the run file says 2 s.
-    let file = file(json!({"ZOO_HANG": "1"}), &[]).set(&["specTimeout"], json!({"default": "3s"}));
+    let file = file(json!({"ZOO_HANG": "1"}), &[])
+        .set(&["specTimeout"], timeout("hangs and does not listen", "3s"));
     let (ended, results) = scratch.run_to_end(file);
     let ended = ended.expect(2);
     check(&scratch, &ended, &results);
@@ -231,29 +237,23 @@ fn a_hung_spec_that_does_not_end_is_killed() {
 #[test]
 fn a_stopped_process_is_killed_as_hung() {
     let scratch = Scratch::new();
-    let file =
-        file(json!({"ZOO_SLOW_MS": "300"}), &[]).set(&["specTimeout"], json!({"default": "3s"}));
+    // The spec would end at its interrupt, if its process were not stopped.
+    let file = file(json!({"ZOO_HANG_POLITE": "1"}), &[])
+        .set(&["specTimeout"], timeout("hangs and listens", "15s"));
     let path = scratch.run_file("run.yaml", file);
     let program: Program = scratch.start(["run".as_ref(), "-f".as_ref(), path.as_os_str()]);
-    let victim = wait_for("a spec to run", || {
-        let begun = trace::executions(&scratch.trace("a"));
-        let running = begun.iter().find(|execution| execution.end.is_none())?.start.pid;
-        processes::suites(scratch.path()).into_iter().find(|process| process.pid == running)
+    let victim = wait_for("a spec to hang", || {
+        let hanging = scratch.trace("a").into_iter().find(|line| line.note == "hanging")?.pid;
+        processes::suites(scratch.path()).into_iter().find(|process| process.pid == hanging)
     });
     victim.signal(Signal::SIGSTOP);
-    let ended = program.wait();
+    let ended = program.wait().expect(2);
     let results = scratch.results();
     check(&scratch, &ended, &results);
-    // It may have been between two specs. Then only time was lost.
-    match ended.code() {
-        0 => assert!(results.report("sick").suite_succeeded),
-        2 => {
-            assert_eq!(lost(&results).len(), 1);
-            // This is one spec, or the rest of an Ordered container.
-            assert!((1..=3).contains(&results.report("sick").count("interrupted")));
-        }
-        code => panic!("exit status {code}\n{}", ended.stdout),
-    }
+    assert_eq!(lost(&results).len(), 1);
+    let report = results.report("sick");
+    assert_eq!(report.count("interrupted"), 1);
+    assert_eq!(report.spec("hangs and listens").state, "interrupted");
 }
 
 #[test]

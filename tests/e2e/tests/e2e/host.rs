@@ -193,7 +193,11 @@ fn a_program_brings_the_libraries_that_its_pods_lack() {
     // That copy starts itself again for a run in the background, and as a guard.
     let scratch_of_copy = Scratch::new();
     scratch_of_copy.set_program(&scratch.path().join("again/multibeam"));
-    scratch_of_copy.run_file("run.yaml", kubernetes(&scratch_of_copy, &east));
+    scratch_of_copy
+        .run_file("run.yaml", scratch_of_copy.gated(kubernetes(&scratch_of_copy, &east)));
     let run = scratch_of_copy.run(["run", "--detach", "-f", "run.yaml"]).expect(0).stdout;
-    let _ = scratch_of_copy.run(["attach", "--plain", run.trim()]).expect(0);
+    let attached = scratch_of_copy.start(["attach", "--plain", run.trim()]);
+    attached.wait_for_output("following run");
+    scratch_of_copy.open_gate();
+    let _ = attached.wait().expect(0);
 }

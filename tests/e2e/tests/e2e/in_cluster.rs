@@ -30,7 +30,7 @@ fn start(scratch: &Scratch, file: RunFile) -> Program {
     start_with(scratch, with_program(scratch, file))
 }
 
-/// Lets pods get the program without what only a debugger needs, which is most of it.
+/// Lets pods get the program without its symbols, so that there is less to send.
 pub(crate) fn with_program(scratch: &Scratch, file: RunFile) -> RunFile {
     let program = scratch.path().join("multibeam");
     let stripped = Command::new("strip").arg("-o").arg(&program).arg(program_path()).status();
@@ -255,16 +255,15 @@ fn a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
         (asked.body["metadata"]["name"] == "worker-2-2").then(|| objects.answer(asked))
     });
     let scratch = Scratch::new();
-    let gate = scratch.path().join("gate");
-    let file = file(1000, &[&east]).env("SHAPED_GATE", gate.to_str().unwrap());
+    let file = scratch.gated(file(1000, &[&east]));
     let program = start(&scratch, file.set(&["defaults", "workers"], 2));
     wait_for("a spec", || trace::executions(&scratch.trace(east.name)).pop());
     east.server.delete(&pods(&east)[1]);
     let is_pending = || pods(&east).iter().any(|pod| pod.ends_with("/worker-2-2"));
     wait_for("another pod", || is_pending().then_some(()));
-    std::fs::write(gate.with_extension("parallel"), "").unwrap();
+    scratch.write("gate.parallel", "");
     wait_for("its deletion", || (!is_pending()).then_some(()));
-    std::fs::write(gate.with_extension("serial"), "").unwrap();
+    scratch.open_gate();
     let _ = program.wait().expect(0);
     assert_complete(&scratch, &east);
 }

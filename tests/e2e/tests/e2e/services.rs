@@ -220,12 +220,9 @@ fn a_worker_is_stopped() {
     assert_whole(&scratch, &results);
     // It comes back under a new id, for other runs.
     system.workers[2].signal(Signal::SIGCONT);
-    let gate = scratch.path().join("gate");
-    let next = system.submit(shaped("2000").env("SHAPED_GATE", gate.to_str().unwrap()));
+    let next = system.submit(scratch.gated(shaped("2000")));
     wait_for("a new worker on b", || (scratch.trace("b").len() > seen).then_some(()));
-    for phase in ["parallel", "serial"] {
-        std::fs::write(gate.with_extension(phase), "").unwrap();
-    }
+    scratch.open_gate();
     let _ = system.finish(&next, 0);
 }
 

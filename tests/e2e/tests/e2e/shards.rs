@@ -182,15 +182,13 @@ fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
             .unwrap()
             .success()
     );
-    let (gate, focus) =
-        (here.path().join("gate"), json!([r"\[sig-(auth|instrumentation|scheduling)\]"]));
+    let focus = json!([r"\[sig-(auth|instrumentation|scheduling)\]"]);
     let durations = here.write("durations.csv", "spec,seconds\n[sig-auth] unknown,3\n");
     let shared = ["--durations", durations.to_str().unwrap(), "--shard"];
     let file =
         || shaped(2000).set(&["suite", "focus"], focus.clone()).set(&["limits", "grace"], "2s");
     let pods = json!({"suite": suites::shaped(VERSION), "program": program});
-    let in_pods =
-        file().without_binary().env("SHAPED_GATE", gate.to_str().unwrap()).set(&["pods"], pods);
+    let in_pods = here.gated(file().without_binary()).set(&["pods"], pods);
     let (first, running) =
         job(in_pods.target_json(target("t", &[&a])), &[&shared[..], &["1/2"]].concat());
     let (second, program) =
@@ -203,9 +201,7 @@ fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
     assert!(cause(&merge(&here, &jobs, 2).1).contains("stopped"));
 
     fs::remove_file(durations).unwrap();
-    for phase in ["gate.parallel", "gate.serial"] {
-        here.write(phase, "");
-    }
+    here.open_gate();
     let _ = first.run(["run", "--resume", "--shard", "2/2"]).expect(3);
     let _ = first.run(["run", "--plain", "--resume", "--shard", "1/2"]).expect(0);
     let (_, results) = merge(&here, &jobs, 0);

@@ -21,7 +21,11 @@ fn file() -> RunFile {
 
 /// Starts a run, and waits for its first spec.
 fn start(scratch: &Scratch) -> Program {
-    let path = scratch.run_file("run.yaml", file().target("t", &["a"]));
+    start_with(scratch, file())
+}
+
+fn start_with(scratch: &Scratch, file: RunFile) -> Program {
+    let path = scratch.run_file("run.yaml", file.target("t", &["a"]));
     let program = scratch.start(["run", "--json", "-f", path.to_str().unwrap()]);
     scratch.wait_for_a_spec("a");
     program
@@ -43,7 +47,7 @@ fn pause(scratch: &Scratch, program: &Program, until: impl Fn() -> bool) {
 #[test]
 fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
     let scratch = Scratch::new();
-    let program = start(&scratch);
+    let program = start_with(&scratch, scratch.gated(file()));
     let attached = scratch.start(["attach", "--json"]);
     attached.wait_for_output("status");
     for printed in [stop(program), attached.wait().expect(2).stdout] {
@@ -62,6 +66,7 @@ fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
     assert_eq!(end(), json!(["incomplete", "incomplete", true]), "when it is written again");
     let status = scratch.run(["status", "--json"]).expect(0).stdout;
     assert_eq!(serde_json::from_str::<Value>(&status).unwrap()["verdict"], "incomplete");
+    scratch.open_gate();
     let _ = scratch.run(["run", "--plain", "--resume"]).expect(0);
     assert_eq!(end(), json!(["passed", "passed", null]));
 }
