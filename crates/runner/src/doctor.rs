@@ -1,4 +1,4 @@
-//! Whether clusters are ready for a suite: by what they say, and by a few pods if that is wanted.
+//! Whether clusters are ready for a suite: judged from their API servers, and optionally with a few pods.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ const REMOVAL: Duration = Duration::from_secs(12);
 pub struct Examination {
     run_file: Option<Loaded>,
     release: Option<String>,
-    /// Each with its connection, if its kubeconfig can be used.
+    /// Each with its connection, if it has answered.
     looked: Vec<(Option<Cluster>, Examined)>,
 }
 
@@ -169,7 +169,7 @@ impl Examination {
         Ok(done.or_fail(ErrorKind::Environment)?.into_iter().all(|whole| whole))
     }
 
-    /// The clusters whose kubeconfigs can be used.
+    /// The clusters that have answered.
     #[must_use]
     pub fn reached(&self) -> Vec<&Cluster> {
         self.looked.iter().filter_map(|(cluster, _)| cluster.as_ref()).collect()

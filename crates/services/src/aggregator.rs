@@ -40,7 +40,7 @@ pub struct Settings {
     pub addresses: Addresses,
     /// The directory of its ledger.
     pub data: PathBuf,
-    /// Its number in the group. Default: one more than the number at the end of the host name.
+    /// Its number in the group. Without one, it is one more than the number at the end of the host name.
     pub node: Option<u64>,
     /// The founding members, each with its URL. Without any, it is the only one.
     pub members: Vec<(u64, String)>,

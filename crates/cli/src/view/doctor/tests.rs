@@ -1,5 +1,4 @@
-use multibeam_kubernetes::Diagnosis;
-use multibeam_kubernetes::Facts;
+use multibeam_kubernetes::{Diagnosis, Facts};
 
 use super::*;
 
