@@ -10,7 +10,7 @@ use multibeam_runfile::Mode;
 
 use crate::notice::Notices;
 
-const UNCERTIFIED: &str = "the run file lacks `certified: true`";
+const UNCERTIFIED: &str = "the run lacks `certified: true` (hint: set that in the run file, or use `--mode certified-conformance`)";
 
 /// Sends a note for each suite whose results will not do, although most of what a certificate needs is selected.
 /// Each suite comes with the indices of its targets.
