@@ -218,6 +218,9 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
     assert!(!given.iter().any(|copy| Path::new(copy).exists()), "{given:?}");
     for cluster in [&a, &b] {
         assert_eq!(cluster.holder(), None);
+        let notes = scratch.trace(cluster.name).into_iter();
+        let notes = notes.filter(|line| line.text.starts_with("KUBECONFIG="));
+        assert_eq!(notes.count(), 2, "one for each process");
     }
 }
 
