@@ -1,8 +1,7 @@
 //! Serves runs to browsers.
 //!
 //! A request passes `access`, finds its answer in `routes`, which asks the `source` of runs, and gets a page or
-//! a stream of its `updates`. The pages of a run and of the list of runs have the words of the live view in the
-//! terminal, so the front end brings them as [`pages::Views`].
+//! a stream of its `updates`.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 

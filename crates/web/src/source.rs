@@ -30,7 +30,6 @@ use multibeam_runner::suites::cache;
 use tokio_util::io::ReaderStream;
 use tonic::Streaming;
 
-use crate::pages::Views;
 use crate::pages::log::{Tail, Wanted};
 
 /// The largest page of a run that is read. A larger one is made anew.
@@ -43,8 +42,6 @@ pub struct Source {
     pub location: Location,
     /// Their coordinator, unless they are in a directory.
     pub coordinator: Option<Served>,
-    /// How they are shown.
-    pub views: Views,
     /// Takes the address of the pages, and warnings about results.
     pub notices: Notices,
 }
@@ -54,13 +51,13 @@ impl Source {
     ///
     /// # Errors
     /// When their coordinator cannot be reached.
-    pub async fn at(location: Location, views: Views, notices: Notices) -> Result<Self, Error> {
+    pub async fn at(location: Location, notices: Notices) -> Result<Self, Error> {
         let coordinator = match &location.endpoint {
             Some(urls) => Some(connect::coordinators(urls, &location.tls, &notices).await?),
             None => None,
         };
         let coordinator = coordinator.map(|it| Served::over(it, String::new()));
-        Ok(Self { location, coordinator, views, notices })
+        Ok(Self { location, coordinator, notices })
     }
 
     pub(super) fn place(&self) -> RunAt<'_> {

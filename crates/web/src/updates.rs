@@ -22,7 +22,8 @@ use super::answer::{Answer, page, reason};
 use super::log::{Followed, whole_log};
 use super::site::Site;
 use crate::pages::log::Wanted;
-use crate::pages::{Document, Listed};
+use crate::pages::runs::{self, Listed};
+use crate::pages::{Document, run};
 
 /// The time between two updates, and the same for a run that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -79,7 +80,7 @@ async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, Error
                 verdict: row.verdict,
                 status: row.status.as_ref(),
             });
-            Ok((site.source.views.runs)(&Vec::from_iter(listed), now(), &site.addresses))
+            Ok(runs::document(&Vec::from_iter(listed), now(), &site.addresses))
         }
         Subject::Run(id) => {
             let (mut status, is_under_way) = site.source.status(id).await?;
@@ -89,7 +90,7 @@ async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, Error
                     .in_turn(|site| async move { site.source.with_messages(&id, status).await })
                     .await?;
             }
-            Ok((site.source.views.run)(&status, is_under_way, now(), &site.addresses))
+            Ok(run::document(&status, is_under_way, now(), &site.addresses))
         }
         Subject::Log(id, wanted) => {
             Ok(whole_log(site, id, wanted).await?.document(&site.addresses))
@@ -145,12 +146,7 @@ impl Watcher {
         let (status, is_under_way) = self.site.source.status(run).await?;
         let page = match self.ended.take() {
             _ if is_under_way => {
-                return Ok((self.site.source.views.run)(
-                    &status,
-                    true,
-                    now(),
-                    &self.site.addresses,
-                ));
+                return Ok(run::document(&status, true, now(), &self.site.addresses));
             }
             Some((known, page)) if known == status => page,
             _ => document(&self.site, &self.subject).await?,

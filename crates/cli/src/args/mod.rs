@@ -106,6 +106,13 @@ pub enum ColorChoice {
     Never,
 }
 
+/// Whether the user wants colours; `None` if that depends on the stream.
+impl From<ColorChoice> for Option<bool> {
+    fn from(choice: ColorChoice) -> Self {
+        (choice != ColorChoice::Auto).then_some(choice == ColorChoice::Always)
+    }
+}
+
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {

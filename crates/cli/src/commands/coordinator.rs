@@ -9,7 +9,6 @@ use multibeam_web::{Server, Source};
 use crate::args::CoordinatorArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::view::web::VIEWS;
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
@@ -30,10 +29,8 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
     serve(settings, security, &notices(), |served, url, spawner| {
         if let Some(pages) = pages {
             let location = Location { results: None, endpoint: Some(vec![url]), tls };
-            pages.serve(
-                Source { location, coordinator: Some(served), views: VIEWS, notices: notices() },
-                spawner,
-            );
+            pages
+                .serve(Source { location, coordinator: Some(served), notices: notices() }, spawner);
         }
     })
     .await?;

@@ -6,13 +6,14 @@ use multibeam_results::status::status_of;
 use multibeam_runner::page::{write, written};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
+use multibeam_view::job::JobView;
 
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::running::end::reported;
 use crate::terminal::{print_data, print_line};
-use crate::view::job::{JobView, add_summary};
+use crate::view::job::add_summary;
 
 /// Writes the pages of runs, and prints where they are.
 pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {

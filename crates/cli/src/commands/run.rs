@@ -12,7 +12,6 @@ use crate::running::follow::follow;
 use crate::running::{background, end};
 use crate::terminal::print_line;
 use crate::view::Look;
-use crate::view::web::VIEWS;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
 pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -29,7 +28,7 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
     let location = run.location().clone();
     let shown = async { end::show(&follow(run.start(), look).await?, RunAt::of(&location), look) };
     let Some(address) = args.web else { return shown.await };
-    let source = Source::at(location.clone(), VIEWS, notices()).await?;
+    let source = Source::at(location.clone(), notices()).await?;
     serve_during(address, source, None, shown).await
 }
 

@@ -7,11 +7,10 @@ use crate::args::WebArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::terminal::say;
-use crate::view::web::VIEWS;
 
 /// Serves the pages of runs until it is asked to stop.
 pub(super) async fn run(args: WebArgs) -> Result<Exit, CliError> {
-    let source = Source::at((&args.location).into(), VIEWS, notices()).await?;
+    let source = Source::at((&args.location).into(), notices()).await?;
     let mut signals = signals()?;
     let asked = async {
         say("press Ctrl-C to stop; runs go on");

@@ -11,10 +11,12 @@ use multibeam_runner::Outcome;
 use multibeam_runner::page::Written;
 use multibeam_runner::runs::paste::{RunAt, command};
 use multibeam_runner::shards::is_merged;
+use multibeam_view::failed::{Reason, Reported};
+use multibeam_view::summary::full_summary;
 
 use crate::error::{CliError, Exit};
 use crate::terminal::{Style, note, print_text, say, shown_path};
-use crate::view::{Look, Reason, Reported, full_summary};
+use crate::view::Look;
 
 /// Prints the summary of a run, and gives its exit status. `place` is where commands find the run.
 ///

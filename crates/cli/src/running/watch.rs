@@ -8,13 +8,13 @@ use multibeam_rt::drain::Signals;
 use multibeam_runner::plugins::last_status;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::services::served::Served;
+use multibeam_view::layout::status_text;
 
 use super::follow::look_on;
 use crate::args::ColorChoice;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::{columns, now, print_text, style};
 use crate::view::Look;
-use crate::view::layout::status_text;
 
 /// Follows a run until it ends or the user leaves, and gives its last status. Of a run that has already ended, only
 /// the JSON view has something to show.

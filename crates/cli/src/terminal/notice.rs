@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use multibeam_runfile::Styles;
 use multibeam_text::{ci, clean_lines};
+use multibeam_view::Style;
 
-use super::style::Style;
 use crate::args::ColorChoice;
 
 /// Whether messages have colours. There is one standard error, so there is one answer.

@@ -4,8 +4,8 @@ use std::fmt;
 use std::io::{self, BufWriter, IsTerminal as _, StdoutLock, Write as _};
 
 use multibeam_text::ci::AsText;
+use multibeam_view::Style;
 
-use super::style::Style;
 use crate::args::ColorChoice;
 
 /// The width if there is no terminal.

@@ -13,9 +13,9 @@ use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use multibeam_text::ci::as_text;
+use multibeam_view::layout::render;
+use multibeam_view::narrator::{Narrator, Note};
 
-use super::layout::render;
-use super::narrator::{Narrator, Note};
 use super::watch::{View, stopping};
 use crate::terminal::{Line, Role, Style, width as width_of};
 

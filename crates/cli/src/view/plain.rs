@@ -8,9 +8,9 @@ use multibeam_model::event::{Event, What};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_view::eta;
+use multibeam_view::narrator::{Narrator, Note, queued, tally};
 
-use super::eta;
-use super::narrator::{Narrator, Note, queued, tally};
 use super::watch::{View, stopping};
 use crate::terminal::{Line, Role, Style, between, clean, offset, short, width};
 

@@ -11,8 +11,8 @@ use multibeam_model::ids::{ClusterId, SessionId, TargetId};
 use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::plan::Planned;
 use multibeam_model::status::RunStatus;
+use multibeam_view::fixture::{Story, at, busy};
 
-use super::fixture::{Story, at, busy};
 use super::json::JsonView;
 use super::live::Size;
 use super::*;
@@ -346,7 +346,7 @@ fn the_live_view_draws_in_place_below_what_lasts() {
         assert!(text.contains("!") && text.contains("will be run again"), "{text}");
         let note = text.find("press Ctrl-C again").unwrap();
         assert!(note < text.find("nightly  20260101").unwrap(), "{text}");
-        let expected = layout::render(&status, at(75.0), 97, 29, Style::PLAIN);
+        let expected = multibeam_view::layout::render(&status, at(75.0), 97, 29, Style::PLAIN);
         assert!(text.ends_with(&expected.join("\n")), "{text}");
         assert!(!screen.cursor_hidden && screen.wraps, "a killed program leaves no mess");
     }

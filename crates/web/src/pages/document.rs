@@ -12,6 +12,9 @@ use super::addresses::Addresses;
 const STYLE: &str = include_str!("live.css");
 const SCRIPT: &str = include_str!("live.js");
 
+/// How many columns of a spec's name are shown.
+pub(super) const NAME_WIDTH: usize = 400;
+
 /// The part below the heading.
 const INTRODUCTION: &str = "introduction";
 

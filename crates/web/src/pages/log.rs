@@ -4,14 +4,11 @@ use std::collections::VecDeque;
 
 use multibeam_pages::{Markup, State, card, html, visible};
 use multibeam_runner::runs::log::{INDENT, state_of};
-use multibeam_text::count;
-use multibeam_text::fit;
-use multibeam_text::without_colours;
+use multibeam_text::{count, fit, without_colours};
 
 use super::addresses::Addresses;
-use super::document::Document;
+use super::document::{Document, NAME_WIDTH};
 use super::states;
-use super::views::NAME_WIDTH;
 
 /// How many specs are shown.
 pub const MOST_SPECS: usize = 20;

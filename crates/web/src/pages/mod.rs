@@ -4,10 +4,12 @@ mod addresses;
 pub mod cancel;
 mod document;
 pub mod log;
+pub(crate) mod run;
+pub(crate) mod runs;
 pub mod states;
-mod views;
+#[cfg(test)]
+mod tests;
 
 pub use addresses::Addresses;
 pub use document::Document;
 pub(crate) use document::{problem, with_menu};
-pub use views::{Listed, NAME_WIDTH, Views};

@@ -78,7 +78,8 @@ const TABLE: &[(&str, &[&str])] = &[
         "multibeam-services",
         &["model", "proto", "rt", "kubernetes", "worker", "coordinator", "aggregator", "runner"],
     ),
-    ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner"]),
+    ("multibeam-view", &["model", "ginkgo", "results", "pages", "reader", "runner"]),
+    ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner", "view"]),
     ("multibeam-ginkgo-cli", &["model", "ginkgo", "runfile", "results", "kubernetes", "runner"]),
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
@@ -112,6 +113,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "webhook",
             "runner",
             "services",
+            "view",
             "web",
             "certification",
             "switching",

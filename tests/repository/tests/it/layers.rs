@@ -75,17 +75,17 @@ fn a_planted_cycle_is_found() {
         *text += more;
         sources
     };
-    let text = |more: &str| planted(["terminal", "time"], more);
+    let text = |more: &str| planted(["terminal", "meter"], more);
     for more in [
         "use crate::error::CliError;",
         "use {super::Style, std::io};",
         "fn planted() { print(format!(\"{}\", crate::error::with_causes(&error))); }",
     ] {
         let circle = text(more).circle().expect(more);
-        assert!(circle.contains("terminal::time"), "{more}: {circle}");
+        assert!(circle.contains("terminal::meter"), "{more}: {circle}");
     }
     let upwards = text("use crate::commands::dispatch;").forbidden();
-    assert_eq!(upwards, ["terminal::time must not use commands"]);
+    assert_eq!(upwards, ["terminal::meter must not use commands"]);
     let sideways = planted(["commands", "plan"], "use super::list::run;").forbidden();
     assert_eq!(sideways, ["commands::plan must not use commands::list"]);
     for harmless in ["use std::error;", "#[cfg(test)] mod tests { use crate::error::Exit; }"] {

@@ -1,17 +1,19 @@
 //! The live view as a pure function: from the status, the time, and the size of the terminal to lines.
 
-pub(super) mod running;
-pub(super) mod target;
+pub mod running;
+pub mod target;
 mod words;
 
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_pages::short;
 
 use self::target::Table;
 use self::words::silent;
 use super::narrator::{queued, since_resumed, verdict_role};
 use super::{eta, summary};
-use crate::terminal::{Line, Role, Style, between, short};
+use crate::style::{Line, Role, Style};
+use crate::time::between;
 
 /// Lines that are kept for running specs before clusters are shown. This does not depend on the number of
 /// running specs, so that the layout does not change all the time.
@@ -19,7 +21,7 @@ const RUNNING: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
 /// important parts are left out first: running specs, clusters, targets that have ended.
-pub(crate) fn render(
+pub fn render(
     status: &RunStatus,
     now: Timestamp,
     width: usize,
@@ -33,12 +35,7 @@ pub(crate) fn render(
 
 /// The same for `multibeam status`, with any number of lines. It also has the causes and warnings that the
 /// live view prints as they happen.
-pub(crate) fn status_text(
-    status: &RunStatus,
-    now: Timestamp,
-    width: usize,
-    style: Style,
-) -> String {
+pub fn status_text(status: &RunStatus, now: Timestamp, width: usize, style: Style) -> String {
     let mut notes = Vec::new();
     summary::causes(status, &mut notes);
     summary::warnings(status, &mut notes);
@@ -135,7 +132,7 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
 }
 
 /// What the run waits for, and clusters that cannot be used at the moment.
-pub(super) fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
+pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(text) = queued(status) {
         lines.push(Line::of(Role::Warn, &format!("! {text}")));

@@ -8,10 +8,10 @@ use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
 use multibeam_runner::page::KnownCause;
-use multibeam_text::list;
+use multibeam_text::{count, list, without_colours};
 
 use super::failures::{Failing, by_spec, cut_short};
-use crate::terminal::{Line, Role, count, without_colours};
+use crate::style::{Line, Role};
 
 /// More failures than this are left to the reports.
 pub(super) const MOST_FAILURES: usize = 40;
@@ -36,28 +36,28 @@ const MOST_COLUMNS: usize = 400;
 
 /// What is known of a run's failures besides its status.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reported {
+pub struct Reported {
     /// The causes that are known.
-    pub(crate) causes: Vec<KnownCause>,
+    pub causes: Vec<KnownCause>,
     /// By the index of the target and the text of the spec.
-    pub(crate) reasons: BTreeMap<(usize, String), Reason>,
+    pub reasons: BTreeMap<(usize, String), Reason>,
     /// The command that runs all failed specs again; empty if there is none.
-    pub(crate) again: String,
+    pub again: String,
     /// The command that prints their logs; empty if there is none.
-    pub(crate) logs: String,
+    pub logs: String,
     /// The file that shows all of this with the details; empty if there is none.
-    pub(crate) page: String,
+    pub page: String,
 }
 
 /// Why a spec has failed, according to its report.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reason {
+pub struct Reason {
     /// The whole message.
-    pub(crate) message: String,
+    pub message: String,
     /// The file and line of the failure.
-    pub(crate) place: String,
+    pub place: String,
     /// The command that runs only this spec again.
-    pub(crate) again: String,
+    pub again: String,
 }
 
 // === impl Reported ===

@@ -17,7 +17,7 @@ pub(crate) struct Failing<'a> {
 }
 
 /// Whether the spec was interrupted by a cancel. This is not a failure of the suite.
-pub(crate) fn cut_short(status: &RunStatus, failure: &Failure) -> bool {
+pub fn cut_short(status: &RunStatus, failure: &Failure) -> bool {
     status.cancelling && failure.state == SpecState::Interrupted && !failure.lost
 }
 

@@ -8,40 +8,43 @@ use multibeam_model::ids::{ClusterId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
 use multibeam_model::time::Timestamp;
+use multibeam_pages::{exact, short};
+use multibeam_text::{count, without_colours};
 
-use crate::terminal::{Role, between, count, exact, short, without_colours};
+use crate::style::Role;
+use crate::time::between;
 
 /// Most lines of a failure's message.
 const MESSAGE_LINES: usize = 12;
 
 /// A line about an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Note {
+pub struct Note {
     /// Whether the live view prints it. The other notes only repeat what that view shows anyway.
-    pub(crate) lasting: bool,
+    pub lasting: bool,
     /// How good or bad it is.
-    pub(crate) role: Role,
+    pub role: Role,
     /// The target or cluster that it is about; empty for the run.
-    pub(crate) subject: String,
+    pub subject: String,
     /// One line.
-    pub(crate) text: String,
+    pub text: String,
     /// Further lines.
-    pub(crate) more: Vec<String>,
+    pub more: Vec<String>,
 }
 
 /// Describes events. It remembers sessions that have ended, which are no longer in the status.
 #[derive(Debug, Default)]
-pub(crate) struct Narrator {
+pub struct Narrator {
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     /// Workers that have joined: each joins again when another coordinator takes over.
     joined: BTreeSet<String>,
     /// Whether the run is being stopped, so that its workers leave.
-    pub(crate) stopping: bool,
+    pub stopping: bool,
 }
 
 impl Narrator {
     /// The notes about an event. `status` is the status after it.
-    pub(crate) fn tell(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
+    pub fn tell(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
         for (id, session) in &status.sessions {
             self.sessions.entry(*id).or_insert((session.target, session.cluster));
         }
@@ -290,12 +293,12 @@ fn lasting(role: Role, subject: &str, text: String) -> Note {
 
 /// Text after the time of a resumed run. The time before the resume is not counted, because part of it was a
 /// pause.
-pub(crate) fn since_resumed(status: &RunStatus) -> &'static str {
+pub fn since_resumed(status: &RunStatus) -> &'static str {
     if status.resumed { " since it was resumed" } else { "" }
 }
 
 /// What a queued run waits for.
-pub(crate) fn queued(status: &RunStatus) -> Option<String> {
+pub fn queued(status: &RunStatus) -> Option<String> {
     let Queue { behind, cluster } = status.queued.as_ref()?;
     let cluster = cluster_name(status, *cluster);
     Some(format!("queued: waits for run {behind}, which also needs cluster {cluster}"))
@@ -320,7 +323,7 @@ fn run_started(status: &RunStatus) -> String {
 }
 
 /// `402 of 402 specs, 399 passed, 2 failed`.
-pub(crate) fn tally(target: &TargetStatus) -> String {
+pub fn tally(target: &TargetStatus) -> String {
     let mut text = format!("{} of {}", target.done, count(target.selected as usize, "spec"));
     // There are no events for specs that ended before a resume.
     let before = target.done.saturating_sub(target.states.values().sum());
@@ -357,7 +360,7 @@ pub(crate) fn target_name(status: &RunStatus, id: TargetId) -> String {
 }
 
 /// A cluster's name; its number if the status does not know it.
-pub(crate) fn cluster_name(status: &RunStatus, id: ClusterId) -> String {
+pub fn cluster_name(status: &RunStatus, id: ClusterId) -> String {
     let cluster = status.clusters.get(id.0 as usize);
     cluster.map_or_else(|| format!("cluster {id}"), |cluster| cluster.name.clone())
 }

@@ -14,21 +14,22 @@ use multibeam_model::time::Timestamp;
 const BEGIN: i64 = 1_767_225_600_123_456_789;
 
 /// A moment of a story, in seconds since its beginning.
-pub(crate) fn at(secs: f64) -> Timestamp {
+pub fn at(secs: f64) -> Timestamp {
     Timestamp(BEGIN + (secs * 1e9) as i64)
 }
 
 /// Events in their order.
 #[derive(Debug)]
-pub(crate) struct Story {
-    pub(crate) events: Vec<Event>,
+pub struct Story {
+    /// What has happened.
+    pub events: Vec<Event>,
     now: f64,
     group: u32,
 }
 
 impl Story {
     /// A run of targets with their clusters.
-    pub(crate) fn new(targets: &[(&str, &[&str])]) -> Self {
+    pub fn new(targets: &[(&str, &[&str])]) -> Self {
         let mut clusters: Vec<String> = Vec::new();
         let mut serves = Vec::new();
         for (_, names) in targets {
@@ -58,23 +59,19 @@ impl Story {
     }
 
     /// Lets time go by.
-    pub(crate) fn at(&mut self, secs: f64) -> &mut Self {
+    pub fn at(&mut self, secs: f64) -> &mut Self {
         self.now = secs;
         self
     }
 
-    pub(crate) fn tell(&mut self, what: What) -> &mut Self {
+    /// Adds an event.
+    pub fn tell(&mut self, what: What) -> &mut Self {
         self.events.push(Event { at: at(self.now), what });
         self
     }
 
-    pub(crate) fn prepared(
-        &mut self,
-        target: u32,
-        selected: u32,
-        serial: u32,
-        secs: u64,
-    ) -> &mut Self {
+    /// The specs of a target are known.
+    pub fn prepared(&mut self, target: u32, selected: u32, serial: u32, secs: u64) -> &mut Self {
         self.tell(What::TargetPrepared {
             target: TargetId(target),
             selected,
@@ -88,18 +85,19 @@ impl Story {
     }
 
     /// A new forecast for a target.
-    pub(crate) fn outlook(&mut self, target: u32, secs: u64) -> &mut Self {
+    pub fn outlook(&mut self, target: u32, secs: u64) -> &mut Self {
         let left = Duration::from_secs(secs);
         self.tell(What::Outlook { target: TargetId(target), left })
     }
 
-    pub(crate) fn joined(&mut self, cluster: u32, slots: u32) -> &mut Self {
+    /// A worker joins.
+    pub fn joined(&mut self, cluster: u32, slots: u32) -> &mut Self {
         let worker = format!("w{cluster}");
         self.tell(What::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
     }
 
     /// A session that works on its parallel part.
-    pub(crate) fn session(
+    pub fn session(
         &mut self,
         session: u32,
         target: u32,
@@ -115,25 +113,21 @@ impl Story {
         .phase(session, Phase::Parallel)
     }
 
-    pub(crate) fn phase(&mut self, session: u32, phase: Phase) -> &mut Self {
+    /// A session enters a phase.
+    pub fn phase(&mut self, session: u32, phase: Phase) -> &mut Self {
         self.tell(What::PhaseBegan { session: SessionId(session), phase })
     }
 
     /// A spec begins on a process; the next `done` of that process ends it.
-    pub(crate) fn start(&mut self, session: u32, process: u32, spec: &str) -> &mut Self {
+    pub fn start(&mut self, session: u32, process: u32, spec: &str) -> &mut Self {
         self.group += 1;
         let (attempt, process) = (self.attempt(session), process_id(session, process));
         let cluster = self.cluster(session);
         self.tell(What::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
     }
 
-    pub(crate) fn done(
-        &mut self,
-        session: u32,
-        spec: &str,
-        state: SpecState,
-        message: &str,
-    ) -> &mut Self {
+    /// A spec ends.
+    pub fn done(&mut self, session: u32, spec: &str, state: SpecState, message: &str) -> &mut Self {
         let (attempt, cluster) = (self.attempt(session), self.cluster(session));
         self.tell(What::SpecDone {
             attempt,
@@ -149,7 +143,7 @@ impl Story {
     }
 
     /// Specs that pass one after the other.
-    pub(crate) fn pass(&mut self, session: u32, number: usize) -> &mut Self {
+    pub fn pass(&mut self, session: u32, number: usize) -> &mut Self {
         for _ in 0..number {
             self.group += 1;
             self.done(session, "a spec that passes", SpecState::Passed, "");
@@ -157,12 +151,14 @@ impl Story {
         self
     }
 
-    pub(crate) fn attempt(&self, session: u32) -> AttemptId {
+    /// The latest attempt, in this session.
+    pub fn attempt(&self, session: u32) -> AttemptId {
         let (target, _) = self.place(session);
         AttemptId { target, group: GroupId(self.group), number: 1 }
     }
 
-    pub(crate) fn status(&self) -> RunStatus {
+    /// The status after all events.
+    pub fn status(&self) -> RunStatus {
         let mut status = RunStatus::default();
         for event in &self.events {
             status.apply(event);
@@ -190,7 +186,7 @@ fn process_id(session: u32, number: u32) -> ProcessId {
 }
 
 /// Three targets in the midst of their work, two clusters each.
-pub(crate) fn busy() -> Story {
+pub fn busy() -> Story {
     let mut story = Story::new(&[
         ("v1.36 / cilium", &["a1", "a2"]),
         ("v1.35 / cilium", &["b1", "b2"]),

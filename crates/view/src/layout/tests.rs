@@ -1,10 +1,10 @@
 use multibeam_model::event::{Phase, What};
 use multibeam_model::ids::{ClusterId, TargetId};
 use multibeam_model::outcome::{Cause, SpecState, Verdict};
+use multibeam_text::width as width_of;
 
 use super::super::fixture::{Story, at, busy};
 use super::*;
-use crate::terminal::width as width_of;
 
 fn plain(story: &Story, secs: f64, width: usize, height: usize) -> String {
     let lines = render(&story.status(), at(secs), width, height, Style::PLAIN);

@@ -7,11 +7,15 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::plan::Planned;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
+use multibeam_pages::short;
 use multibeam_text as text;
+use multibeam_text::{clean, count, fit};
 
 use super::failed::{Reported, failures, known_causes};
 use super::narrator::{since_resumed, verdict_role};
-use crate::terminal::{Line, Role, Style, between, clean, count, fit, fit_apart, short};
+use crate::apart::fit_apart;
+use crate::style::{Line, Role, Style};
+use crate::time::between;
 
 /// Most columns of a target's name in the table.
 const MOST_NAME: usize = 40;
@@ -24,7 +28,7 @@ pub fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> Strin
 
 /// The same with what the run's reports say about its failures.
 #[must_use]
-pub(crate) fn full_summary(
+pub fn full_summary(
     status: &RunStatus,
     reported: &Reported,
     results: Option<&str>,
@@ -57,7 +61,7 @@ pub(crate) fn full_summary(
 }
 
 /// The warnings of the run, and workers that were refused.
-pub(super) fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
+pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
     let refused = status.targets.iter().flat_map(|target| {
         // Most of them are also among the warnings.
         let is_shown =
@@ -172,7 +176,7 @@ fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
 }
 
 /// Why specs were not run.
-pub(super) fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
+pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
     let mut by_cause: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for target in &status.targets {
         if let Some(cause) = &target.cause {

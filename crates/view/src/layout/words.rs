@@ -2,9 +2,10 @@
 
 use multibeam_model::status::ClusterStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_text::count;
 
-use crate::terminal::{Line, Role, count};
-use crate::view::narrator::silence;
+use crate::narrator::silence;
+use crate::style::{Line, Role};
 
 /// Whether all workers of a cluster are silent, and a text about the silent ones; `None` if there are none.
 pub(super) fn silent(cluster: &ClusterStatus, now: Timestamp) -> Option<(bool, String)> {

@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 
 use multibeam_model::status::{Failure, RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
-use multibeam_pages::{Column, Markup, State, card, html, log, shares, table, verdict, visible};
+use multibeam_pages::{
+    Column, Markup, State, card, html, log, shares, short, table, verdict, visible,
+};
 use multibeam_results::layout::{JUNIT, LOG};
-use multibeam_web::pages::{Addresses, Document, NAME_WIDTH, states};
+use multibeam_text::{count, fit};
+use multibeam_view::failures::cut_short;
+use multibeam_view::layout::{self, running, target};
+use multibeam_view::narrator::{cluster_name, since_resumed};
+use multibeam_view::{Style, between, eta, summary};
 
-use crate::terminal::{Style, between, count, fit, short};
-use crate::view::failures::cut_short;
-use crate::view::layout::{self, running, target};
-use crate::view::narrator::{cluster_name, since_resumed};
-use crate::view::{eta, summary};
+use super::document::NAME_WIDTH;
+use super::{Addresses, Document, states};
 
 /// How many failures of each target are shown, and how many running specs.
 pub(super) const MOST_ROWS: usize = 100;

@@ -4,10 +4,14 @@ use multibeam_model::event::Phase;
 use multibeam_model::ids::{ClusterId, TargetId};
 use multibeam_model::status::{RunStatus, RunningSpec, TargetStatus};
 use multibeam_model::time::Timestamp;
+use multibeam_pages::short;
+use multibeam_text::{clean, pad, width as width_of};
 
 use super::words::and_more;
-use crate::terminal::{Line, Role, between, clean, fit_apart, pad, short, width as width_of};
-use crate::view::narrator::cluster_name;
+use crate::apart::fit_apart;
+use crate::narrator::cluster_name;
+use crate::style::{Line, Role};
+use crate::time::between;
 
 /// Columns of an age such as `12m34s`.
 const AGE: usize = 6;
@@ -16,7 +20,7 @@ const AGE: usize = 6;
 const CLUSTER_FROM: usize = 56;
 
 /// What serial specs wait for: on each cluster, they start when all other specs have ended.
-pub(crate) fn held_up(status: &RunStatus) -> Option<String> {
+pub fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
     let has_serial = |target: TargetId| {
         // Other clusters may have run them all. An old coordinator does not say what is left.
@@ -33,10 +37,11 @@ pub(crate) fn held_up(status: &RunStatus) -> Option<String> {
     }
 }
 
-pub(crate) type Running<'a> = (ClusterId, &'a RunningSpec);
+/// A spec that runs, with its cluster.
+pub type Running<'a> = (ClusterId, &'a RunningSpec);
 
 /// All specs that run, the oldest first.
-pub(crate) fn all(status: &RunStatus) -> Vec<Running<'_>> {
+pub fn all(status: &RunStatus) -> Vec<Running<'_>> {
     let sessions = status.sessions.values();
     let mut all: Vec<Running<'_>> = sessions
         .flat_map(|session| session.running.iter().map(|spec| (session.cluster, spec)))

@@ -3,18 +3,15 @@
 use std::time::Duration;
 
 use multibeam_model::time::Timestamp;
-// Pages and the terminal write times alike.
-pub(crate) use multibeam_pages::{exact, short};
-pub(crate) use multibeam_runner::clock::now;
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
-pub(crate) fn between(from: Timestamp, to: Timestamp) -> Duration {
+pub fn between(from: Timestamp, to: Timestamp) -> Duration {
     let nanos = to.0.saturating_sub(from.0);
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
 }
 
 /// The time since the start, at the beginning of a line: `12.3s`, `4m12.3s`, `1h04m12s`.
-pub(crate) fn offset(time: Duration) -> String {
+pub fn offset(time: Duration) -> String {
     let tenths = u64::try_from(time.as_millis() / 100).unwrap_or(u64::MAX);
     let (secs, tenth) = (tenths / 10, tenths % 10);
     match secs {
@@ -26,6 +23,8 @@ pub(crate) fn offset(time: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
+    use multibeam_pages::exact;
+
     use super::*;
 
     #[test]

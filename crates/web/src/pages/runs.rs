@@ -1,13 +1,30 @@
 //! The list of runs.
 
+use multibeam_model::outcome::Verdict;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
-use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
-use multibeam_web::pages::{Addresses, Document, Listed, states};
+use multibeam_pages::{Column, Markup, State, badge, html, short, table, visible};
+use multibeam_text::count;
+use multibeam_view::between;
+use multibeam_view::failures::cut_short;
+use multibeam_view::narrator::since_resumed;
 
-use crate::terminal::{between, count, short};
-use crate::view::failures::cut_short;
-use crate::view::narrator::since_resumed;
+use super::{Addresses, Document, states};
+
+/// A run in the list.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Listed<'a> {
+    /// Its id.
+    pub(crate) run: &'a str,
+    /// Its name.
+    pub(crate) name: &'a str,
+    /// What it does, if it is under way.
+    pub(crate) activity: Option<&'a str>,
+    /// How it ended.
+    pub(crate) verdict: Option<Verdict>,
+    /// Its status, if that is known.
+    pub(crate) status: Option<&'a RunStatus>,
+}
 
 /// The page of these runs, which come oldest first.
 pub(crate) fn document(runs: &[Listed<'_>], now: Timestamp, addresses: &Addresses) -> Document {

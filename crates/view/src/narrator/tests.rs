@@ -1,7 +1,7 @@
 use multibeam_model::{ProcessId, ProcessNumber};
 
 use super::*;
-use crate::view::fixture::Story;
+use crate::fixture::Story;
 
 #[test]
 fn a_clean_up_that_fails_is_kept_in_sight() {

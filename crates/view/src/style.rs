@@ -4,8 +4,6 @@ use std::fmt::Write as _;
 
 use multibeam_text as text;
 
-use crate::args::ColorChoice;
-
 /// How to write lines as text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Style {
@@ -17,39 +15,43 @@ impl Style {
     /// Text without any escape sequence.
     pub const PLAIN: Self = Self { color: false };
 
-    /// What the user asked for, on a stream that is a terminal or not.
+    /// For a stream that is a terminal or not. If the user has made no `choice` for or against colours, the
+    /// environment may refuse them.
     #[must_use]
-    pub fn new(choice: ColorChoice, is_terminal: bool) -> Self {
+    pub fn new(choice: impl Into<Option<bool>>, is_terminal: bool) -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
-        Self { color: colored(choice, is_terminal, no_color || dumb) }
+        Self { color: colored(choice.into(), is_terminal, no_color || dumb) }
     }
 }
 
 /// A table as text, with a dim head.
-pub(crate) fn paint_table(table: &text::Table, style: Style) -> String {
+pub fn paint_table(table: &text::Table, style: Style) -> String {
     let roles = [Role::Dim].into_iter().chain(std::iter::repeat(Role::Plain));
     roles.zip(table.lines()).map(|(role, line)| Line::of(role, &line).paint(style) + "\n").collect()
 }
 
 /// Whether to use colours; `refused` is true when the environment asks for none.
-fn colored(choice: ColorChoice, is_terminal: bool, refused: bool) -> bool {
-    match choice {
-        ColorChoice::Always => true,
-        ColorChoice::Never => false,
-        ColorChoice::Auto => is_terminal && !refused,
-    }
+fn colored(choice: Option<bool>, is_terminal: bool, refused: bool) -> bool {
+    choice.unwrap_or(is_terminal && !refused)
 }
 
 /// What a piece of text is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
+    /// Ordinary text.
     Plain,
+    /// What matters less.
     Dim,
+    /// A heading or a name.
     Bold,
+    /// A success.
     Good,
+    /// A failure.
     Bad,
+    /// A warning.
     Warn,
+    /// What is going on.
     Accent,
 }
 
@@ -70,33 +72,38 @@ impl Role {
 
 /// A line in pieces. Every piece is cleaned when it is added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Line(Vec<(Role, String)>);
+pub struct Line(Vec<(Role, String)>);
 
 impl Line {
-    pub(crate) fn new() -> Self {
+    /// An empty line.
+    pub fn new() -> Self {
         Self::default()
     }
 
-    pub(crate) fn of(role: Role, text: &str) -> Self {
+    /// A line of one piece.
+    pub fn of(role: Role, text: &str) -> Self {
         let mut line = Self::new();
         line.push(role, text);
         line
     }
 
-    pub(crate) fn push(&mut self, role: Role, text: &str) {
+    /// Adds a piece.
+    pub fn push(&mut self, role: Role, text: &str) {
         self.0.push((role, text::clean(text)));
     }
 
-    pub(crate) fn append(&mut self, other: Self) {
+    /// Adds the pieces of another line.
+    pub fn append(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
-    pub(crate) fn width(&self) -> usize {
+    /// How many columns it takes.
+    pub fn width(&self) -> usize {
         self.0.iter().map(|(_, text)| text::width(text)).sum()
     }
 
     /// The line in at most `room` columns.
-    pub(crate) fn fit(self, room: usize) -> Self {
+    pub fn fit(self, room: usize) -> Self {
         if self.width() <= room {
             return self;
         }
@@ -120,7 +127,7 @@ impl Line {
 
     /// `self` and `right` at the two ends of a line of `room` columns. If they do not both fit, `right` is
     /// left out.
-    pub(crate) fn flush(mut self, right: Self, room: usize) -> Self {
+    pub fn flush(mut self, right: Self, room: usize) -> Self {
         let (left_width, right_width) = (self.width(), right.width());
         if left_width + 2 + right_width <= room {
             self.push(Role::Plain, &" ".repeat(room - left_width - right_width));
@@ -131,7 +138,7 @@ impl Line {
     }
 
     /// The line as text.
-    pub(crate) fn paint(&self, style: Style) -> String {
+    pub fn paint(&self, style: Style) -> String {
         let mut out = String::new();
         for (role, piece) in &self.0 {
             match role.code().filter(|_| style.color && !piece.is_empty()) {
@@ -151,11 +158,11 @@ mod tests {
 
     #[test]
     fn the_choice_wins_over_the_environment() {
-        assert!(colored(ColorChoice::Always, false, true));
-        assert!(!colored(ColorChoice::Never, true, false));
-        assert!(colored(ColorChoice::Auto, true, false));
-        assert!(!colored(ColorChoice::Auto, true, true));
-        assert!(!colored(ColorChoice::Auto, false, false));
+        assert!(colored(Some(true), false, true));
+        assert!(!colored(Some(false), true, false));
+        assert!(colored(None, true, false));
+        assert!(!colored(None, true, true));
+        assert!(!colored(None, false, false));
     }
 
     #[test]

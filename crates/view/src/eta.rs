@@ -9,10 +9,10 @@ use std::time::Duration;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 
-use crate::terminal::between;
+use crate::time::between;
 
 /// How long the target still takes; `None` when nothing is known.
-pub(crate) fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Duration> {
+pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Duration> {
     let target = status.targets.get(target)?;
     if target.verdict.is_some() {
         return Some(Duration::ZERO);
@@ -27,7 +27,7 @@ pub(crate) fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Op
 }
 
 /// How long the run still takes: as long as its slowest target.
-pub(crate) fn of_run(status: &RunStatus, now: Timestamp) -> Option<Duration> {
+pub fn of_run(status: &RunStatus, now: Timestamp) -> Option<Duration> {
     let targets = 0..status.targets.len();
     let each = targets.map(|target| remaining(status, target, now));
     each.collect::<Option<Vec<_>>>()?.into_iter().max()

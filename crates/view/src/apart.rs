@@ -12,7 +12,7 @@ const LEAST: usize = 16;
 
 /// Cleaned texts in at most `room` columns each. Like [`fit_middle`], but different texts stay different: where
 /// they would look the same, the part that differs is shown instead of the end.
-pub(crate) fn fit_apart(texts: &[String], room: usize) -> Vec<String> {
+pub fn fit_apart(texts: &[String], room: usize) -> Vec<String> {
     let mut out: Vec<String> = texts.iter().map(|text| fit_middle(text, room)).collect();
     if room < LEAST {
         return out;

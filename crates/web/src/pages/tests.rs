@@ -1,9 +1,8 @@
 use multibeam_model::outcome::SpecState;
-use multibeam_web::pages::Addresses;
-use multibeam_web::pages::log::{MOST_SPECS, Tail, Wanted};
+use multibeam_view::fixture::{at, busy};
 
-use super::{run, runs};
-use crate::view::fixture::{at, busy};
+use super::log::{MOST_SPECS, Tail, Wanted};
+use super::{Addresses, run, runs};
 
 #[test]
 fn a_run_shows_its_progress_and_the_oldest_spec_first() {
@@ -64,13 +63,8 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
 fn the_list_of_runs_has_their_failures_progress_and_duration() {
     let status = busy().status();
     let activity = Some("running");
-    let listed = multibeam_web::pages::Listed {
-        run: "r",
-        name: "n",
-        activity,
-        verdict: None,
-        status: Some(&status),
-    };
+    let listed =
+        super::Listed { run: "r", name: "n", activity, verdict: None, status: Some(&status) };
     let parts = runs::document(&[listed], at(240.0), &Addresses::default()).parts();
     for cell in ["\"number failed\">", ">413 of 1200<", ">4m00s<"] {
         assert!(parts["open"].contains(cell), "{cell}: {}", parts["open"]);

@@ -5,11 +5,15 @@ use multibeam_model::ids::ClusterId;
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
+use multibeam_pages::short;
+use multibeam_text::{clean, pad, width as width_of};
 
 use super::words::{and_more, silent};
-use crate::terminal::{Line, Role, between, clean, fit_apart, pad, short, width as width_of};
-use crate::view::eta;
-use crate::view::narrator::{cluster_name, target_name, verdict_role};
+use crate::apart::fit_apart;
+use crate::eta;
+use crate::narrator::{cluster_name, target_name, verdict_role};
+use crate::style::{Line, Role};
+use crate::time::between;
 
 /// Columns of a progress bar.
 const BAR: std::ops::RangeInclusive<usize> = 8..=24;
@@ -222,7 +226,7 @@ fn grant(left: &mut usize, wish: usize) -> usize {
 }
 
 /// How long a target took, or still takes.
-pub(crate) fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
+pub fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
     let target = &status.targets[index];
     match target.ended {
         Some(_) if !target.prepared => String::new(),
@@ -245,7 +249,7 @@ fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionS
 }
 
 /// The state of a target, from the phases of its clusters.
-pub(crate) fn state(status: &RunStatus, index: usize) -> (Role, String) {
+pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
     let target = &status.targets[index];
     if let Some(verdict) = target.verdict {
         let text = match verdict {
@@ -310,12 +314,7 @@ fn others(status: &RunStatus, index: usize) -> impl Iterator<Item = &TargetStatu
 }
 
 /// What a cluster does for a target.
-pub(crate) fn cluster_line(
-    status: &RunStatus,
-    target: usize,
-    id: ClusterId,
-    now: Timestamp,
-) -> Line {
+pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Timestamp) -> Line {
     let mut line = Line::of(Role::Plain, "    ");
     line.push(Role::Accent, &cluster_name(status, id));
     line.push(Role::Plain, "  ");
