@@ -152,15 +152,7 @@ pub fn server() -> Server {
 /// If nobody is listening on it, or the file system refuses.
 pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
     // Tried separately first, because the error of a channel does not say what is wrong with the socket.
-    if let Err(source) = connect_stream(path).await {
-        let path = path.to_owned();
-        return Err(match source.kind() {
-            io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-                SocketError::NotServed { path, source }
-            }
-            _ => SocketError::Io { path, source },
-        });
-    }
+    connect_stream(path).await.map_err(|source| unreached(path, source))?;
     let path = path.to_owned();
     let connect = tower::service_fn(move |_: Uri| {
         let path = path.clone();
@@ -168,6 +160,25 @@ pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
     });
     Ok(transport::endpoint(Endpoint::from_static("http://unix-socket"))
         .connect_with_connector_lazy(connect))
+}
+
+/// The id of the process that listens on a socket. It has none here if it runs in another container.
+///
+/// # Errors
+/// As [`connect`].
+pub async fn process_at(path: &Path) -> Result<Option<i32>, SocketError> {
+    let peer = connect_stream(path).await.and_then(|stream| stream.peer_cred());
+    Ok(peer.map_err(|source| unreached(path, source))?.pid().filter(|pid| *pid > 0))
+}
+
+fn unreached(path: &Path, source: io::Error) -> SocketError {
+    let path = path.to_owned();
+    match source.kind() {
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
+            SocketError::NotServed { path, source }
+        }
+        _ => SocketError::Io { path, source },
+    }
 }
 
 async fn connect_stream(path: &Path) -> io::Result<UnixStream> {

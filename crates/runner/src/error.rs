@@ -10,6 +10,7 @@ use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
 use multibeam_text::clean;
+pub use multibeam_text::with_causes;
 use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
 
@@ -300,19 +301,6 @@ pub fn both<T>(work: Result<T, Error>, after: Result<(), Error>) -> Result<T, Er
         (Err(first), Err(later)) => Err(first.and(later)),
         (work, after) => after.and(work),
     }
-}
-
-/// An error and its causes in one line. A cause is left out when the error already ends with it.
-#[must_use]
-pub fn with_causes(error: &dyn StdError) -> String {
-    let mut text = error.to_string();
-    for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
-        let cause = cause.to_string();
-        if !text.ends_with(&cause) {
-            text = format!("{text}: {cause}");
-        }
-    }
-    text
 }
 
 #[cfg(test)]

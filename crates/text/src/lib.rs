@@ -5,6 +5,7 @@
 //! | [`clean`], [`visible`], [`escaped`], [`without_colours`] | others' text in a terminal or on a page |
 //! | [`width`], [`fit`], [`pad`], [`shorten`], [`cut`] | measuring and shortening |
 //! | [`count`], [`plural`], [`list`], [`size`] | numbers and lists in sentences |
+//! | [`with_causes`] | an error in one line |
 //! | [`Table`] | aligned columns |
 //! | [`junit`] | our own findings, for CI systems |
 //! | [`ci`] | lines that a CI runner does not take for commands |
@@ -14,6 +15,7 @@
 //!
 //! This crate opens no file and reads no clock.
 
+mod causes;
 pub mod ci;
 pub mod csv;
 pub mod junit;
@@ -24,6 +26,7 @@ mod table;
 mod width;
 mod words;
 
+pub use causes::with_causes;
 pub use safe::{clean, clean_lines, escaped, is_unsafe, visible, without_colours};
 pub use table::{Column, Table};
 pub use width::{cut, fit, fit_middle, pad, shorten, width};

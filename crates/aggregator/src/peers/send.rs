@@ -9,6 +9,7 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::backoff;
+use multibeam_text::with_causes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -105,7 +106,7 @@ impl Running {
 
     /// Logs the same failure only once as a warning, however often it occurs.
     fn log(&self, error: &(dyn Error + Send + Sync), logged: &mut String) {
-        let text = chain(error);
+        let text = with_causes(error);
         let (peer, address) = (self.to, &self.address);
         if *logged == text {
             tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
@@ -171,19 +172,4 @@ fn ended(end: Result<tonic::Response<wire::DeliverResponse>, tonic::Status>) -> 
 fn is_disowned(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| status.metadata().contains_key(multibeam_proto::DISOWNED))
-}
-
-/// An error with its causes, in one line.
-pub(super) fn chain(error: &(dyn Error + Send + Sync)) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.ends_with(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
-        }
-        source = cause.source();
-    }
-    text
 }

@@ -10,6 +10,7 @@ use multibeam_proto::aggregator::v1::install_response::Step;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::background::{Priority, in_background};
 use multibeam_rt::backoff;
+use multibeam_text::with_causes;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -21,7 +22,6 @@ use super::config::{PeerConfig, WIRE_BYTES};
 use super::connect::ConnectError;
 use super::cut::{CutError, Cutter};
 use super::event::PeerEvent;
-use super::send::chain;
 use super::shared::Shared;
 
 /// How many parts may wait to be sent. Each has at most 512 KiB.
@@ -54,7 +54,7 @@ pub(super) async fn send_state(
     };
     let ok = sent.is_ok();
     if let Err(error) = sent {
-        tracing::warn!(peer = %to, error = %chain(&*error), "sending a snapshot to a member failed");
+        tracing::warn!(peer = %to, error = %with_causes(&*error), "sending a snapshot to a member failed");
         let failures = failed(&shared, to);
         let timing = shared.config.timing;
         let delay = timing.state_backoff.delay(failures, backoff::random());

@@ -1,15 +1,10 @@
 //! `multibeam grid`
 
-use std::collections::BTreeMap;
-use std::fs;
 use std::io::Write as _;
-use std::path::Path;
 
 use multibeam_grid::{Column, Digest, Grid, Results, Rules, Verdict, Wanted, show};
-use multibeam_results::layout::PAGE;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::files::write_file;
-use multibeam_runner::page::beside;
 use multibeam_runner::runs::past;
 use multibeam_runner::services::connect;
 use multibeam_runner::services::served::Served;
@@ -45,7 +40,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     past::check(&grid, &results, &wanted)?;
     let digest = Digest::of(&grid);
     if let Some(path) = &args.html {
-        let pages = Pages::of(&results, args.location.results(), path);
+        let pages = past::Pages::of(&results, args.location.results(), path);
         let link = |column: &Column, test: Option<&str>| pages.link(column, test);
         write_file(path, show::html::page(&grid, &digest, &link).as_bytes())?;
     }
@@ -91,39 +86,4 @@ fn read(args: &GridArgs) -> Result<Results, CliError> {
         return Err(CliError::input("this coordinator has no run"));
     }
     Ok(results)
-}
-
-/// The pages of runs that exist, as the page of the grid links to them.
-struct Pages(BTreeMap<String, String>);
-
-impl Pages {
-    /// Looks for the page of each run; `page` is where the grid's own will be. Runs from a ledger have one if
-    /// their files were written to `fetched`.
-    fn of(results: &Results, fetched: &Path, page: &Path) -> Self {
-        let from = page.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let from = fs::canonicalize(from).unwrap_or_default();
-        let mut pages = BTreeMap::new();
-        let fetched = fs::canonicalize(fetched).unwrap_or_else(|_| fetched.to_owned());
-        for place in results.columns().map(Self::place) {
-            let path = fetched.join(place);
-            // `multibeam report` writes the page of another tool's results beside them.
-            if !pages.contains_key(place)
-                && let Some(page) = [beside(&path), path.join(PAGE)].iter().find(|it| it.is_file())
-            {
-                let address = show::html::address(&from.to_string_lossy(), &page.to_string_lossy());
-                pages.insert(place.clone(), address);
-            }
-        }
-        Self(pages)
-    }
-
-    /// The absolute directory of a run, or its name in the results directory.
-    fn place(column: &Column) -> &String {
-        if column.place.is_empty() { &column.run } else { &column.place }
-    }
-
-    /// The page of a run, where only the failure of this test is shown.
-    fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
-        Some(past::link(self.0.get(Self::place(column))?, test))
-    }
 }

@@ -2,6 +2,7 @@
 
 mod built_in;
 mod excluded;
+mod lists;
 mod openapi;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use std::fmt;
 pub use built_in::{Known, built_in, known, releases};
 pub(crate) use excluded::list_for;
 pub use excluded::{Excluded, excluded};
+pub use lists::names_in;
 pub use openapi::{Description, DescriptionError};
 
 /// An HTTP method that operations have.

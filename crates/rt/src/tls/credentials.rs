@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use multibeam_text::with_causes;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -96,7 +97,7 @@ impl Credentials {
         match &renewed {
             Ok(_) => state.refused = None,
             Err(error) => {
-                let text = explain(error);
+                let text = with_causes(error);
                 if state.refused.as_ref() != Some(&text) {
                     tracing::error!(error = text, "the new certificates are not used");
                     state.errors += 1;
@@ -239,10 +240,4 @@ impl Collector for Credentials {
         }
         Ok(())
     }
-}
-
-/// An error with all its causes.
-fn explain(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -13,5 +13,6 @@ pub mod report_file;
 pub mod rerun;
 pub mod scrub;
 pub mod status;
+pub mod stop;
 pub mod stored;
 pub mod timeline;

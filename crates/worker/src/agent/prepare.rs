@@ -10,6 +10,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::link::{Prepare, PrepareError, Prepared};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::Redactor;
+use multibeam_text::with_causes;
 use sha2::{Digest, Sha256};
 
 use super::cluster::ClusterLink;
@@ -72,7 +73,7 @@ pub async fn discover_suite(
     let options = discovery_of(suite, binary, cache, seed, certified);
     let found = discover(guard, &options).await;
     found.map_err(|error| {
-        let message = unloadable(suite, &options.suite).unwrap_or_else(|| explain(&error));
+        let message = unloadable(suite, &options.suite).unwrap_or_else(|| with_causes(&error));
         Redactor::of(suite).redact(&message).into_owned()
     })
 }
@@ -112,7 +113,7 @@ pub(super) fn discovery_of(
 /// # Errors
 /// What is wrong with it, for the user.
 pub fn check_binary(path: &Path) -> Result<(), String> {
-    look_at(path).map_err(|error| explain(&error))
+    look_at(path).map_err(|error| with_causes(&error))
 }
 
 async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareError> {
@@ -173,16 +174,4 @@ fn digest(catalog: &Catalog, arguments: Vec<String>) -> String {
         ..catalog.clone()
     };
     hex::encode(Sha256::digest(comparable.to_json()))
-}
-
-/// An error with all its causes.
-fn explain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
-        source = cause.source();
-    }
-    text
 }

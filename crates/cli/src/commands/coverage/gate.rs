@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_coverage::Store;
 use multibeam_coverage::answers::{Coverage, gate, new};
-use multibeam_coverage::operations::known;
+use multibeam_coverage::operations::{known, names_in};
 use multibeam_runner::files::read_text;
 
 use super::answer::{json, noted};
@@ -60,42 +60,10 @@ fn listed(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliErr
     let all: BTreeSet<_> =
         built_in.chain(coverage.iter().map(|it| it.operation.to_lowercase())).collect();
     let (found, unknown): (Vec<_>, Vec<_>) =
-        names(&text).partition(|name| all.contains(&name.to_lowercase()));
+        names_in(&text).partition(|name| all.contains(&name.to_lowercase()));
     if let Some(first) = unknown.first() {
         let names = count(unknown.len(), "unknown operation");
         warn(format_args!("{} has {names}, such as {first}", path.display()));
     }
     Ok(found.into_iter().map(str::to_lowercase).collect())
-}
-
-/// The names in lines, in the first column of a table, or in one of Kubernetes' YAML files, whose entries are `- NAME`
-/// or `- endpoint: NAME`.
-fn names(text: &str) -> impl Iterator<Item = &str> {
-    let names = text.split(['\n', '\r']).filter_map(|line| {
-        let line = line.split(" #").next()?.trim();
-        let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
-        let line = line.strip_prefix("endpoint:").unwrap_or(line);
-        Some(line.split([',', ';', '\t']).next()?.trim().trim_matches(['"', '\'']))
-    });
-    let is_header = |name: &str| ["endpoint", "operation"].contains(&&*name.to_lowercase());
-    names.filter(move |name| {
-        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric()) && !is_header(name)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lists_are_read_as_people_write_them() {
-        for text in [
-            "# why\nlistA\nlistB # later\n",
-            "---\n- endpoint: listA\n  reason: not now, later\n- 'listB'\n",
-            "Endpoint,reason\r\n\"listA\",later\r\nlistB,\r\n",
-            "listA;\rlistB\tlater",
-        ] {
-            assert_eq!(names(text).collect::<Vec<_>>(), ["listA", "listB"], "{text}");
-        }
-    }
 }

@@ -1,6 +1,7 @@
 //! Reading the results of many runs, of any tool, for their history.
 
 mod cache;
+mod pages;
 mod served;
 mod shown;
 
@@ -9,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_grid::Results;
 use multibeam_model::Timestamp;
+pub use pages::Pages;
 pub use served::read_served;
 pub use shown::{check, link, notes, warn_of_unused};
 

@@ -1,0 +1,16 @@
+//! Errors in sentences.
+
+use std::error::Error;
+
+/// An error and its causes in one line. A cause is left out when the error already ends with it.
+#[must_use]
+pub fn with_causes(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
+        let cause = cause.to_string();
+        if !text.ends_with(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
+}
