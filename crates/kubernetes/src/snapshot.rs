@@ -19,6 +19,7 @@ pub use folder::Gap;
 use jiff::Timestamp;
 use journal_pod::JournalPods;
 pub use logs::JOURNAL;
+use multibeam_model::secrets::Redactor;
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -40,6 +41,8 @@ pub struct Settings {
     pub since: Timestamp,
     /// The image of a privileged pod that reads the journal where the kubelet does not offer it. It needs `chroot`.
     pub journal_image: Option<String>,
+    /// Secrets that are taken out wherever they are.
+    pub redactor: Redactor,
 }
 
 /// Takes a snapshot into an empty directory, until `stop` is ready, and gives what it lacks.
@@ -52,7 +55,7 @@ pub async fn take(
     settings: &Settings,
     stop: impl Future<Output = ()>,
 ) -> io::Result<Vec<Gap>> {
-    let (folder, taken) = (Folder::new(directory), Timestamp::now());
+    let (folder, taken) = (Folder::new(directory, settings.redactor.clone()), Timestamp::now());
     let pods = settings.journal_image.as_deref().map(|image| JournalPods::new(cluster, image));
     let work = async {
         let Some(found) = resources::save(cluster, &folder).await? else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! Snapshots of clusters: at the end of a run, or without one.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +10,7 @@ use jiff::Timestamp;
 use multibeam_kubernetes::snapshot::{INDEX, JOURNAL, Settings};
 use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_model::secrets::Redactor;
 use multibeam_results::layout::{RunDirectory, is_plain_name};
 use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
@@ -16,6 +18,8 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::files::{MOST_TEXT, read, unwritten, write_file};
 use crate::notice::Notices;
+use crate::plugins::plan::Plan;
+use crate::services::secrets::{decrypted_text, encrypted_text};
 use crate::suites::repo_list::busybox;
 
 /// In the directory of a run, with a directory for each cluster. No target can have this name.
@@ -50,6 +54,9 @@ pub(crate) struct Planned {
     journals: Journals,
     /// The suite's list of registries, which says where its busybox is.
     repo_list: Option<String>,
+    /// Those of its suites and plugins, each encrypted. They may have put them anywhere in a cluster.
+    #[serde(default)]
+    secrets: Vec<String>,
 }
 
 impl Journals {
@@ -66,7 +73,7 @@ impl Journals {
                 Some(busybox(cluster.identify().await.ok().and_then(|it| it.minor()), repo_list))
             }
         };
-        Settings { since, journal_image }
+        Settings { since, journal_image, redactor: Redactor::default() }
     }
 }
 
@@ -75,7 +82,13 @@ impl Planned {
     ///
     /// # Errors
     /// When this host cannot reach its clusters.
-    pub(crate) fn new(run: &RunSpec, journals: Journals, is_here: bool) -> Result<Self, Error> {
+    pub(crate) fn new(
+        run: &RunSpec,
+        plugins: Option<&Plan>,
+        journals: Journals,
+        is_here: bool,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
         let mut clusters = run.clusters.clone();
         clusters.retain(|cluster| is_here && cluster.kubeconfig.is_some());
         if clusters.is_empty() {
@@ -85,7 +98,11 @@ impl Planned {
             .hint("`multibeam doctor --snapshot DIR` takes a snapshot without a run"));
         }
         let repo_list = run.targets.iter().find_map(|target| target.suite.images.repo_list.clone());
-        Ok(Self { format: FORMAT, clusters, journals, repo_list })
+        let of_suites = run.targets.iter().map(|target| Redactor::of(&target.suite));
+        let all = of_suites.chain(plugins.into_iter().flat_map(Plan::redactors));
+        let secrets = BTreeSet::from_iter(all.flat_map(|it| it.secrets().to_vec()));
+        let secrets = secrets.iter().map(|secret| encrypted_text(secret, notices)).collect();
+        Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }
 
     /// Saves them, for whichever program sees the end of the run.
@@ -107,8 +124,16 @@ pub(crate) async fn after_run(
         return;
     }
     let planned = serde_json::from_slice::<Planned>(&saved).ok().filter(|it| it.format == FORMAT);
-    let Some(Planned { clusters, journals, repo_list, .. }) = planned else {
+    let Some(Planned { clusters, journals, repo_list, secrets, .. }) = planned else {
         return notices.warn("no snapshot was taken: another version has started this run");
+    };
+    let redactor = match secrets.iter().map(|it| decrypted_text(it)).collect() {
+        Ok(secrets) => Redactor::of_values(secrets),
+        Err(error) => {
+            return notices.warn(format_args!(
+                "no snapshot was taken, because it might show a secret of the run: {error}"
+            ));
+        }
     };
     let since = Timestamp::from_second(summary.started.to_unix().0).unwrap_or_default();
     let folder = run.path().join(FOLDER);
@@ -119,6 +144,7 @@ pub(crate) async fn after_run(
         let opened = Cluster::open(&Access::from(&*spec), Timeouts::default()).await;
         let cluster = opened.or_fail(ErrorKind::Environment)?;
         let settings = journals.settings(&cluster, since, repo_list.as_deref()).await;
+        let settings = Settings { redactor: redactor.clone(), ..settings };
         take_one(&cluster, &folder.join(&spec.name), &settings, stop.clone(), notices).await
     });
     for error in join_all(all).await.into_iter().filter_map(Result::err) {

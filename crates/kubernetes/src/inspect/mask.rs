@@ -57,6 +57,15 @@ fn mask_fields(fields: &mut Map<String, Value>) {
             (name, Value::Number(_)) if name.to_lowercase().ends_with("password") => {
                 *value = REDACTED.into();
             }
+            (name, Value::Object(inner))
+                if inner
+                    .get("value")
+                    .and_then(Value::as_str)
+                    .is_some_and(|it| names_secret(name, it)) =>
+            {
+                inner.insert("value".to_owned(), REDACTED.into());
+                mask_fields(inner);
+            }
             (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
                 let is_secret =
                     |item: &&mut Value| item.as_str().is_some_and(|it| names_secret(name, it));
@@ -220,6 +229,7 @@ mod tests {
             "extraArgs": ["--password", "hunter2", "--v", "2"],
             "apiKey": ["hunter2"],
             "dbPassword": 271_828,
+            "adminPassword": {"value": "hunter2"},
             "note": r#"["--token","hunter2"]"#,
         });
         mask_object(&mut object);

@@ -7,6 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use multibeam_model::secrets::Redactor;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -30,16 +31,18 @@ pub struct Gap {
 /// The directory of a snapshot, and what is missing in it.
 pub(super) struct Folder {
     directory: PathBuf,
+    redactor: Redactor,
     gaps: Mutex<Vec<Gap>>,
 }
 
 impl Folder {
-    pub(super) fn new(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), gaps: Mutex::default() }
+    pub(super) fn new(directory: &Path, redactor: Redactor) -> Self {
+        Self { directory: directory.to_owned(), redactor, gaps: Mutex::default() }
     }
 
     pub(super) fn lacks(&self, what: impl Into<String>, why: impl Display) {
-        let gap = Gap { what: what.into(), why: mask_text(&why.to_string()) };
+        let gap =
+            Gap { what: what.into(), why: mask_text(&self.redactor.redact(&why.to_string())) };
         self.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
     }
 
@@ -50,16 +53,18 @@ impl Folder {
     }
 
     pub(super) fn write(&self, path: &str, text: &str) -> io::Result<()> {
-        self.place(path)?.map_or(Ok(()), |place| fs::write(place, text))
+        self.place(path)?.map_or(Ok(()), |place| fs::write(place, &*self.redactor.redact(text)))
     }
 
     pub(super) fn json(&self, path: &str, content: &Value) -> io::Result<()> {
-        self.write(path, &format!("{content:#}\n"))
+        let content = self.redacted(content.clone());
+        self.place(path)?.map_or(Ok(()), |place| fs::write(place, format!("{content:#}\n")))
     }
 
     /// Adds an object to a list. The file is valid JSON after each call, so nothing has to be remembered of it.
     pub(super) fn append(&self, path: &str, object: &Value) -> io::Result<()> {
         let Some(place) = self.place(path)? else { return Ok(()) };
+        let object = self.redacted(object.clone());
         let file = File::options().create(true).write(true).truncate(false).open(place)?;
         let end = file.metadata()?.len().checked_sub(LIST_END.len() as u64);
         let before = match end {
@@ -70,6 +75,18 @@ impl Folder {
             }
         };
         file.write_all_at(format!("{before}\n{object}{LIST_END}").as_bytes(), end.unwrap_or(0))
+    }
+
+    /// Only texts are searched, so that the file stays JSON.
+    fn redacted(&self, mut value: Value) -> Value {
+        let redact = |inner: &mut Value| *inner = self.redacted(inner.take());
+        match &mut value {
+            Value::String(text) => *text = self.redactor.redact(text).into_owned(),
+            Value::Array(items) => items.iter_mut().for_each(redact),
+            Value::Object(fields) => fields.values_mut().for_each(redact),
+            _ => {}
+        }
+        value
     }
 
     /// Makes the directory of a file. The names in its path are from the server, so they may lead anywhere.

@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_kubernetes::plugins::{News, PluginPlace, PluginPod, Trouble, Wanted};
 use multibeam_model::outcome::Verdict;
-use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_pages::short;
 use multibeam_reader::{End, Role, plugins::read};
 use multibeam_results::layout::is_plain_name;
@@ -153,7 +152,9 @@ impl One<'_> {
         loop {
             attempts.next();
             let left = limit.saturating_sub(teller.begun.elapsed());
-            let ran = timeout(left, pod.run(pause, |news| teller.tell(news))).await;
+            let ran =
+                timeout(left, pod.run(pause, |news| teller.tell(self.news_without_secrets(news))))
+                    .await;
             let mut ended = ran.unwrap_or_else(|_| Err(Trouble::Failed(teller.timeout())));
             let turn = transfers.acquire().await;
             if ended.is_ok() {
@@ -191,7 +192,7 @@ impl One<'_> {
     async fn fetch(&self, pod: &PluginPod<'_>, wanted: Wanted, to: PathBuf) -> Result<(), Trouble> {
         let mut packed = tempfile::tempfile_in(&self.target)?;
         pod.fetch(wanted, &mut packed).await?;
-        let mask = Mask::of(self.redactor().secrets().iter().map(String::as_str))?;
+        let mask = Mask::of(self.plugin.redactor().secrets().iter().map(String::as_str))?;
         Ok(tokio::task::spawn_blocking(move || unpack(packed, &to, &mask))
             .await
             .map_err(io::Error::other)??)
@@ -207,13 +208,16 @@ impl One<'_> {
         }
     }
 
-    pub(super) fn without_secrets(&self, text: String) -> String {
-        self.redactor().redact(&text).into_owned()
+    fn news_without_secrets(&self, news: News) -> News {
+        match news {
+            News::Starting(why) => News::Starting(self.without_secrets(why)),
+            News::Stuck(why) => News::Stuck(self.without_secrets(why)),
+            News::Running(progress) => News::Running(progress.map(|it| self.without_secrets(it))),
+        }
     }
 
-    fn redactor(&self) -> Redactor {
-        let secrets = self.plugin.definition.variables().filter(|(name, it)| is_secret(name, it));
-        Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
+    pub(super) fn without_secrets(&self, text: String) -> String {
+        self.plugin.redactor().redact(&text).into_owned()
     }
 }
 

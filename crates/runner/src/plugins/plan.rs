@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use multibeam_kubernetes::plugins::Definition;
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
@@ -71,7 +72,20 @@ struct Saved {
     encrypted: String,
 }
 
+impl Plugin {
+    /// Knows the values of its secret variables.
+    pub(super) fn redactor(&self) -> Redactor {
+        let secrets = self.definition.variables().filter(|(name, it)| is_secret(name, it));
+        Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
+    }
+}
+
 impl Plan {
+    /// Those of all its plugins.
+    pub(crate) fn redactors(&self) -> impl Iterator<Item = Redactor> {
+        self.targets.iter().flat_map(|target| &target.plugins).map(Plugin::redactor)
+    }
+
     /// Reads the plugins of a run `file`, and those that are `wanted` besides. `None` without any.
     ///
     /// # Errors

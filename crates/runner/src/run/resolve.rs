@@ -79,8 +79,9 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
         adapt::place_workers(spec, run.in_cluster.as_ref());
         shards.apply(spec, &location)?;
         is_here.then(|| repo_list::adopt(spec, &run.notices)).transpose()?;
-        snapshot = run.snapshot.clone().map(|it| Planned::new(spec, it, is_here)).transpose()?;
         plugins = plan_plugins(&run, spec, file.as_ref(), &shards)?;
+        let plan = |journals| Planned::new(spec, plugins.as_ref(), journals, is_here, &run.notices);
+        snapshot = run.snapshot.clone().map(plan).transpose()?;
     }
     Ok(Resolved {
         start,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Program, Scratch, wait_for};
+use multibeam_e2e::{Program, Scratch, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -351,8 +351,27 @@ fn progress_is_shown() {
     }
     let lab = Lab::new();
     let site = Site::new(&lab);
-    let post = r#"until busybox wget -qO- --post-data '{"total": 4, "completed": 1, "msg": "DNS"}' \
+    let post = r#"until busybox wget -qO- --post-data '{"total": 4, "completed": 1, "msg": "DNS as open-sesame"}' \
         http://127.0.0.1:$SONOBUOY_PROGRESS_PORT/progress; do sleep 0.1; done"#;
     site.plugin("p", "Job", "junit", &format!("{post}\n{PASSES}"), |_| {});
-    assert_has(&site.start(&[]).wait().expect(0).stderr, &["t: plugin p: 1 of 4 done, DNS"]);
+    let ended = site.start(&["--plugin-env", "p.TOKEN=open-sesame"]).wait().expect(0);
+    assert_has(&ended.stderr, &["t: plugin p: 1 of 4 done, DNS as [redacted]"]);
+}
+
+#[test]
+fn a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
+    let lab = Lab::new();
+    let site = Site::new(&lab);
+    site.plugin("p", "Job", "junit", PASSES, |_| {});
+    let note = json!({"spec": {"containers": [{"args": ["from se\"same-one and sesame-two"]}]}});
+    site.cluster.server.objects(|all| all.put("/api/v1/namespaces/a/pods/p", note));
+    let suite = suites::shaped(suites::KUBERNETES);
+    let flags = "--snapshot --mode quick --env SHAPED_SCALE=5000 --env TOKEN=se\"same-one \
+                 --plugin-env p.TOKEN=sesame-two --suite";
+    let flags = Vec::from_iter(flags.split_whitespace().chain(suite.to_str()));
+    let _ = site.start(&flags).wait().expect(0);
+    let results = site.scratch.results();
+    let saved = results.read("_snapshot/lab/resources/ns/a/core_v1_pods.json");
+    assert_has(&saved, &["from [redacted] and [redacted]"]);
+    assert!(!results.read(".multibeam/snapshot.json").contains("same-"));
 }
