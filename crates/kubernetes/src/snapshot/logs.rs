@@ -130,15 +130,28 @@ async fn save_of_node(
     let offered = offered.inspect_err(|error| folder.lacks(&here, error));
     let path = format!("{here}/{JOURNAL}");
     match (offered, pods) {
-        (Ok(Some(journal)), _) => folder.write(&path, &journal)?,
+        (Ok(Some(journal)), _) => save_journal(folder, &path, &journal)?,
         (Ok(None), None) => return Ok(Some(name.clone())),
         (Err(_), None) => {}
         (_, Some(pods)) => match pods.read(name, since, OF_JOURNAL).await {
-            Ok(journal) => folder.write(&path, &journal)?,
+            Ok(journal) => save_journal(folder, &path, &journal)?,
             Err(error) => folder.lacks(path, error),
         },
     }
     Ok(None)
+}
+
+fn save_journal(folder: &Folder, path: &str, journal: &str) -> io::Result<()> {
+    // It has lost some bytes since it was cut: secrets, and the kubelet's times.
+    if journal.len() > OF_JOURNAL.bytes / 3 * 2
+        || journal.lines().count() >= OF_JOURNAL.lines as usize
+    {
+        folder.lacks(
+            format!("the beginning of {path}"),
+            "it may be longer than the end that is kept",
+        );
+    }
+    folder.write(path, journal)
 }
 
 /// Saves `configz` and `healthz`.

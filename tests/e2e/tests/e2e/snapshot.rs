@@ -87,7 +87,6 @@ fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     assert!(
         text("podlogs/kube-system/dns/logs/dns.previous.txt").starts_with("login with password=")
     );
-    assert!(text("hosts/open/journal.txt").contains("sinceTime="));
     assert!(text("hosts/closed/configz.json").contains("kubeletconfig"));
     assert!(text("servergroups.json").contains("vendor.example/v1"));
     // The second namespace goes on in the second page.
@@ -99,6 +98,10 @@ fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     assert_eq!(json_in(&here.join("meta/clusterhealth.json"))["pod_health"]["healthy_nodes"], 601);
 
     let index = json_in(&here.join("meta/snapshot.json"));
+    let second = |time: &str| time.trim().parse::<jiff::Timestamp>().unwrap().as_second();
+    let asked = second(text("hosts/open/journal.txt").rsplit_once("sinceTime=").unwrap().1);
+    let [since, taken] = ["since", "taken"].map(|key| second(index[key].as_str().unwrap()));
+    assert!(since <= asked && asked < taken, "{asked}: {index}");
     let missing = Vec::from_iter(
         index["missing"].as_array().unwrap().iter().map(|it| it["what"].as_str().unwrap()),
     );
@@ -117,6 +120,21 @@ fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     );
 
     assert!(doctor(&scratch, &east, &["s"]).expect(3).stderr.contains("s is not empty"));
+}
+
+#[test]
+fn a_journal_that_is_cut_is_named() {
+    let lab = Lab::new();
+    let (east, scratch) = (lab.cluster("east"), Scratch::new());
+    east.server.objects(|objects| objects.put("/api/v1/nodes/n", json!({})));
+    east.server.on(|asked, _| match asked.path.split_once("/proxy/")?.1 {
+        "configz" => {
+            Some(Reply::json(200, &json!({"kubeletconfig": {"enableSystemLogQuery": true}})))
+        }
+        _ => Some(Reply::text(200, &"a\n".repeat(100_000))),
+    });
+    let stderr = doctor(&scratch, &east, &["s"]).stderr;
+    assert!(stderr.contains("it lacks the beginning of hosts/n/journal.txt"), "{stderr}");
 }
 
 #[test]
