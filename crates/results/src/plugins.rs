@@ -16,6 +16,9 @@ use crate::RunJson;
 /// The directory of a target with a directory for each plugin.
 pub const PLUGINS: &str = "plugins";
 
+/// Why a run without a suite cannot be certified. This is how its summary says that it has none.
+pub const ONLY_PLUGINS: &str = "only plugins ran";
+
 /// The summary of a plugin.
 pub const PLUGIN_JSON: &str = "plugin.json";
 

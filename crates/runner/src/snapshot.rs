@@ -23,7 +23,7 @@ use crate::services::secrets::{decrypted_text, encrypted_text};
 use crate::suites::repo_list::busybox;
 
 /// In the directory of a run, with a directory for each cluster. No target can have this name.
-const FOLDER: &str = "_snapshot";
+pub(crate) const SNAPSHOTS: &str = "_snapshot";
 
 /// In the hidden directory of a run: what to take at its end.
 const SAVED: &str = "snapshot.json";
@@ -136,7 +136,7 @@ pub(crate) async fn after_run(
         }
     };
     let since = Timestamp::from_second(summary.started.to_unix().0).unwrap_or_default();
-    let folder = run.path().join(FOLDER);
+    let folder = run.path().join(SNAPSHOTS);
     // An earlier end of a resumed run has left them.
     let _ = fs::remove_dir_all(&folder);
     let stop = stop.shared();
@@ -205,7 +205,7 @@ async fn take_one(
 /// The finished snapshots of a target's clusters, with their names.
 pub(crate) fn of_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str, PathBuf)> {
     let names = target.clusters.iter().map(String::as_str).filter(|name| is_plain_name(name));
-    let places = names.map(|name| (name, run.join(FOLDER).join(name)));
+    let places = names.map(|name| (name, run.join(SNAPSHOTS).join(name)));
     places.filter(|(_, directory)| directory.join(INDEX).is_file()).collect()
 }
 

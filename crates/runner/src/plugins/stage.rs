@@ -14,7 +14,7 @@ use multibeam_reader::plugins::records;
 use multibeam_results::RunJson;
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
 use multibeam_results::plugins::{
-    Driver, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
+    Driver, ONLY_PLUGINS, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
 };
 use multibeam_results::run_json::RUN_JSON_FORMAT;
 use multibeam_rt::uds;
@@ -106,7 +106,7 @@ pub(crate) fn save(
     });
     let summary = json!({
         "format": RUN_JSON_FORMAT, "multibeam": env!("CARGO_PKG_VERSION"), "run": directory.name(), "name": spec.name,
-        "notCertifiable": ["only plugins ran"], "started": now(), "resumed": [], "seed": 0, "matrixJunit": false,
+        "notCertifiable": [ONLY_PLUGINS], "started": now(), "resumed": [], "seed": 0, "matrixJunit": false,
         "targets": Vec::from_iter(targets), "cleaned": [],
     });
     let summary: RunJson = serde_json::from_value(summary).or_fail(ErrorKind::Environment)?;

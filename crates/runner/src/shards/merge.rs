@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_history::{History, Labels, file};
+use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
 use multibeam_results::layout::{RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
@@ -66,6 +67,8 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
         write_durations(path, &measured.add_to(earlier.unwrap_or_default()))?;
     }
     let page = page::add(directory.path(), results, RunAt::Here(results), notices);
+    let summary =
+        RunResults { directory: directory.path().to_owned(), summary }.with_plugins().summary;
     let mut status = status_of(&summary);
     status.warnings = warnings;
     Ok(Outcome { status, summary, directory, page })
@@ -97,6 +100,9 @@ fn write_run(
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
     for (_, job) in &used {
         write::other_files(&found.jobs[*job], &found.directories[*job], to)?;
+    }
+    for (job, name, new) in &summary.clusters {
+        write::snapshot(&found.directories[*job], name, to, new)?;
     }
     if summary.run.matrix_junit {
         write::matrix(&summary.run, to)?;

@@ -11,6 +11,7 @@ use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_results::RunJson;
 use multibeam_results::layout::{
     JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
+    is_plain_name,
 };
 use multibeam_shards::merge::{Entry, Job, Joined, Report, Target, join};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
@@ -19,6 +20,7 @@ use super::find::without;
 use crate::error::Error;
 use crate::files::{unwritten, write_beside};
 use crate::runs::report_file::ReportFile;
+use crate::snapshot::SNAPSHOTS;
 
 /// The durations of a merged run's specs.
 pub(super) const DURATIONS: &str = "durations.csv";
@@ -73,14 +75,26 @@ pub(super) fn target(
 /// Copies what a job has beside its targets and the files that are merged.
 pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Error> {
     let Ok(summary) = &job.summary else { return Ok(()) };
-    if !multibeam_results::layout::is_plain_name(&summary.run) {
+    if !is_plain_name(&summary.run) {
         return Ok(());
     }
-    let merged = [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS];
+    let merged =
+        [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS, SNAPSHOTS];
     let is_other =
         |name: &str| !merged.contains(&name) && summary.targets.iter().all(|it| it.dir != name);
     let to = run.join(JOBS).join(&summary.run);
     copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
+}
+
+/// Copies the snapshot of a job's cluster, if there is one, and gives it the cluster's new name.
+pub(super) fn snapshot(job: &Path, name: &str, run: &Path, new: &str) -> Result<(), Error> {
+    let folder = job.join(SNAPSHOTS);
+    let (from, to) = (folder.join(name), run.join(SNAPSHOTS).join(new));
+    let is_no_link = |path: &Path| path.symlink_metadata().is_ok_and(|it| it.is_dir());
+    match is_plain_name(name) && is_plain_name(new) && is_no_link(&folder) && is_no_link(&from) {
+        true => copy(&from, &to, &|_| true).map_err(|error| unwritten(&to, error)),
+        false => Ok(()),
+    }
 }
 
 /// Writes the JUnit file with all targets of a run.

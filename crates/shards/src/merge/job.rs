@@ -5,6 +5,7 @@ use std::fmt;
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
+use multibeam_results::plugins::ONLY_PLUGINS;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::cut;
 
@@ -108,6 +109,14 @@ impl<'a> Part<'a> {
         self.summary.as_ref().ok().map(|(_, target)| *target)
     }
 
+    /// Whether it was meant to have no suite.
+    pub(super) fn has_only_plugins(&self) -> bool {
+        self.summary.as_ref().is_ok_and(|(run, target)| {
+            let says_so = run.not_certifiable.iter().any(|line| line.ends_with(ONLY_PLUGINS));
+            says_so && target.suite.is_none() && self.shard.is_none()
+        })
+    }
+
     /// The digest of its suite, if it got so far.
     pub(super) fn suite(&self) -> Option<&'a str> {
         let ran = self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
@@ -116,6 +125,9 @@ impl<'a> Part<'a> {
 
     /// How it differs from `other` in what it tested: the suite, the specs, or the version of the cluster.
     pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
+        if self.has_only_plugins() != other.has_only_plugins() {
+            return Some("one of them has only plugins".to_owned());
+        }
         if let Some((own, theirs)) = self.suite().zip(other.suite()).filter(|(a, b)| a != b) {
             let (own, theirs) = (cut(own, DIGEST), cut(theirs, DIGEST));
             return Some(format!("its suite has the SHA-256 {own}, not {theirs}"));

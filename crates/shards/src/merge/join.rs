@@ -52,7 +52,7 @@ struct Used<'a> {
 #[must_use]
 pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
     let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
-    let (mut used, mut verdict) = (Vec::new(), Verdict::Passed);
+    let (mut used, mut of_plugins, mut verdict) = (Vec::new(), None, Verdict::Passed);
     for (at, (part, report)) in target.parts.iter().zip(reports).enumerate() {
         let own = part.target();
         verdict = verdict.max(own.and_then(|it| it.verdict).unwrap_or(Verdict::Incomplete));
@@ -62,6 +62,10 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
         if let Some(worse) = beside_the_suite(part) {
             verdict = verdict.max(worse);
             causes.push(format!("{part} ended as {worse} for another reason than its suite"));
+        }
+        if part.has_only_plugins() {
+            of_plugins = Some(at);
+            continue;
         }
         let checked = part.summary.as_ref().map_err(String::clone).and_then(|(_, target)| {
             if target.suite.is_none() {
@@ -93,7 +97,7 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
     problems.append(&mut causes);
     Joined {
         entries: entries(&used),
-        used: used.iter().map(|it| it.at).collect(),
+        used: used.iter().map(|it| it.at).chain(of_plugins).collect(),
         suite,
         verdict,
         causes: problems,

@@ -3,6 +3,7 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_results::plugins::ONLY_PLUGINS;
 use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson};
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
@@ -19,6 +20,8 @@ pub struct Summary {
     pub run: RunJson,
     /// Its `timeline.json`.
     pub timeline: Timeline,
+    /// Each cluster: the position of its job, its name there, and its name here.
+    pub clusters: Vec<(usize, String, String)>,
     has_several_targets: bool,
     /// How many numbers of sessions are taken.
     sessions: u32,
@@ -67,13 +70,20 @@ impl Summary {
             cleaned: Vec::new(),
         };
         let timeline = Timeline { run: id.to_owned(), ..Timeline::default() };
-        Some(Self { run, timeline, has_several_targets: targets.len() > 1, sessions: 0 })
+        Some(Self {
+            run,
+            timeline,
+            clusters: Vec::new(),
+            has_several_targets: targets.len() > 1,
+            sessions: 0,
+        })
     }
 
     /// Adds a target.
     pub fn add(&mut self, target: &Target<'_>, joined: &Joined) {
         let used = Vec::from_iter(joined.used.iter().map(|at| &target.parts[*at]));
         let suite = joined.suite.as_ref();
+        let first = used.first().and_then(|part| part.target());
         let mut sum = TargetJson {
             name: target.name.clone(),
             dir: target.dir.clone(),
@@ -81,10 +91,13 @@ impl Summary {
             clusters: Vec::new(),
             verdict: Some(joined.verdict),
             cause: (!joined.causes.is_empty()).then(|| joined.causes.join("; ")),
-            started: suite.map(|suite| suite.start_time),
-            ended: suite.map(|suite| suite.end_time).filter(|end| !end.is_zero()),
+            started: suite.map(|suite| suite.start_time).or_else(|| first?.started),
+            ended: suite
+                .map(|suite| suite.end_time)
+                .or_else(|| first?.ended)
+                .filter(|end| !end.is_zero()),
             planned: None,
-            suite: used.first().and_then(|part| part.target()?.suite.clone()),
+            suite: first.and_then(|it| it.suite.clone()),
             specs: suite.map(|suite| SpecsJson {
                 total: u32::try_from(suite.pre_run_stats.total_specs).unwrap_or_default(),
                 selected: u32::try_from(suite.pre_run_stats.specs_that_will_run)
@@ -116,6 +129,8 @@ impl Summary {
                 sessions: self.sessions,
                 target: self.run.targets.len(),
             };
+            self.clusters
+                .extend(own.clusters.iter().map(|it| (part.job, it.clone(), names.cluster(it))));
             add_up(&mut sum, (*own).clone(), &names);
             self.add_timeline(&sum, part, own, &names);
             self.add_remarks(&sum, run, own, &names);
@@ -181,6 +196,7 @@ impl Summary {
             match about(own) {
                 Some(text) if outdated.iter().flatten().any(|it| it == text) => None,
                 Some(text) => Some(format!("{}: {text}", sum.name)),
+                None if line == ONLY_PLUGINS => Some(format!("{}: {line}", sum.name)),
                 None => {
                     run.targets.iter().all(|other| about(other).is_none()).then(|| line.clone())
                 }

@@ -137,6 +137,54 @@ fn the_example_of_the_manual_has_a_history() {
 }
 
 #[test]
+fn jobs_with_only_plugins_are_merged_with_their_snapshots() {
+    let (lab, here) = (Lab::new(), Scratch::new());
+    let site = Site::new(&lab);
+    let kubeconfig = site.cluster.kubeconfig.to_str().unwrap();
+    let job = |results: &str, name: &str, flags: &[&str], status| {
+        let to = here.path().join(results);
+        let common =
+            ["run", "--kubeconfig", kubeconfig, "--name", name, "--results", to.to_str().unwrap()];
+        let _ = site.scratch.run([&common, flags].concat()).expect(status);
+    };
+    let merge = |jobs: &[&str], status| {
+        let _ = fs::remove_dir_all(here.path().join("results"));
+        let stdout = here.run([&["merge"], jobs].concat()).expect(status).stdout;
+        assert_eq!(stdout.contains("plugin bad: a"), jobs.contains(&"bad"), "{stdout}");
+        here.results()
+    };
+    let fails =
+        r#"echo '<testsuite><testcase name="a"><failure/></testcase></testsuite>' > junit.xml"#;
+    site.plugin("good", "Job", "junit", PASSES, |_| {});
+    site.plugin("bad", "Job", "junit", fails, |_| {});
+    let suite = suites::shaped(suites::KUBERNETES);
+    job(
+        "suite",
+        "x",
+        &["--mode=quick", "--env=SHAPED_SCALE=5000", "--suite", suite.to_str().unwrap()],
+        0,
+    );
+    job("good", "x", &["--plugin", "plugins/good.yaml", "--snapshot"], 0);
+    job("bad", "y", &["--plugin", "plugins/bad.yaml"], 1);
+
+    assert_eq!(merge(&["good"], 0).summary()["verdict"], "passed");
+    let results = merge(&["good", "bad"], 1);
+    assert_has(&results.read("index.html"), &["plugin bad: a"]);
+    assert_has(
+        &here.run(["grid", "results", "--json"]).stdout,
+        &["plugin good: a", "plugin bad: a"],
+    );
+    let _ = here.run(["export", "--format", "sonobuoy", "--to", "out"]).expect(0);
+    let listed =
+        Command::new("tar").arg("-tf").arg(here.path().join("out/x.tar.gz")).output().unwrap();
+    assert_has(&String::from_utf8_lossy(&listed.stdout), &["resources/cluster/core_v1_nodes.json"]);
+    assert_eq!(merge(&["suite", "bad"], 1).target("x")["verdict"], "passed");
+    // The later job has the same name, and must not take the place of the suite.
+    let cause = merge(&["suite", "good"], 2).target("x")["cause"].to_string();
+    assert_has(&cause, &["one of them has only plugins"]);
+}
+
+#[test]
 fn each_driver_and_format_runs_after_the_suite() {
     let lab = Lab::new();
     let site = Site::new(&lab);
