@@ -10,8 +10,10 @@ use std::time::Duration;
 use multibeam_kubernetes::Access;
 use multibeam_kubernetes::kubeconfig::look_up;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::plugins::records;
 use multibeam_results::export::Subject;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::plugins::{PLUGINS, PluginJson};
 use multibeam_runner::files::unwritten;
 use multibeam_runner::run_file::clusters::without_cluster;
 use multibeam_runner::runs::export::sonobuoy_archive;
@@ -123,6 +125,16 @@ impl Run {
             Found::Served(served) => status::current(&served).await.ok(),
             Found::Left(_) => None,
         }
+    }
+
+    /// Its plugins as they are now, each with its directory.
+    pub(super) fn plugins(&self) -> Vec<(PathBuf, PluginJson)> {
+        let targets = fs::read_dir(self.directory.path()).into_iter().flatten().flatten();
+        let of_target = |target: PathBuf| {
+            let all = records(&target).unwrap_or_default().into_iter();
+            all.map(move |it| (target.join(PLUGINS).join(&it.name), it))
+        };
+        targets.map(|entry| entry.path()).flat_map(of_target).collect()
     }
 
     /// Its results, once no program works on it.

@@ -55,7 +55,7 @@ pub async fn perform(
         Action::Run { native, wait } => runs::start(&current()?, native, wait, notices).await,
         Action::Wait(wait) => runs::wait(&current()?, &wait, notices).await,
         Action::Status { json, show_all } => status::show(&current()?, json, show_all, out).await,
-        Action::Logs { follow } => runs::logs(&current()?, follow).await,
+        Action::Logs { follow } => runs::logs(&current()?, follow, out).await,
         Action::Retrieve { directory, filename, extract } => {
             runs::retrieve(&current()?, &directory, filename, extract, out).await
         }

@@ -1,5 +1,6 @@
 //! Starting the current run, waiting for it, fetching its results, and ending it.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
@@ -7,12 +8,14 @@ use std::process::Stdio;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_results::layout::{JUNIT, LOG};
-use multibeam_runner::files::unwritten;
+use multibeam_results::plugins::LOGS;
+use multibeam_runner::files::{read_text, unwritten};
 use multibeam_runner::{Error, Notices};
+use multibeam_text::clean_lines;
 
 use super::archive::unpack;
 use super::call::{self, call, say, show};
-use super::current::{Current, archive};
+use super::current::{Current, Run, archive};
 use crate::native::Native;
 use crate::request::{Place, Tool, Wait};
 
@@ -83,8 +86,18 @@ pub(super) async fn wait(current: &Current, how: &Wait, notices: &Notices) -> Re
     Ok(verdict == Some(Verdict::Passed))
 }
 
-pub(super) async fn logs(current: &Current, follow: bool) -> Result<bool, Error> {
+pub(super) async fn logs(
+    current: &Current,
+    follow: bool,
+    out: &mut dyn Write,
+) -> Result<bool, Error> {
     let run = current.require()?;
+    if !run.directory.ledger().is_dir() {
+        if follow {
+            run.until_over().await;
+        }
+        return logs_of_plugins(&run, out);
+    }
     let mut native = run.native("logs");
     native.words.extend(follow.then(|| "--follow".to_owned()));
     let has_succeeded = call::start(&native, Stdio::inherit()).await?.is_some();
@@ -93,6 +106,26 @@ pub(super) async fn logs(current: &Current, follow: bool) -> Result<bool, Error>
         run.until_over().await;
     }
     Ok(has_succeeded)
+}
+
+/// Prints what the pods of plugins that have ended have printed.
+fn logs_of_plugins(run: &Run, out: &mut dyn Write) -> Result<bool, Error> {
+    for (directory, plugin) in run.plugins() {
+        for node in plugin.pods.iter().map(|pod| &pod.node) {
+            let logs =
+                fs::read_dir(directory.join(LOGS).join(node)).into_iter().flatten().flatten();
+            for log in BTreeSet::from_iter(logs.map(|entry| entry.path())) {
+                let container = log.file_stem().unwrap_or_default().display();
+                let text = format!(
+                    "plugin={} node={node} container={container}\n{}",
+                    plugin.name,
+                    read_text(&log)?
+                );
+                say(out, &format!("{}\n", clean_lines(text.trim_end())))?;
+            }
+        }
+    }
+    Ok(true)
 }
 
 pub(super) async fn retrieve(

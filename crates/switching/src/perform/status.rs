@@ -8,6 +8,8 @@ use std::path::Path;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_results::export::sonobuoy::Item;
+use multibeam_results::plugins::{GLOBAL, State};
+use multibeam_results::status::status_of;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::{Error, ErrorKind};
 use multibeam_text::clean;
@@ -17,14 +19,11 @@ use sha2::{Digest as _, Sha256};
 
 use super::archive::Summaries;
 use super::call::say;
-use super::current::{Current, archive};
+use super::current::{Current, Run, archive};
 
 const RUNNING: &str = "running";
 const COMPLETE: &str = "complete";
 const FAILED: &str = "failed";
-
-/// The node of a plugin that runs once.
-const GLOBAL: &str = "global";
 
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -68,8 +67,7 @@ pub(super) async fn show(
     let run = current.require()?;
     let tar_info = json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
     let (status, error) = if run.is_under_way() {
-        let plugins = run.status().await.iter().filter_map(e2e).collect();
-        (Status { plugins, status: RUNNING, tar_info }, None)
+        (Status { plugins: under_way(&run).await, status: RUNNING, tar_info }, None)
     } else {
         match run.results() {
             Ok(found) => (ended(&found)?, None),
@@ -81,6 +79,26 @@ pub(super) async fn show(
         false => say(out, &table(&status, show_all))?,
     };
     error.map_or(Ok(status.status != FAILED), Err)
+}
+
+async fn under_way(run: &Run) -> Vec<Plugin> {
+    // While plugins run, nobody serves the suite that has ended.
+    let written = || {
+        let summary = RunResults::of(run.directory.path())?.summary;
+        summary.targets.iter().any(|it| it.suite.is_some()).then(|| status_of(&summary))
+    };
+    let mut rows = Vec::from_iter(run.status().await.or_else(written).as_ref().and_then(e2e));
+    for (_, plugin) in run.plugins() {
+        let status = if plugin.state == State::Ended { COMPLETE } else { RUNNING };
+        let nodes = plugin.pods.iter().map(|pod| pod.node.as_str());
+        rows.extend(nodes.chain(plugin.pods.is_empty().then_some(GLOBAL)).map(|node| Plugin {
+            plugin: plugin.name.clone(),
+            node: node.to_owned(),
+            status,
+            ..Plugin::default()
+        }));
+    }
+    rows
 }
 
 /// How far the suite is.

@@ -12,6 +12,7 @@ use crate::native::Native;
 pub(super) const FOCUS: &str = "E2E_FOCUS";
 pub(super) const SKIP: &str = "E2E_SKIP";
 pub(super) const PARALLEL: &str = "E2E_PARALLEL";
+pub(super) const PROVIDER: &str = "E2E_PROVIDER";
 pub(super) const DRY_RUN: &str = "E2E_DRYRUN";
 
 /// Variables that the entry point reads for itself.
@@ -77,8 +78,7 @@ impl E2e {
             if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
         });
         let mut is_dry = self.take(DRY_RUN).is_some();
-        let mut args =
-            Vec::from_iter(self.take("E2E_PROVIDER").map(|it| format!("--provider={it}")));
+        let mut args = Vec::from_iter(self.take(PROVIDER).map(|it| format!("--provider={it}")));
         for arg in &ginkgo_args {
             let arg = arg.trim_start_matches('-');
             match arg.split_once('=').unwrap_or((arg, "true")) {

@@ -8,13 +8,16 @@ use multibeam_images::release_of;
 use multibeam_runner::suites::repo_list::{LIST, REPO};
 use multibeam_runner::{Error, Mode};
 
-use super::e2e::{E2e, FOCUS, PARALLEL, SKIP, name_of};
+use super::e2e::{E2e, FOCUS, PARALLEL, PROVIDER, SKIP, name_of};
 use super::flags::{Flags, expected, refused};
 use crate::native::Native;
 use crate::request::{Action, Place, Wait};
 
 /// How many minutes `--wait` waits.
 pub(super) const DAY: &str = "1440";
+
+/// Stands for `--timeout 0`, which is no limit.
+const MONTH: &str = "720h";
 
 /// The plugins that Sonobuoy has built in.
 const E2E: &str = "e2e";
@@ -74,21 +77,18 @@ pub(super) fn run(
     }
     let (mut e2e, of_plugins) = variables(flags, here, failed)?;
     (e2e.release, e2e.image) = (release(flags)?, images.0);
-    let (timeout, wait) = (flags.number("timeout")?.filter(|it| *it > 0), wait(flags)?);
-    let timeout = timeout.map(|seconds| format!("{seconds}s"));
+    let (timeout, wait) = (flags.number("timeout")?, wait(flags)?);
+    let timeout =
+        timeout.map(|seconds| if seconds > 0 { format!("{seconds}s") } else { MONTH.to_owned() });
     flags.have_no_effect(&WITHOUT_EFFECT);
 
-    if !has_e2e
-        && (!e2e.env.is_empty()
-            || e2e.image.is_some()
-            || e2e.mode != Mode::NonDisruptiveConformance)
-    {
-        return Err(refused(
-            "settings of e2e without `--plugin e2e`",
-            "set them in the plugin's file",
-        ));
-    }
-    let mut native = if has_e2e { e2e.native(flags)? } else { Native::new(&["run"]) };
+    let mut native = if has_e2e {
+        // The default of the image. That of the suite is `skeleton`.
+        e2e.env.entry(PROVIDER.to_owned()).or_insert_with(|| "local".to_owned());
+        e2e.native(flags)?
+    } else {
+        without_e2e(e2e, flags)?
+    };
     place.name_in(&mut native);
     if native.words[0] != "run" {
         return Ok(Action::Call(native));
@@ -109,6 +109,26 @@ pub(super) fn run(
         native.words.push(format!("--journal-pod{image}"));
     }
     Ok(Action::Run { native, wait })
+}
+
+/// A run of the user's plugins alone.
+fn without_e2e(mut e2e: E2e, flags: &mut Flags) -> Result<Native, Error> {
+    let mut native = Native::new(&["run"]);
+    // It says where the image of the sidecar is.
+    native.env.extend(e2e.env.remove(LIST).map(|file| (LIST, file)));
+    if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
+        return Err(refused(
+            "settings of e2e without `--plugin e2e`",
+            "set them in the plugin's file",
+        ));
+    }
+    if e2e.release.is_some() {
+        flags.notes.push(
+            "--kubernetes-version has no effect on plugins: they get the version of the cluster"
+                .to_owned(),
+        );
+    }
+    Ok(native)
 }
 
 /// Refuses what would give the user's plugins other names or rights than Sonobuoy does.

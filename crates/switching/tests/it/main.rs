@@ -94,12 +94,29 @@ fn runs_select_what_the_tools_select() {
         ),
     ];
     for (line, expected) in cases {
-        let (Action::Run { native, .. } | Action::Call(native)) = request(line).unwrap().action
+        let (Action::Run { mut native, .. } | Action::Call(mut native)) =
+            request(line).unwrap().action
         else {
             panic!("{line}")
         };
+        if line.starts_with("sonobuoy") && !line.contains("-p mine.yaml") {
+            assert_eq!(native.suite_args.remove(0), "--provider=local", "{line}");
+        }
         assert_eq!(native.args(), shlex::split(expected).unwrap(), "{line}");
     }
+}
+
+#[test]
+fn plugins_alone_get_the_registries_and_the_time_that_they_are_given() {
+    let line = "sonobuoy run -p mine.yaml --e2e-repo-config c.yaml --timeout 0 --kubernetes-version v1.36.2";
+    let Request { action: Action::Run { native, .. }, notes, .. } = request(line).unwrap() else {
+        panic!("it is no run")
+    };
+    assert_eq!(
+        native.to_string(),
+        "KUBE_TEST_REPO_LIST=c.yaml multibeam run --plugin-timeout 720h --plugin mine.yaml --snapshot"
+    );
+    assert!(notes[0].starts_with("--kubernetes-version has no effect on plugins"), "{notes:?}");
 }
 
 #[test]

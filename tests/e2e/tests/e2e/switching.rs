@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
 use multibeam_e2e::{Ended, Program, Scratch, program_path, suites};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::snapshot::furnish;
 use crate::support::lab::{Cluster, Lab};
@@ -152,4 +152,45 @@ fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
     );
     assert!(stdout.ends_with("\nthe run is incomplete\n"), "{stdout}");
     assert_eq!(east.holder(), None);
+}
+
+#[test]
+fn a_script_follows_a_run_of_its_own_plugin() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    east.server.run_pods();
+    let gate = scratch.path().join("go").display().to_string();
+    let command =
+        format!("until [ -e {gate} ]; do sleep 0.1; done; echo data > $SONOBUOY_RESULTS_DIR/out");
+    let plugin = json!({"sonobuoy-config": {"plugin-name": "mine", "driver": "Job", "result-format": "raw"},
+        "spec": {"name": "plugin", "image": "i", "command": ["sh", "-c", command]}});
+    scratch.write("mine.yaml", &plugin.to_string());
+    let script = "
+        sonobuoy version --short
+        sonobuoy run -p mine.yaml --timeout 0
+        sonobuoy status --json > early.json
+        touch go
+        sonobuoy logs -f
+        sonobuoy wait
+        sonobuoy retrieve out -x
+        sonobuoy delete --all
+        hydrophone --list-images
+        hydrophone --cleanup
+        ! hydrophone --continue";
+    let stdout = sh(&scratch, &east, script).expect(0).stdout;
+    for expected in [
+        "+multibeam\n",
+        "plugin=mine node=global container=plugin\n",
+        "registry.k8s.io/pause:3.10\n",
+    ] {
+        assert!(stdout.contains(expected), "{expected}: {stdout}");
+    }
+    let text = |name: &str| fs::read_to_string(scratch.path().join(name)).expect(name);
+    let early: Value = serde_json::from_str(&text("early.json")).unwrap();
+    assert_eq!(
+        [&early["plugins"][0]["plugin"], &early["plugins"][0]["status"]],
+        ["mine", "running"]
+    );
+    assert_eq!(text("out/plugins/mine/results/global/out"), "data\n");
 }
