@@ -1,7 +1,9 @@
 //! The newest release of Kubernetes, which decides which releases qualify.
 
 use multibeam_conformance::Minor;
+use multibeam_runner::ErrorKind;
 use multibeam_runner::blocking::block_on;
+use multibeam_runner::error::OrFail as _;
 use multibeam_runner::notice::Notices;
 
 use super::online::newest_release;
@@ -12,7 +14,7 @@ pub fn latest(given: Option<Minor>, online: bool, notices: &Notices) -> Option<M
     if given.is_some() || !online {
         return given;
     }
-    let asked = block_on(newest_release()).map_err(|error| error.to_string()).flatten();
+    let asked = block_on(newest_release()).or_fail(ErrorKind::Environment).flatten();
     asked
         .inspect_err(|why| {
             notices.note(format_args!(

@@ -39,8 +39,8 @@ pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
     // The first one keeps the most specs together.
     match conclusions.next().unwrap_or(Err(Gap::Unknown)) {
         Ok(first) if is_last || conclusions.all(|other| other.as_ref() == Ok(&first)) => Ok(first),
-        Err(Gap::Unknown) => take_as_told(probes),
-        Err(Gap::Open) if is_last => take_as_told(probes),
+        Err(Gap::Unknown) => take_as_reported(probes),
+        Err(Gap::Open) if is_last => take_as_reported(probes),
         Ok(_) | Err(Gap::Open) => Err(Gap::Open),
     }
 }
@@ -86,7 +86,7 @@ fn follow(
 /// The conclusion for an order that Ginkgo's rules do not explain, because releases before 2.34 do not
 /// report priorities. It uses the groups in the order in which they were reported, and finds neighbours in
 /// the orders of the probes.
-fn take_as_told(probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
+fn take_as_reported(probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
     let neighbours =
         |probe: &ProbeOutcome| Neighbours::of(probe.serial.iter().map(|it| &it.header));
     let mut lasting = Lasting::new(neighbours(&probes[0]));

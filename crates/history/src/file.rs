@@ -28,7 +28,7 @@ use crate::history::{History, LONGEST, Labels};
 use records::{Records, width};
 
 /// How many problems are reported one by one.
-const TOLD: usize = 20;
+const MOST_PROBLEMS: usize = 20;
 
 /// How many bytes of a file are read: far more than the largest history has.
 const MOST_BYTES: u64 = 256 << 20;
@@ -111,7 +111,7 @@ pub enum Mistake {
 pub enum FileError {
     /// It has other columns.
     #[error(
-        "expected a history: CSV with the columns spec and seconds in its first line, got {found} (hint: `multibeam history export` writes one)"
+        "expected a history: CSV with the columns spec and seconds in its first line, got {found} (hint: `multibeam durations export` writes one)"
     )]
     Columns {
         /// Its first line, in short.
@@ -128,7 +128,7 @@ impl Problems {
     /// Adds one.
     pub fn push(&mut self, line: u64, what: Mistake) {
         self.count += 1;
-        if self.told.len() < TOLD {
+        if self.told.len() < MOST_PROBLEMS {
             self.told.push(Problem { line, what });
         }
     }

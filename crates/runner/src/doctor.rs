@@ -47,7 +47,7 @@ pub struct Examined {
     /// Its API server.
     pub server: Option<String>,
     /// What was found, or why nothing was seen.
-    pub outcome: Result<Diagnosis, String>,
+    pub outcome: Result<Diagnosis, Error>,
     /// Images that nodes did not get.
     pub unpulled: Vec<Unpulled>,
     /// What its probe has seen, if there was one.
@@ -227,7 +227,7 @@ async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
     };
     let (cluster, outcome) = match looked.await {
         Ok((cluster, diagnosis)) => (Some(cluster), Ok(diagnosis)),
-        Err(error) => (None, Err(without_cluster(&error, &name))),
+        Err(error) => (None, Err(Error::environment(without_cluster(&error, &name)))),
     };
     let server = cluster.as_ref().map(|cluster| cluster.server().to_owned());
     (cluster, Examined { name, server, outcome, unpulled: Vec::new(), probed: None })

@@ -78,14 +78,14 @@ pub struct AttendRequest {
     /// The coordinator's epoch.
     #[prost(uint64, tag = "1")]
     pub epoch: u64,
-    /// It gives its office back: it decides nothing more and grants no lease. The next claim is
+    /// It steps down: it decides nothing more and grants no lease. The next claim is
     /// admitted without a wait for its silence.
     #[prost(bool, tag = "2")]
     pub leaves: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AttendResponse {
-    /// The newest epoch: a coordinator with another one is out of office.
+    /// The newest epoch: a coordinator with another one is not active.
     #[prost(uint64, tag = "1")]
     pub newest: u64,
 }

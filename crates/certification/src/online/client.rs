@@ -11,7 +11,8 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client as HyperClient;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::TokioExecutor;
-use multibeam_runner::error::with_causes;
+use multibeam_runner::error::OrFail as _;
+use multibeam_runner::{Error, ErrorKind};
 
 /// How long one URL may take, with all its redirects.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
@@ -44,34 +45,34 @@ pub(super) fn connector() -> std::io::Result<HttpsConnector<HttpConnector>> {
 /// Sends a request and follows redirects to the final response.
 ///
 /// # Errors
-/// Why there is no response, as text for people.
+/// When there is no response.
 pub(super) async fn follow<C>(
     client: &Client<C>,
     method: &Method,
     url: &str,
-) -> Result<Response<Incoming>, String>
+) -> Result<Response<Incoming>, Error>
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
-    let mut uri = Uri::from_str(url).map_err(|error| error.to_string())?;
+    let mut uri = Uri::from_str(url).or_fail(ErrorKind::Environment)?;
     for _ in 0..REQUESTS {
         let request = Request::builder()
             .method(method)
             .uri(&uri)
             .header(header::USER_AGENT, concat!("multibeam/", env!("CARGO_PKG_VERSION")))
             .body(Empty::new())
-            .map_err(|error| error.to_string())?;
-        let response = client.request(request).await.map_err(|error| with_causes(&error))?;
+            .or_fail(ErrorKind::Environment)?;
+        let response = client.request(request).await.or_fail(ErrorKind::Environment)?;
         match redirect(&uri, &response) {
             Some(next) => uri = next?,
             None => return Ok(response),
         }
     }
-    Err(format!("gave up after {REQUESTS} redirects"))
+    Err(Error::environment(format!("gave up after {REQUESTS} redirects")))
 }
 
 /// The target of a redirect; `None` when the response is not one.
-fn redirect(from: &Uri, response: &Response<Incoming>) -> Option<Result<Uri, String>> {
+fn redirect(from: &Uri, response: &Response<Incoming>) -> Option<Result<Uri, Error>> {
     let location = text(response, header::LOCATION);
     let leads_on = matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308);
     if !leads_on || location.is_empty() {
@@ -81,9 +82,10 @@ fn redirect(from: &Uri, response: &Response<Incoming>) -> Option<Result<Uri, Str
 }
 
 /// Resolves the target of a redirect, which may be relative (RFC 3986, section 5.2).
-fn resolve(from: &Uri, location: &str) -> Result<Uri, String> {
-    let wrong =
-        |error: &dyn std::fmt::Display| format!("invalid redirect to {location:?}: {error}");
+fn resolve(from: &Uri, location: &str) -> Result<Uri, Error> {
+    let wrong = |error: &dyn std::fmt::Display| {
+        Error::environment(format!("invalid redirect to {location:?}: {error}"))
+    };
     let reference = UriRef::parse(location).map_err(|error| wrong(&error))?;
     let from = from.to_string();
     let base = fluent_uri::Uri::parse(from.as_str()).map_err(|error| wrong(&error))?;

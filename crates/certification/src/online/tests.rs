@@ -154,14 +154,14 @@ async fn the_newest_release_is_what_kubernetes_says() {
         let patience = if path == "/release/silent" { Duration::from_millis(50) } else { PATIENCE };
         newest_over(HttpConnector::new(), &format!("{server}{path}"), patience).await
     };
-    assert_eq!(ask("/release/moved").await, Ok("v1.38".parse().unwrap()));
+    assert_eq!(ask("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
     for (path, expected) in [
         ("/release/page", "expected a release such as v1.37.4, got \"<html>\""),
         ("/release/large", "length limit exceeded"),
         ("/release/gone", "the server says 404 Not Found"),
         ("/release/silent", "no answer within 0.05 s"),
     ] {
-        let why = ask(path).await.unwrap_err();
+        let why = ask(path).await.unwrap_err().to_string();
         assert!(why.starts_with(&server) && why.ends_with(expected), "{why}");
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use http::{Method, header};
 use hyper_util::client::legacy::connect::Connect;
 use multibeam_conformance::{Online, UrlAnswer};
+use multibeam_runner::Error;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::client::{Client, PATIENCE, client, connector, follow, text};
@@ -29,7 +30,7 @@ where
     for url in urls {
         let answer = match tokio::time::timeout(patience, answer(&client, &url)).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(why)) => UrlAnswer::Failed(why),
+            Ok(Err(why)) => UrlAnswer::Failed(why.to_string()),
             Err(_) => UrlAnswer::Failed(format!("no answer within {} s", patience.as_secs_f64())),
         };
         online.answers.insert(url, answer);
@@ -38,7 +39,7 @@ where
 }
 
 /// The answer for one URL, after all redirects.
-async fn answer<C>(client: &Client<C>, url: &str) -> Result<UrlAnswer, String>
+async fn answer<C>(client: &Client<C>, url: &str) -> Result<UrlAnswer, Error>
 where
     C: Connect + Clone + Send + Sync + 'static,
 {

@@ -54,7 +54,7 @@ pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
     let clusters = all.iter().map(|it| {
         let (diagnosis, error) = match &it.outcome {
             Ok(diagnosis) => (Some(diagnosis), None),
-            Err(error) => (None, Some(error.as_str())),
+            Err(error) => (None, Some(error.message())),
         };
         let facts = diagnosis.map(|diagnosis| &diagnosis.facts);
         Cluster {
@@ -94,7 +94,7 @@ pub(crate) fn text(
             Ok(diagnosis) => diagnosis,
             Err(error) => {
                 print(&head)?;
-                wrapped("  error", Role::Bad, error, Role::Plain, columns)
+                wrapped("  error", Role::Bad, error.message(), Role::Plain, columns)
                     .iter()
                     .try_for_each(&mut print)?;
                 continue;

@@ -49,7 +49,7 @@ fn nonsense_is_named_by_its_line_and_left_out() {
 fn many_problems_are_counted_and_few_are_shown() {
     let text = format!("spec,seconds\n{}", "a,-1\n".repeat(1000));
     let problems = read(text.as_bytes(), &origin()).unwrap().problems;
-    assert_eq!((problems.told.len(), problems.count, problems.more()), (TOLD, 1000, 980));
+    assert_eq!((problems.told.len(), problems.count, problems.more()), (MOST_PROBLEMS, 1000, 980));
 }
 
 #[test]

@@ -74,7 +74,7 @@ impl NodeConfig {
             boot,
             election_ticks: 12..24,
             heartbeat_ticks: 2,
-            office_silence: OFFICE_SILENCE,
+            office_silence: ACTIVE_SILENCE,
             compact_every: COMPACT_EVERY,
             state_bytes_per_entry: STATE_BYTES_PER_ENTRY,
             trailing: TRAILING,
@@ -104,7 +104,7 @@ impl NodeConfig {
 }
 
 // The values of NodeConfig::new; its fields explain them.
-const OFFICE_SILENCE: Duration = Duration::from_secs(15);
+const ACTIVE_SILENCE: Duration = Duration::from_secs(15);
 const COMPACT_EVERY: u64 = 10_000;
 const STATE_BYTES_PER_ENTRY: u64 = 256;
 const TRAILING: u64 = 5_000;

@@ -78,7 +78,7 @@ impl<L: ReadLog> Node<L> {
     /// A coordinator says that it is alive. It relies on the answer, so the answer must not come from a
     /// leader that was replaced and does not know it: a majority confirms it first, as for a read.
     pub(super) fn attend(&mut self, ticket: Ticket, epoch: Epoch) {
-        let answer = self.in_office(epoch);
+        let answer = self.still_active(epoch);
         if answer != Answer::InOffice(Ok(())) || plant::is(Plant::AttendUnconfirmed) {
             self.answers.push((ticket, answer));
             return;
@@ -91,14 +91,14 @@ impl<L: ReadLog> Node<L> {
     /// The active coordinator steps down. If this leader was replaced and does not know it, the next
     /// coordinator only has to wait longer.
     pub(super) fn leave(&mut self, ticket: Ticket, epoch: Epoch) {
-        let answer = self.in_office(epoch);
+        let answer = self.still_active(epoch);
         if answer == Answer::InOffice(Ok(())) {
             self.incumbent.leave();
         }
         self.answers.push((ticket, answer));
     }
 
-    fn in_office(&mut self, epoch: Epoch) -> Answer {
+    fn still_active(&mut self, epoch: Epoch) -> Answer {
         if !self.leads() {
             return Answer::NotLeader(self.leader());
         }
@@ -111,7 +111,7 @@ impl<L: ReadLog> Node<L> {
     /// The answer to a question that waited for a majority and for the state.
     pub(super) fn confirmed(&mut self, ticket: Ticket) -> Answer {
         match self.attending.remove(&ticket) {
-            Some(epoch) => self.in_office(epoch),
+            Some(epoch) => self.still_active(epoch),
             None => Answer::Readable,
         }
     }

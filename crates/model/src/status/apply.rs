@@ -91,7 +91,7 @@ impl RunStatus {
                     run: run.0.clone(),
                     name: name.clone(),
                     certified: *certified,
-                    started: told_or(*since, at),
+                    started: sent_or(*since, at),
                     resumed: *resumed,
                     updated: at,
                     targets: targets
@@ -152,7 +152,7 @@ impl RunStatus {
                     target.done = *done;
                     target.expected = *expected;
                     target.left = *work;
-                    target.prepared_at = told_or(*since, at);
+                    target.prepared_at = sent_or(*since, at);
                 }
             }
             What::WorkerRefused { worker, cluster, target, reason } => {
@@ -367,6 +367,6 @@ pub fn waiting_for(clusters: &[&str]) -> String {
 }
 
 /// Older coordinators do not send this start time. Then the time of the event is used.
-fn told_or(since: Timestamp, at: Timestamp) -> Timestamp {
+fn sent_or(since: Timestamp, at: Timestamp) -> Timestamp {
     if since == Timestamp::default() { at } else { since }
 }

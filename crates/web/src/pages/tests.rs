@@ -64,7 +64,7 @@ fn the_list_of_runs_has_their_failures_progress_and_duration() {
     let status = busy().status();
     let activity = Some("running");
     let listed =
-        super::Listed { run: "r", name: "n", activity, verdict: None, status: Some(&status) };
+        runs::Listed { run: "r", name: "n", activity, verdict: None, status: Some(&status) };
     let parts = runs::document(&[listed], at(240.0), &Addresses::default()).parts();
     for cell in ["\"number failed\">", ">413 of 1200<", ">4m00s<"] {
         assert!(parts["open"].contains(cell), "{cell}: {}", parts["open"]);

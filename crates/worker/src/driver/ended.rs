@@ -10,7 +10,7 @@ use super::message::Ended;
 use super::{Driver, Output, Shipment, Waiting};
 
 /// How much of its output goes into the news.
-const TOLD: usize = 2048;
+const OUTPUT_BYTES: usize = 2048;
 
 impl Driver {
     /// Reports that the process is gone. If it has failed in a way that no other report shows, the ledger gets a report
@@ -44,7 +44,7 @@ impl Driver {
             self.waiting.push((ticket, Waiting::SuiteNode { done }));
             self.journal.ship(ticket, Shipment::SuiteNode(node), false, out);
         }
-        let last_output = last_lines(&output, TOLD).to_owned();
+        let last_output = last_lines(&output, OUTPUT_BYTES).to_owned();
         let complete = self.suite.is_some();
         self.journal.tell(ProcessNews::Ended { end, complete, last_output }, out);
     }

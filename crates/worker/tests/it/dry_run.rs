@@ -8,7 +8,7 @@ use bytes::Bytes;
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::catalog::{Catalog, Discovered};
 use multibeam_ginkgo::dryrun::{DryRun, PlannedSpec};
-use multibeam_ginkgo::probe::{ProbeOutcome, Told};
+use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
 use multibeam_ginkgo::protocol::Request;
 use multibeam_ginkgo::serial::{Lasting, Neighbours};
 use multibeam_ginkgo::spec::SpecHeader;
@@ -61,7 +61,7 @@ fn headers(specs: &[PlannedSpec]) -> impl Iterator<Item = &SpecHeader> {
 /// The catalog of the same groups, made from dry runs.
 fn by_dry_runs(options: &DiscoverOptions, found: &Catalog) -> Catalog {
     let listed = dry_run(options, 0);
-    let told = |index: &multibeam_ginkgo::catalog::SpecIndex| Told {
+    let told = |index: &multibeam_ginkgo::catalog::SpecIndex| ListedSpec {
         header: listed.specs[index.0 as usize].header.clone(),
         raw: Bytes::new(),
         selected: found.spec(*index).is_selected(),
@@ -69,7 +69,7 @@ fn by_dry_runs(options: &DiscoverOptions, found: &Catalog) -> Catalog {
     };
     let mut serial: Vec<_> = found.serial_groups.iter().flatten().collect();
     serial.sort();
-    let serial: Vec<Told> = serial.into_iter().map(told).collect();
+    let serial: Vec<ListedSpec> = serial.into_iter().map(told).collect();
     let Ok(Request::SuiteWillBegin(suite)) =
         Request::parse("POST", "/suite-will-begin", Bytes::from("{}"))
     else {

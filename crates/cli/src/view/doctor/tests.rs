@@ -27,7 +27,7 @@ fn examined() -> Vec<Examined> {
     vec![
         cluster("east", Ok(diagnosis(findings))),
         cluster("west", Ok(diagnosis(vec![]))),
-        cluster("north", Err("connection refused".to_owned())),
+        cluster("north", Err(multibeam_runner::Error::environment("connection refused"))),
     ]
 }
 

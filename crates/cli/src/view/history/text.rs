@@ -1,4 +1,4 @@
-//! `multibeam history list` for people.
+//! `multibeam durations list` for people.
 
 use std::io::{self, Write};
 
@@ -22,7 +22,7 @@ pub(crate) fn write(
         return match history.is_empty() {
             true => writeln!(
                 out,
-                "no durations yet: every run adds some, and so does `multibeam history import`"
+                "no durations yet: every run adds some, and so does `multibeam durations import`"
             ),
             false => writeln!(out, "no matching spec"),
         };
