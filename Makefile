@@ -17,7 +17,7 @@ newest-ginkgo: ## try the newest Ginkgo that the Go module proxy has: same resul
 	@tests/need cargo go
 	tests/suites/try-newest
 
-demo: ## three versions of a real Ginkgo suite over six clusters, about a minute once it is built; results in ./results
+demo: ## three versions of a real Ginkgo suite over six clusters, half a minute once it is built; results in ./results
 	@tests/need cargo go
 	tests/demo/run
 

@@ -10,7 +10,7 @@ name: demo
 suite:
   binary: ../suites/bin/${matrix.ginkgo}/shaped.test
   args: [--provider=skeleton]
-  env: {SHAPED_SCALE: "25"}
+  env: {SHAPED_SCALE: "50"}
   focus: ['\[Conformance\]']
 
 results:
