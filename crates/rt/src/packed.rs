@@ -1,8 +1,18 @@
 //! Unpacks compressed data of others.
 
+use std::cell::Cell;
 use std::io::{self, Read as _};
 
 use zstd::stream::read::Decoder;
+use zstd::zstd_safe::DCtx;
+
+/// The most memory that a thread keeps for its next call, in bytes.
+const KEPT: usize = 512 << 10;
+
+thread_local! {
+    /// Making a context takes longer than unpacking a report.
+    static CONTEXT: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
+}
 
 /// The data is larger than allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,11 +29,13 @@ pub struct TooLarge {
 /// [`TooLarge`] within an error of kind [`io::ErrorKind::InvalidData`], or another error if the data is
 /// damaged.
 pub fn unpack(packed: &[u8], most: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    Decoder::with_buffer(packed)?.take(most as u64 + 1).read_to_end(&mut bytes)?;
+    let (mut bytes, mut context) = (Vec::new(), CONTEXT.take().unwrap_or_default());
+    Decoder::with_context(packed, &mut context).take(most as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > most {
         return Err(io::Error::new(io::ErrorKind::InvalidData, TooLarge { most }));
     }
+    // After an error it would be in the middle of a frame.
+    CONTEXT.set(Some(context).filter(|context| context.sizeof() <= KEPT));
     Ok(bytes)
 }
 
@@ -42,6 +54,9 @@ mod tests {
         assert!(unpack(b"no zstd", 10).is_err());
         let cut = unpack(&packed[..packed.len() / 2], plain.len()).unwrap_err();
         assert_eq!(cut.kind(), io::ErrorKind::UnexpectedEof);
+        for _ in 0..2 {
+            assert_eq!(unpack(&packed, plain.len()).unwrap(), plain, "nothing of a call stays");
+        }
     }
 
     #[test]

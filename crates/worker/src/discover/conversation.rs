@@ -6,6 +6,7 @@ use std::time::Duration;
 use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome, Step};
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::DiscoverError;
@@ -45,15 +46,17 @@ pub(super) async fn talk(
         let _ = stopped.await;
     });
     let handle = steps.start(spool, args(&host), steps.options.timeout).await?;
-    let conversation = async {
-        let output = Output::of(&handle);
+    let output = Output::of(&handle);
+    // As a task it runs on the thread of its connection. Otherwise each request would have to wake another one.
+    let mut conversation = JoinSet::new();
+    conversation.spawn(async move {
         let talk = Conversation { output, handle, incoming, refusals, held: None };
         let talk = talk.lead(probe).await;
         drop(stop);
         talk
-    };
-    let (talk, ()) = tokio::join!(conversation, serving);
-    match talk {
+    });
+    let (mut talks, ()) = tokio::join!(conversation.join_all(), serving);
+    match talks.remove(0) {
         Err(error @ MessageError::TooLarge { .. }) => {
             let what = format!("list the specs of {}", steps.suite().display());
             Err(DiscoverError::io(what)(std::io::Error::other(error)))
