@@ -37,7 +37,9 @@ fn describe(args: &RunArgs) -> Result<Run, CliError> {
         (Some(run), ..) => Run::resume(run.clone(), args.force),
         (_, Some(run), _) => Run::failures_of(run, args.spec.clone()),
         (.., Some(file)) => Run::from_file(file),
-        _ if args.selection.is_empty() && args.mode.is_none() => return Err(nothing_named().into()),
+        _ if args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty() => {
+            return Err(nothing_named().into());
+        }
         _ => Run::from_selection((&args.selection).into()),
     };
     let pods = &args.pods;
