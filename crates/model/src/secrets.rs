@@ -3,8 +3,11 @@
 //! A value is a secret because of its name (`--api-token`, `DB_PASSWORD`) or its form (a URL with a password, a
 //! private key, a token of a known service). In doubt it is one: hiding a harmless value costs little.
 
+mod redactor;
+
 use std::borrow::Cow;
 
+pub use self::redactor::{Redactor, json_forms};
 use crate::run::SuiteSpec;
 
 /// What stands in the place of a secret.
@@ -86,9 +89,6 @@ const TOKEN_PREFIXES: [&str; 12] = [
     "AIza",
     "ya29.",
 ];
-
-/// Shorter secrets are not searched for in other texts, where they would be found by chance.
-const SHORTEST_SEARCHED: usize = 8;
 
 /// Whether the value of a variable or flag looks like a secret.
 #[must_use]
@@ -249,63 +249,6 @@ impl SuiteSpec {
         for (name, value) in self.env.iter_mut().filter(|(name, value)| is_secret(name, value)) {
             *value = replace(name, value);
         }
-    }
-}
-
-/// Takes the secrets of a suite out of what the suite prints.
-#[derive(Clone, Default)]
-pub struct Redactor {
-    /// The longest first, because one may contain another.
-    secrets: Vec<String>,
-}
-
-// === impl Redactor ===
-
-impl Redactor {
-    /// For the secrets of this suite.
-    #[must_use]
-    pub fn of(suite: &SuiteSpec) -> Self {
-        let mut secrets = Vec::new();
-        suite.clone().replace_secrets(|_, value| {
-            secrets.push(value.to_owned());
-            String::new()
-        });
-        Self::of_values(secrets)
-    }
-
-    /// For these secrets.
-    #[must_use]
-    pub fn of_values(mut secrets: Vec<String>) -> Self {
-        secrets.retain(|secret| secret.len() >= SHORTEST_SEARCHED);
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        Self { secrets }
-    }
-
-    /// The same without the secrets that `is_public` holds for.
-    #[must_use]
-    pub fn except(mut self, is_public: impl Fn(&str) -> bool) -> Self {
-        self.secrets.retain(|secret| !is_public(secret));
-        self
-    }
-
-    /// The secrets that it looks for.
-    #[must_use]
-    pub fn secrets(&self) -> &[String] {
-        &self.secrets
-    }
-
-    /// The text with [`REDACTED`] in the place of each secret.
-    #[must_use]
-    pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        self.secrets.iter().fold(Cow::Borrowed(text), |text, secret| {
-            if text.contains(secret) { Cow::Owned(text.replace(secret, REDACTED)) } else { text }
-        })
-    }
-}
-
-impl std::fmt::Debug for Redactor {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Redactor({} secrets)", self.secrets.len())
     }
 }
 

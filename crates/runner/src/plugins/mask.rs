@@ -3,6 +3,7 @@
 use std::io::{self, Read, Write};
 
 use aho_corasick::AhoCorasick;
+use multibeam_model::secrets::json_forms;
 
 /// What replaces each byte of a secret, so that a file keeps its length. A number stays one, since JSON does not quote it.
 fn filler(secret: &[u8]) -> u8 {
@@ -15,10 +16,7 @@ pub(super) struct Mask(AhoCorasick);
 impl Mask {
     pub(super) fn of<'a>(secrets: impl Iterator<Item = &'a str>) -> io::Result<Self> {
         let forms = secrets.flat_map(|secret| {
-            let quoted = serde_json::Value::from(secret).to_string();
-            let json = quoted[1..quoted.len() - 1].to_owned();
-            let of_go =
-                json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");
+            let [json, of_go] = json_forms(secret);
             let xml = secret.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
             let quotes = [["&quot;", "&apos;"], ["&#34;", "&#39;"]];
             let [a, b] = quotes.map(|[two, one]| xml.replace('"', two).replace('\'', one));

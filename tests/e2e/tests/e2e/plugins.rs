@@ -411,7 +411,7 @@ fn a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
     let lab = Lab::new();
     let site = Site::new(&lab);
     site.plugin("p", "Job", "junit", PASSES, |_| {});
-    let note = json!({"spec": {"containers": [{"args": ["from se\"same-one and sesame-two"]}]}});
+    let note = json!({"spec": {"containers": [{"args": ["from se\"same-one and sesame-two", "with token=se\"same-one"]}]}});
     site.cluster.server.objects(|all| all.put("/api/v1/namespaces/a/pods/p", note));
     let suite = suites::shaped(suites::KUBERNETES);
     let flags = "--snapshot --mode quick --env SHAPED_SCALE=5000 --env TOKEN=se\"same-one \
@@ -421,5 +421,6 @@ fn a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
     let results = site.scratch.results();
     let saved = results.read("_snapshot/lab/resources/ns/a/core_v1_pods.json");
     assert_has(&saved, &["from [redacted] and [redacted]"]);
+    assert!(!saved.contains("same-"), "{saved}");
     assert!(!results.read(".multibeam/snapshot.json").contains("same-"));
 }
