@@ -17,7 +17,7 @@ fuzz_target!(|data: &[u8]| {
     let _ = Merged::read(data);
     if let Ok(record) = Record::read(data) {
         let job =
-            Job { record: Some(record), summary: Err(String::new()), timeline: Default::default() };
+            Job { record: Some(record), summary: Err(String::new()), timeline: Default::default(), plugins: Default::default() };
         assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
     }
     if let Ok(evidence) = Evidence::read(data)

@@ -32,8 +32,10 @@ pub fn bundle(
         [] => vec![open(None)?],
         runs => runs.iter().map(|run| open(Some(run))).collect::<Result<_, _>>()?,
     };
-    let (directories, runs): (Vec<_>, Vec<RunJson>) =
-        results.into_iter().map(|results| (results.directory, results.summary)).unzip();
+    let (directories, runs): (Vec<_>, Vec<RunJson>) = results
+        .into_iter()
+        .map(|results| (results.directory, results.summary.for_certificate()))
+        .unzip();
     if let Some(why) = runs.iter().find_map(only_a_shard) {
         return Err(Error::input(why));
     }

@@ -34,7 +34,7 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
             places.push(path.clone());
             continue;
         };
-        for target in &summary.targets {
+        for target in &summary.for_certificate().targets {
             let directory = path.join(&target.dir);
             if target.suite.is_some() && directory.is_dir() {
                 places.push(directory);

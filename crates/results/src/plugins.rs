@@ -11,7 +11,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
-use crate::RunJson;
+use crate::{RunJson, TargetJson};
 
 /// The directory of a target with a directory for each plugin.
 pub const PLUGINS: &str = "plugins";
@@ -187,6 +187,30 @@ pub fn conclude(run: &mut RunJson, plugins: &[PluginJson]) {
     run.ended = latest(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);
 }
 
+impl RunJson {
+    /// Whether a target was meant to have no suite.
+    #[must_use]
+    pub fn has_only_plugins(&self, target: &TargetJson) -> bool {
+        let of_merged = format!("{}: {ONLY_PLUGINS}", target.name);
+        let says_so = |line: &String| line == ONLY_PLUGINS || *line == of_merged;
+        target.suite.is_none() && self.not_certifiable.iter().any(says_so)
+    }
+
+    /// What matters for a certificate: a merged run without the targets that have only plugins, if it has others.
+    #[must_use]
+    pub fn for_certificate(&self) -> Self {
+        let (plugins, targets): (Vec<_>, Vec<_>) =
+            self.targets.iter().cloned().partition(|target| self.has_only_plugins(target));
+        let mut run = self.clone();
+        if !targets.is_empty() {
+            let starts = Vec::from_iter(plugins.iter().map(|target| format!("{}: ", target.name)));
+            run.not_certifiable.retain(|line| !starts.iter().any(|start| line.starts_with(start)));
+            run.targets = targets;
+        }
+        run
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -215,5 +239,24 @@ mod tests {
         assert_eq!(with(suite.clone(), State::Ended, failed), (failed, Some(time(3)), false));
         let cancelled = RunJson { cancelled_by: Some("me".to_owned()), ..suite.clone() };
         assert_eq!(with(cancelled, State::Waiting, None), (incomplete, Some(time(2)), false));
+    }
+
+    #[test]
+    fn a_target_with_only_plugins_does_not_prevent_a_certificate() {
+        let target = |name| {
+            json!({"name": name, "dir": name, "labels": {}, "clusters": [], "failures": [],
+            "sessions": [], "lostAttempts": []})
+        };
+        let run: RunJson = serde_json::from_value(json!({
+            "format": 1, "run": "r", "name": "n", "started": GoTime::from_unix_nanos(1), "resumed": [], "seed": 1,
+            "notCertifiable": ["bench: only plugins ran", "bench: failed", "lost: incomplete"],
+            "matrixJunit": false, "cleaned": [], "targets": [target("bench"), target("lost")],
+        }))
+        .unwrap();
+        let rest = run.for_certificate();
+        assert_eq!(rest.targets, run.targets[1..]);
+        assert_eq!(rest.not_certifiable, ["lost: incomplete"]);
+        let alone = RunJson { targets: run.targets[..1].to_vec(), ..run };
+        assert_eq!(alone.for_certificate(), alone);
     }
 }

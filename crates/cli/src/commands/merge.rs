@@ -1,6 +1,7 @@
 //! `multibeam merge`
 
 use multibeam_runner::runs::paste::RunAt;
+use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::shards::{Merge, merge};
 
 use crate::args::{ColorChoice, MergeArgs};
@@ -16,7 +17,9 @@ pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError>
     let wanted = Merge { paths, results, targets, durations };
     let outcome = merge(&wanted, &notices())?;
     if json {
-        print(|out| outcome.summary.write(out))?;
+        // That of the outcome also counts the tests of plugins.
+        let written = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;
+        print(|out| written.write(out))?;
     }
     end::show(&outcome, RunAt::Here(&wanted.results), Look { json, plain: true, color })
 }

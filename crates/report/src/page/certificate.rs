@@ -64,7 +64,9 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
         return html! { (unverified(run)) (others(run)) };
     }
     let nothing = nothing();
-    let targets = run.summary.targets.iter().zip(&run.targets).map(|(summary, target)| {
+    let targets = run.summary.targets.iter().zip(&run.targets);
+    let targets = targets.filter(|(summary, _)| !run.summary.has_only_plugins(summary));
+    let targets = targets.map(|(summary, target)| {
         let certificate = target.certificate.as_ref().unwrap_or(&nothing);
         proof(&summary.name, target, certificate, summary.verdict.is_some())
     });
@@ -163,7 +165,9 @@ fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
     let [yes, unknown, no] = [Answer::Yes, Answer::Unknown, Answer::No].map(|it| of(Some(it)));
     let open = of(None);
     if yes.len() == targets.len() {
-        return match run.summary.not_certifiable.is_empty() || run.commands.is_none() {
+        return match run.summary.for_certificate().not_certifiable.is_empty()
+            || run.commands.is_none()
+        {
             true => (State::Passed, "Yes. All required tests passed.".to_owned()),
             false => (
                 State::Flaky,
@@ -236,7 +240,7 @@ fn linked(finding: &str, links: &Links<'_>) -> Markup {
 /// What the run itself says.
 fn others(run: &Run) -> Markup {
     let summary = &run.summary;
-    let reasons = &summary.not_certifiable;
+    let reasons = &summary.for_certificate().not_certifiable;
     html! {
         @if !reasons.is_empty() {
             p { "What prevents a certificate, according to the run:" }

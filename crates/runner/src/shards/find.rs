@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_reader::RunResults;
 use multibeam_reader::limits::{DEPTH, SUMMARY};
+use multibeam_reader::plugins::records;
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
@@ -158,7 +159,12 @@ impl Search<'_> {
         if let (None, Err(why)) = (&record, &summary) {
             return Err(io::Error::other(why.clone()));
         }
-        let mut job = Job { record, summary, timeline: Default::default() };
+        let plugins = summary.iter().flat_map(|run| &run.targets).map(|target| {
+            let all = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
+            Ok((target.name.clone(), all.into_iter().map(|it| it.name).collect()))
+        });
+        let plugins = plugins.collect::<io::Result<_>>()?;
+        let mut job = Job { record, summary, timeline: Default::default(), plugins };
         job.timeline = timeline::read(directory, id(&job));
         self.runs.push((job, directory.to_owned(), merged.map(|it| it.runs).unwrap_or_default()));
         Ok(())

@@ -5,7 +5,6 @@ use std::fmt;
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::plugins::ONLY_PLUGINS;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::cut;
 
@@ -27,6 +26,8 @@ pub struct Job {
     pub summary: Result<RunJson, String>,
     /// Its `timeline.json`.
     pub timeline: Timeline,
+    /// The names of the plugins of each target, by its name.
+    pub plugins: BTreeMap<String, Vec<String>>,
 }
 
 /// What one job has for one target.
@@ -111,10 +112,8 @@ impl<'a> Part<'a> {
 
     /// Whether it was meant to have no suite.
     pub(super) fn has_only_plugins(&self) -> bool {
-        self.summary.as_ref().is_ok_and(|(run, target)| {
-            let says_so = run.not_certifiable.iter().any(|line| line.ends_with(ONLY_PLUGINS));
-            says_so && target.suite.is_none() && self.shard.is_none()
-        })
+        self.shard.is_none()
+            && self.summary.as_ref().is_ok_and(|(run, it)| run.has_only_plugins(it))
     }
 
     /// The digest of its suite, if it got so far.
@@ -123,10 +122,14 @@ impl<'a> Part<'a> {
         ran.or(self.divided.map(|divided| &divided.suite)).map(String::as_str)
     }
 
-    /// How it differs from `other` in what it tested: the suite, the specs, or the version of the cluster.
+    /// How it differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the cluster.
     pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
         if self.has_only_plugins() != other.has_only_plugins() {
             return Some("one of them has only plugins".to_owned());
+        }
+        let [own, theirs] = [self, other].map(|it| it.files.plugins.get(it.name));
+        if own.zip(theirs).is_some_and(|(own, theirs)| own != theirs) {
+            return Some("it ran other plugins".to_owned());
         }
         if let Some((own, theirs)) = self.suite().zip(other.suite()).filter(|(a, b)| a != b) {
             let (own, theirs) = (cut(own, DIGEST), cut(theirs, DIGEST));

@@ -47,7 +47,9 @@ impl Summary {
         let mut resumed: Vec<GoTime> = runs().flat_map(|run| run.resumed.clone()).collect();
         resumed.sort_by(GoTime::cmp_instant);
         resumed.dedup();
-        let mode = runs().next().and_then(|run| run.mode.clone());
+        let has_suite = |run: &&RunJson| !run.targets.iter().all(|it| run.has_only_plugins(it));
+        let suites = || runs().filter(has_suite);
+        let mode = suites().next().and_then(|run| run.mode.clone());
         let has_one_name = parts().all(|part| part.run_name == first.run_name);
         let run = RunJson {
             format: RUN_JSON_FORMAT,
@@ -55,7 +57,7 @@ impl Summary {
             run: id.to_owned(),
             name: if has_one_name { first.run_name } else { "merged" }.to_owned(),
             rerun_of: None,
-            mode: mode.filter(|mode| runs().all(|run| run.mode.as_ref() == Some(mode))),
+            mode: mode.filter(|mode| suites().all(|run| run.mode.as_ref() == Some(mode))),
             not_certifiable: Vec::new(),
             notes: Vec::new(),
             started,
@@ -64,7 +66,7 @@ impl Summary {
             resumed,
             verdict: None,
             resumable: false,
-            seed: runs().next().map_or(0, |run| run.seed),
+            seed: suites().next().map_or(0, |run| run.seed),
             matrix_junit: runs().any(|run| run.matrix_junit),
             targets: Vec::new(),
             cleaned: Vec::new(),

@@ -80,7 +80,10 @@ fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> L
     });
     let (record, summary) = (from_value(record).unwrap(), Ok(from_value(summary).unwrap()));
     let report = Ok(Report { suite: from_value(suite).unwrap(), specs: reports });
-    Left { job: Job { record, summary, timeline: Default::default() }, report }
+    Left {
+        job: Job { record, summary, timeline: Default::default(), plugins: Default::default() },
+        report,
+    }
 }
 
 fn shards(whole: &Catalog, count: u32, failing: &[u32]) -> Vec<Left> {

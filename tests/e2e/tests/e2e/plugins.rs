@@ -178,7 +178,16 @@ fn jobs_with_only_plugins_are_merged_with_their_snapshots() {
     let listed =
         Command::new("tar").arg("-tf").arg(here.path().join("out/x.tar.gz")).output().unwrap();
     assert_has(&String::from_utf8_lossy(&listed.stdout), &["resources/cluster/core_v1_nodes.json"]);
-    assert_eq!(merge(&["suite", "bad"], 1).target("x")["verdict"], "passed");
+    let results = merge(&["suite", "bad"], 1);
+    assert_eq!(results.target("x")["verdict"], "passed");
+    assert!(results.summary()["mode"].to_string().contains("quick"));
+    let verified = here.run(["verify", &format!("results/{}", results.run())]).expect(1);
+    assert!(!verified.stderr.contains("no results to verify"), "{}", verified.stderr);
+    job("other", "y", &["--plugin", "plugins/good.yaml"], 0);
+    let printed = here.run(["merge", "bad", "other", "--json"]).expect(2).stdout;
+    let target = &serde_json::from_str::<Value>(&printed).unwrap()["targets"][0];
+    assert_has(&target["cause"].to_string(), &["it ran other plugins"]);
+    assert!(target["specs"].is_null(), "{target}");
     // The later job has the same name, and must not take the place of the suite.
     let cause = merge(&["suite", "good"], 2).target("x")["cause"].to_string();
     assert_has(&cause, &["one of them has only plugins"]);
