@@ -1,5 +1,6 @@
 //! The files of a snapshot.
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
@@ -57,14 +58,15 @@ impl Folder {
     }
 
     pub(super) fn json(&self, path: &str, content: &Value) -> io::Result<()> {
-        let content = self.redacted(content.clone());
+        let mut content = content.clone();
+        self.redact(&mut content);
         self.place(path)?.map_or(Ok(()), |place| fs::write(place, format!("{content:#}\n")))
     }
 
     /// Adds an object to a list. The file is valid JSON after each call, so nothing has to be remembered of it.
-    pub(super) fn append(&self, path: &str, object: &Value) -> io::Result<()> {
+    pub(super) fn append(&self, path: &str, mut object: Value) -> io::Result<()> {
         let Some(place) = self.place(path)? else { return Ok(()) };
-        let object = self.redacted(object.clone());
+        self.redact(&mut object);
         let file = File::options().create(true).write(true).truncate(false).open(place)?;
         let end = file.metadata()?.len().checked_sub(LIST_END.len() as u64);
         let before = match end {
@@ -78,15 +80,17 @@ impl Folder {
     }
 
     /// Only texts are searched, so that the file stays JSON.
-    fn redacted(&self, mut value: Value) -> Value {
-        let redact = |inner: &mut Value| *inner = self.redacted(inner.take());
-        match &mut value {
-            Value::String(text) => *text = self.redactor.redact(text).into_owned(),
-            Value::Array(items) => items.iter_mut().for_each(redact),
-            Value::Object(fields) => fields.values_mut().for_each(redact),
+    fn redact(&self, value: &mut Value) {
+        match value {
+            Value::String(text) => {
+                if let Cow::Owned(redacted) = self.redactor.redact(text) {
+                    *text = redacted;
+                }
+            }
+            Value::Array(items) => items.iter_mut().for_each(|item| self.redact(item)),
+            Value::Object(fields) => fields.values_mut().for_each(|field| self.redact(field)),
             _ => {}
         }
-        value
     }
 
     /// Makes the directory of a file. The names in its path are from the server, so they may lead anywhere.

@@ -142,7 +142,7 @@ async fn save_kind(
         } else if is("pods") {
             found.pod_health.add_pod(&object);
         }
-        written = folder.append(&path, &object);
+        written = folder.append(&path, object);
     };
     let path = DynamicObject::url_path(kind, None);
     let listed = read::untyped(cluster, &path, MOST_OBJECTS, keep).await;
