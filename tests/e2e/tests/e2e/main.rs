@@ -34,6 +34,7 @@ mod report_dir;
 mod results_directory;
 mod resume;
 mod same_as_ginkgo;
+mod search;
 mod secrets;
 mod services;
 mod shards;

@@ -1,0 +1,5 @@
+//! Tests that search for faults in generated cases. `make soak` runs each of them for an hour.
+
+mod damage;
+mod ginkgo;
+mod secrets;

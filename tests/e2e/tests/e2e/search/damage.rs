@@ -1,0 +1,1 @@
+//! Damaged results never pass as others.

@@ -1,0 +1,1 @@
+//! Generated suites give what the real `ginkgo` gives.

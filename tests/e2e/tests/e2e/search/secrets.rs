@@ -1,0 +1,1 @@
+//! Generated secrets go, and nothing else changes.
