@@ -2,34 +2,30 @@
 
 use multibeam_model::event::{Event, What};
 use multibeam_model::{Moment, Timestamp};
-use multibeam_rt::clock::wall_ns;
-use tokio::time::Instant;
+use multibeam_rt::clock::{Stopwatch, wall_ns};
 
-/// Monotonic time since the hub began. It uses tokio's clock, so that tests can pause it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Clock {
-    origin: Instant,
-}
+/// Monotonic time since the hub began. It stands still while the program is paused, so a pause counts against no time
+/// limit. That is safe for leases, because a worker is then given up later, never earlier.
+#[derive(Debug)]
+pub(crate) struct Clock(Stopwatch);
 
 impl Clock {
     /// When this coordinator became active, or a moment later.
     pub(crate) const START: Moment = Moment(0);
 
     pub(crate) fn start() -> Self {
-        Self { origin: Instant::now() }
+        Self(Stopwatch::start())
     }
 
-    pub(crate) fn now(&self) -> Moment {
-        let micros = self.origin.elapsed().as_micros();
-        Moment(u64::try_from(micros).unwrap_or(u64::MAX))
+    pub(crate) fn now(&mut self) -> Moment {
+        Self::START + self.0.read()
     }
 
-    /// Waits until a moment, or for ever without one.
-    pub(crate) async fn sleep_until(self, moment: Option<Moment>) {
+    /// Waits until a moment, or for ever without one. After a pause it ends early.
+    pub(crate) async fn sleep_until(&mut self, moment: Option<Moment>) {
+        let now = self.now();
         match moment {
-            Some(moment) => {
-                tokio::time::sleep_until(self.origin + moment.since(Self::START)).await;
-            }
+            Some(moment) => tokio::time::sleep(moment.since(now)).await,
             None => std::future::pending().await,
         }
     }

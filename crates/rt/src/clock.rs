@@ -1,8 +1,9 @@
 //! The clocks of this machine, as plain numbers for the cores.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::time::{ClockId, clock_gettime};
+use tokio::time::Instant;
 
 /// Microseconds on `CLOCK_BOOTTIME`. It never goes back, and it counts on while the machine sleeps, so a
 /// lease that expired during a suspend is noticed.
@@ -28,9 +29,46 @@ pub fn wall_ns() -> i64 {
     }
 }
 
+/// Measures the time in which this program runs. A pause of the program, such as after Ctrl-Z, is left out.
+///
+/// The owner has to read it at least once a second: a longer gap between two readings is taken for a pause.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Stopwatch {
+    read_at: Instant,
+    elapsed: Duration,
+}
+
+impl Stopwatch {
+    /// How much of a gap between two readings counts.
+    const MAX_GAP: Duration = Duration::from_secs(2);
+
+    /// Starts at zero.
+    #[must_use]
+    pub fn start() -> Self {
+        Self { read_at: Instant::now(), elapsed: Duration::ZERO }
+    }
+
+    /// The time since the start, without pauses.
+    pub fn read(&mut self) -> Duration {
+        let before = std::mem::replace(&mut self.read_at, Instant::now());
+        self.elapsed += (self.read_at - before).min(Self::MAX_GAP);
+        self.elapsed
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stopwatch_leaves_pauses_out() {
+        let mut watch = Stopwatch::start();
+        for (gap, reading) in [(1, 1), (1, 2), (600, 4), (1, 5)] {
+            tokio::time::advance(Duration::from_secs(gap)).await;
+            assert_eq!(watch.read(), Duration::from_secs(reading));
+        }
+    }
 
     #[test]
     fn boot_time_never_goes_back_and_matches_the_kernel() {
