@@ -30,6 +30,8 @@ pub(crate) struct Process {
     pub(crate) since: Moment,
     /// When it first asked for a group, or last had one.
     pub(crate) idle_since: Moment,
+    /// Whether the last group that it has finished has failed.
+    pub(crate) has_failed_last: bool,
     stage: Stage,
     mode: Mode,
     progress: Progress,
@@ -137,7 +139,17 @@ impl Process {
     pub(crate) fn new(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
         let stage = Stage::Parallel { next: Next::NotAsked, running: Vec::new() };
         let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
-        Self { id, worker, since, idle_since: since, stage, mode, progress, asked_back: None }
+        Self {
+            id,
+            worker,
+            since,
+            idle_since: since,
+            has_failed_last: false,
+            stage,
+            mode,
+            progress,
+            asked_back: None,
+        }
     }
 
     /// One that an earlier coordinator has started.
@@ -250,7 +262,7 @@ impl Process {
         }
         if self.running().is_empty()
             && let Mode::Stopping(stop) = &mut self.mode
-            && stop.how == StopHow::Recall
+            && matches!(stop.how, StopHow::Recall | StopHow::Hung)
         {
             // Only now has it nothing left to do but to end.
             stop.at = now;

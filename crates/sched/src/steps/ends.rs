@@ -64,7 +64,11 @@ impl Run {
         }
         if let Some(cluster) = cluster {
             let lost: Vec<AttemptId> = process.running().iter().map(|it| it.attempt).collect();
-            self.clean_up(id, cluster, &lost, Some(process.worker));
+            // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
+            let has_crashed = !complete && process.has_failed_last;
+            if has_crashed || !lost.is_empty() {
+                self.clean_up(id, cluster, &lost, Some(process.worker));
+            }
         }
     }
 
@@ -132,7 +136,7 @@ impl Run {
             return;
         };
         let is_wanted = self.limits.cleanup && self.cancelled != Some(Halt::Kill);
-        if !is_wanted || cluster.given_up || attempts.is_empty() {
+        if !is_wanted || cluster.given_up {
             return;
         }
         let groups = attempts.iter().map(|attempt| (attempt.target, attempt.group)).collect();
@@ -186,7 +190,7 @@ impl Run {
                 continue;
             };
             // News may have been lost with the worker, so any of its attempts may have begun.
-            if let Some(cluster) = cluster {
+            if let Some(cluster) = cluster.filter(|_| !process.attempts().is_empty()) {
                 self.clean_up(id, cluster, &process.attempts(), None);
             }
             let cannot_have_begun = |attempt: &AttemptId| {

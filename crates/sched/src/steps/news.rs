@@ -50,7 +50,10 @@ impl Run {
                     running.timed_out |= is_timeout(state, &message);
                 }
             }
-            ProcessNews::Sealed { attempt, failed } => self.seal(attempt, failed),
+            ProcessNews::Sealed { attempt, failed } => {
+                process.has_failed_last = failed;
+                self.seal(attempt, failed);
+            }
             ProcessNews::Lost { attempt, cause } => self.lose(attempt, cause),
             ProcessNews::NotRun { attempt } => self.not_run(id, attempt),
             ProcessNews::GivenBack { attempt } => self.given_back(id, attempt),

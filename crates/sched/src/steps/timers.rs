@@ -19,7 +19,7 @@ use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId};
 
 use super::targets::PREPARE_LIMIT;
 use crate::policy::RECONSIDER;
-use crate::state::process::{Process, StopReason};
+use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
 
@@ -93,8 +93,13 @@ impl Run {
     /// begins when they are gone.
     fn kill_at(&self, session: &Session, process: &Process) -> Option<Moment> {
         let stop = process.stopping().filter(|stop| stop.how != StopHow::Kill)?;
-        // One that is recalled finishes its group first.
-        if stop.how == StopHow::Recall && !process.running().is_empty() {
+        // One that is recalled finishes its group first. So does one that has gone on to another group before the order
+        // to stop its hung one has come. Its worker watches the time of that group.
+        let finishes = |running: &Running| match stop.how {
+            StopHow::Hung => !process.is_hung(running.attempt),
+            how => how == StopHow::Recall,
+        };
+        if process.running().iter().any(finishes) {
             return None;
         }
         let mut since = stop.at;
