@@ -61,6 +61,7 @@ pub struct Probe {
 enum Kind {
     Quiet,
     Baseline,
+    Glance,
     Plain,
 }
 
@@ -186,6 +187,12 @@ impl Probe {
         Self::new(Kind::Baseline)
     }
 
+    /// A quiet probe that lists nothing. Its process only says how many specs it has, and comes to its usual end.
+    #[doc(hidden)]
+    pub fn glance() -> Self {
+        Self::new(Kind::Glance)
+    }
+
     /// A probe whose process runs reporting nodes, but does not select any spec.
     pub fn plain() -> Self {
         Self::new(Kind::Plain)
@@ -254,11 +261,12 @@ impl Probe {
             (Kind::Quiet, 0) => {
                 return Err(ProbeError::NothingSelected { total: stats.total_specs as usize });
             }
-            (Kind::Quiet, _) | (Kind::Baseline, 0) if ginkgo.at_least >= QUIET_SINCE => {}
+            (Kind::Quiet | Kind::Glance, _) | (Kind::Baseline, 0)
+                if ginkgo.at_least >= QUIET_SINCE => {}
             // The Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
-        let listed = self.is_hasty && stats.total_specs <= FEW_SPECS;
+        let listed = self.kind == Kind::Glance || self.is_hasty && stats.total_specs <= FEW_SPECS;
         self.phase = Phase::Interrupting { taken: 0, listed };
         Ok(Step::Hold)
     }
@@ -301,6 +309,10 @@ impl Probe {
 
     fn counter(&mut self) -> Result<Answer, ProbeError> {
         self.phase = Phase::Parallel;
+        if self.kind == Kind::Glance {
+            // An error ends Ginkgo's loop, before its serial specs too.
+            return Ok(Answer::Gone);
+        }
         // If a connection breaks, the request is repeated and must get the same index. No group is empty,
         // so if the last one still is, this is a repeated request.
         if self.parallel.last().is_none_or(|group| !group.is_empty()) {
@@ -367,33 +379,6 @@ impl Probe {
     }
 }
 
-impl ProbeOutcome {
-    /// All specs: the parallel groups, then the serial list.
-    pub fn specs(&self) -> impl Iterator<Item = &ListedSpec> {
-        self.parallel.iter().flatten().chain(&self.serial)
-    }
-
-    /// Whether a hasty probe differs from a quiet one for this suite.
-    pub fn is_of_few_specs(&self) -> bool {
-        self.suite.header.pre_run_stats.total_specs <= FEW_SPECS
-    }
-
-    /// Sets [`ListedSpec::selected`] again: for a selected spec, there is one request more than in the baseline,
-    /// which has the same order.
-    pub fn select_against(&mut self, baseline: &Self) {
-        let specs = self.parallel.iter_mut().flatten().chain(&mut self.serial);
-        for (listed, unselected) in specs.zip(baseline.specs()) {
-            listed.selected = listed.questions > unselected.questions;
-        }
-    }
-
-    /// Whether [`ListedSpec::selected`] is right. Selected specs are never missed, so if their number is right,
-    /// they are the right ones.
-    pub fn tells_selection(&self) -> bool {
-        let selected = self.specs().filter(|listed| listed.selected).count();
-        selected == self.suite.header.pre_run_stats.specs_that_will_run as usize
-    }
-}
-
+mod outcome;
 #[cfg(test)]
 mod tests;

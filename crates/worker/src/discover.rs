@@ -1,5 +1,6 @@
 //! Discovery: finds out which specs a suite has, by starting it without a cluster. If the Ginkgo version
-//! allows that, no node of the suite runs. Results are cached on disk.
+//! allows that, no node of the suite runs. A suite can build its specs from any variable or file, so every discovery
+//! starts it. Only the long list of Kubernetes' suite is remembered, and held against a short start (see `remembered`).
 
 mod aloud;
 mod binary;
@@ -8,12 +9,14 @@ mod conversation;
 mod error;
 mod protocol;
 mod quiet;
+mod remembered;
 mod required;
-mod seeds;
 mod steps;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,9 +28,13 @@ use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::Neighbours;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::redact_arguments;
+use sha2::{Digest as _, Sha256};
 
 pub use self::binary::{Binary, inspect, inspect_blocking, look_at};
+#[doc(hidden)]
+pub use self::binary::{contains, may_be_asked};
 pub use self::error::DiscoverError;
+pub(crate) use self::remembered::{forget, is_worth_remembering};
 use self::steps::Steps;
 use crate::suite::process::GuardProgram;
 
@@ -65,7 +72,7 @@ pub struct Discovery {
     /// The JSON report of the dry run, which is used for the reports of specs that were not selected. It is
     /// in the cache directory, and [`DryRun::parse`] reads it.
     pub dry_run: PathBuf,
-    /// Whether everything came from the cache, without starting the suite.
+    /// Whether the list of specs came from the cache.
     pub cached: bool,
 }
 
@@ -77,13 +84,35 @@ pub async fn discover(
     guard: &GuardProgram,
     options: &DiscoverOptions,
 ) -> Result<Discovery, DiscoverError> {
+    find(guard, options, false).await
+}
+
+/// The digests of the catalogs that this program has made for runs that it was about to start.
+static MADE_FOR_RUNS: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
+
+/// Lets the workers in this program use a discovery, instead of starting the suite again.
+pub(crate) fn share_with_workers(found: &Discovery) {
+    let digest = Sha256::digest(found.catalog.to_json()).into();
+    MADE_FOR_RUNS.lock().unwrap_or_else(PoisonError::into_inner).insert(digest);
+}
+
+fn is_shared(catalog: &Catalog) -> bool {
+    let digest: [u8; 32] = Sha256::digest(catalog.to_json()).into();
+    MADE_FOR_RUNS.lock().unwrap_or_else(PoisonError::into_inner).contains(&digest)
+}
+
+/// [`discover`]. A worker takes what [`share_with_workers`] has left for it.
+pub(crate) async fn find(
+    guard: &GuardProgram,
+    options: &DiscoverOptions,
+    is_worker: bool,
+) -> Result<Discovery, DiscoverError> {
     options.options.check()?;
     let binary = inspect(&options.suite).await?;
     let cache = cache::Cache::open(&options.cache)?;
-    let key = cache::Key::of(&binary, options);
-    let (catalog, dry_run, cached) = match cache.load(&key) {
-        Some((catalog, dry_run)) => (catalog, dry_run, true),
-        None => seeds::discover(guard, options, &binary, &cache).await?,
+    let (catalog, dry_run, cached) = match cache.load(&cache::Key::of(&binary, options)) {
+        Some((catalog, dry_run)) if is_worker && is_shared(&catalog) => (catalog, dry_run, true),
+        known => remembered::discover(guard, options, &binary, &cache, known).await?,
     };
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
         return Err(DiscoverError::ProgrammaticFocus { suite: binary.path });
@@ -91,8 +120,8 @@ pub async fn discover(
     Ok(Discovery { suite: binary.path, catalog, dry_run, cached })
 }
 
-/// Prepares what the next discovery of this suite, with another seed, needs. Without that, the second one starts it
-/// too. Does nothing if this suite, which is `binary`, was not discovered before.
+/// Prepares what the next discovery of this suite, with another seed, needs. Without that, the second one lists its
+/// specs too. Does nothing unless the list of this suite, which is `binary`, is remembered.
 ///
 /// # Errors
 /// [`DiscoverError`]. The next discovery is then only slower.
@@ -102,7 +131,7 @@ pub async fn look_ahead(
     binary: &Binary,
 ) -> Result<(), DiscoverError> {
     let cache = cache::Cache::open(&options.cache)?;
-    seeds::look_ahead(guard, options, binary, &cache).await
+    remembered::look_ahead(guard, options, binary, &cache).await
 }
 
 /// What the starts of a suite have shown.
@@ -125,20 +154,14 @@ async fn compute(
 ) -> Result<(Catalog, Bytes, bool), DiscoverError> {
     let scratch = cache.scratch()?;
     let steps = Steps { guard, options, binary, scratch: scratch.path() };
-    // Both are faster than listing the specs.
-    let said = async {
-        let version = steps.suite_version().await;
-        let required = match version {
-            Some(_) => steps.required_tests().await,
-            None => Vec::new(),
-        };
-        (version, required)
-    };
-    let (found, (suite_version, required_tests)) = tokio::join!(steps.look(), said);
-    let (found, quiet) = match found {
+    let (found, quiet) = match steps.look().await {
         Ok(found) => found,
         Err(error) => return Err(steps.explain(error, None).await),
     };
+    // No two starts overlap, because a suite may set up something with a fixed name.
+    let suite_version = steps.suite_version().await;
+    let required_tests =
+        if suite_version.is_some() { steps.required_tests().await } else { Vec::new() };
     let catalog = Catalog::join(Discovered {
         suite_digest: binary.digest.clone(),
         arguments: redact_arguments(&options.options.effective(options.seed)),

@@ -12,6 +12,7 @@ pub mod guard;
 pub mod host_load;
 mod memory;
 pub mod metrics;
+mod names;
 pub mod retention;
 pub mod spool;
 pub mod suite;

@@ -1,5 +1,6 @@
 //! Suite processes, and the server that they talk to.
 
+pub(crate) mod last_words;
 pub mod process;
 pub(crate) mod redact;
 pub mod server;

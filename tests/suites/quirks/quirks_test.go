@@ -45,7 +45,9 @@ func pause() time.Duration {
 }
 
 func TestMain(m *testing.M) {
+	tearDown := setUp()
 	code := m.Run()
+	tearDown()
 	if ends("exit") {
 		fmt.Println("last words of TestMain")
 		code = 3
@@ -79,6 +81,10 @@ func configure(suite *types.SuiteConfig) {
 	switch quirk {
 	case "seed":
 		suite.RandomSeed += int64(GinkgoParallelProcess())
+	case "family":
+		suite.LabelFilter = os.Getenv("FAMILY")
+	case "other-in-run":
+		suite.LabelFilter = "!1x"
 	case "skip-in-code":
 		suite.SkipStrings = append(suite.SkipStrings, "works 3")
 	case "flakes-in-code":

@@ -106,5 +106,5 @@ func leaveThings() {
 	if response.StatusCode != http.StatusCreated {
 		Fail(response.Status)
 	}
-	os.Exit(7)
+	trace.Crash(7)
 }

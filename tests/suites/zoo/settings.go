@@ -6,6 +6,8 @@ import (
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
+
+	"multibeam/suites/trace"
 )
 
 // Switches. Unset, the spec behind each does nothing and passes.
@@ -93,5 +95,5 @@ func crashOnce(name string) {
 		Fail(err.Error())
 	}
 	file.Close()
-	os.Exit(exitCode())
+	trace.Crash(exitCode())
 }

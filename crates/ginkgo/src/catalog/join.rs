@@ -5,18 +5,27 @@ use std::collections::{BTreeMap, VecDeque};
 use super::{CatalogError, GroupIndex, Placement, SerialIndex, Spec, SpecIndex};
 use crate::dryrun::DryRun;
 use crate::probe::ListedSpec;
-use crate::spec::SpecKey;
+use crate::spec::{CodeLocation, SpecHeader, SpecKey};
+
+/// All that tells two specs apart. Their keys alone may be equal although one of them is serial, and so comes later in the
+/// probe.
+type Identity = (SpecKey, Vec<CodeLocation>, Vec<String>, Vec<String>);
+
+fn identity(spec: &SpecHeader) -> Identity {
+    let (locations, texts) = (&spec.container_hierarchy_locations, &spec.container_hierarchy_texts);
+    (spec.key(), locations.clone(), texts.clone(), spec.labels())
+}
 
 /// Assigns each spec of the dry run to exactly one report of the probe.
 pub(super) struct Join {
-    free: BTreeMap<SpecKey, VecDeque<SpecIndex>>,
+    free: BTreeMap<Identity, VecDeque<SpecIndex>>,
 }
 
 impl Join {
     pub(super) fn new(dry_run: &DryRun) -> Self {
-        let mut free: BTreeMap<SpecKey, VecDeque<SpecIndex>> = BTreeMap::new();
+        let mut free: BTreeMap<Identity, VecDeque<SpecIndex>> = BTreeMap::new();
         for (index, spec) in (0u32..).map(SpecIndex).zip(&dry_run.specs) {
-            free.entry(spec.header.key()).or_default().push_back(index);
+            free.entry(identity(&spec.header)).or_default().push_back(index);
         }
         Self { free }
     }
@@ -28,7 +37,7 @@ impl Join {
         let mut taken = Vec::with_capacity(reports.len());
         for report in reports {
             let key = report.header.key();
-            let index = self.free.get_mut(&key).and_then(VecDeque::pop_front);
+            let index = self.free.get_mut(&identity(&report.header)).and_then(VecDeque::pop_front);
             taken.push(index.ok_or_else(|| CatalogError::OnlyInProbe { spec: key.to_string() })?);
         }
         Ok(taken)

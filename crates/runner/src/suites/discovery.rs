@@ -1,5 +1,5 @@
-//! Discovering the suites of a run before it starts. Problems show at once, and the workers find the result
-//! in the cache.
+//! Discovering the suites of a run before it starts. Problems show at once, and the workers in this program use
+//! the result.
 
 use std::time::{Duration, Instant};
 

@@ -116,6 +116,9 @@ pub async fn needed(suite: &Path) -> Result<Needed, Error> {
 /// # Errors
 /// When it cannot be started.
 pub async fn release(suite: &Path) -> Result<Option<String>, Error> {
+    if !multibeam_worker::discover::may_be_asked(suite).await {
+        return Ok(None);
+    }
     let output = ask(suite, "--version").await?;
     Ok(String::from_utf8_lossy(&output.bytes).lines().find_map(release_of))
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use multibeam_kubernetes::Finding;
 use multibeam_kubernetes::host::Needs;
 use multibeam_text::clean;
+use multibeam_worker::discover::{contains, may_be_asked};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 
@@ -23,6 +24,8 @@ const ANSWER_BYTES: u64 = 4 << 20;
 pub(super) struct Answer {
     pub(super) bytes: Vec<u8>,
     pub(super) is_success: bool,
+    /// Whether it has ended as Go programs do after an unknown flag.
+    is_refusal: bool,
 }
 
 /// Starts a suite with a flag that makes it print something and end.
@@ -53,10 +56,17 @@ pub(super) async fn ask_with(
 }
 
 /// Whether a suite has a flag. A Go program ends well at `-h`, unless it has refused a flag before.
-pub(crate) async fn has_flag(suite: &Path, name: &str) -> bool {
-    let answer =
-        tokio::time::timeout(ANSWER, printed(suite, &[&format!("--{name}="), "-h"], &[])).await;
-    matches!(answer, Ok(Ok(Some(answer))) if answer.is_success)
+pub(crate) async fn has_flag(suite: &Path, name: &'static str) -> bool {
+    let answer = async |ending: &str| {
+        let flag = format!("--{name}=");
+        tokio::time::timeout(ANSWER, printed(suite, &[&flag, ending], &[])).await.ok()?.ok()?
+    };
+    if may_be_asked(suite).await {
+        return answer("-h").await.is_some_and(|answer| answer.is_success);
+    }
+    // A list of no tests lets its `TestMain` come to the end.
+    contains(suite, [name]).await == [true]
+        && answer("-test.list=^$").await.is_some_and(|answer| !answer.is_refusal)
 }
 
 /// `None` if it prints too much.
@@ -77,5 +87,6 @@ async fn printed(suite: &Path, flags: &[&str], env: &[(&str, &str)]) -> io::Resu
     if bytes.len() as u64 > ANSWER_BYTES {
         return Ok(None);
     }
-    Ok(Some(Answer { bytes, is_success: child.wait().await?.success() }))
+    let status = child.wait().await?;
+    Ok(Some(Answer { bytes, is_success: status.success(), is_refusal: status.code() == Some(2) }))
 }

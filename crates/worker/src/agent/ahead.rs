@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::prepare::{Workshop, discovery_of};
 use super::shared::Shared;
 use super::target::Target;
-use crate::discover::{Binary, DiscoverOptions, look_ahead};
+use crate::discover::{Binary, DiscoverOptions, is_worth_remembering, look_ahead};
 use crate::memory;
 use crate::suite::process::GuardProgram;
 
@@ -34,7 +34,10 @@ impl Ahead {
     /// Begins to look into the suite of a target, once. That gives way to everything else on this host.
     pub(super) fn begin(&mut self, shared: &Shared, target: &Target) {
         // Where the memory is limited, it belongs to the suite processes.
-        if target.is_looked_ahead.swap(true, Ordering::Relaxed) || memory::ends_all_at_once() {
+        if !is_worth_remembering(&target.catalog)
+            || target.is_looked_ahead.swap(true, Ordering::Relaxed)
+            || memory::ends_all_at_once()
+        {
             return;
         }
         let Workshop { guard, cache, suite } = shared.workshop.clone();

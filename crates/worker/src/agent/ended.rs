@@ -16,13 +16,10 @@ use super::starts::Inbox;
 use super::starts::ToProcess;
 use crate::driver::{Driver, Ended, Input, Output};
 use crate::guard::wire::Exit;
+use crate::suite::last_words;
 use crate::suite::process::Handle;
 
 const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
-
-/// How much of a dead process's output is searched for failures. It is also kept if no report shows the
-/// failure.
-const TAIL: u64 = 16 << 10;
 
 /// How long the end of a killed process waits for reports on their way to the ledger.
 const SHIPPING_AFTER_KILL: Duration = Duration::from_secs(1);
@@ -93,8 +90,8 @@ impl Shell {
     }
 
     pub(super) fn ended(&mut self, exit: Exit, handle: &Handle) -> Ended {
-        let mut output =
-            self.context.target.redactor.redact(&handle.output_tail(TAIL)).into_owned();
+        let output = handle.output_tail(last_words::MAX_BYTES.into()) + &self.errors.take_rest();
+        let mut output = last_words::shorten(&self.context.target.redactor.redact(&output));
         // Nobody ordered it, so the reason goes to where the last words of a lost process are kept.
         if let Some(why) = self.greedy.take().filter(|_| exit == Exit::Killed && !self.killed) {
             output.push_str(&format!("\n[multibeam: {why}]"));

@@ -17,7 +17,8 @@ use super::cluster::ClusterLink;
 use super::host::{directory_of, missing_programs, unloadable};
 use super::target::{Target, options, suite_map};
 use crate::discover::{
-    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, discover, look_at,
+    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, discover, find, look_at,
+    share_with_workers,
 };
 use crate::suite::process::GuardProgram;
 use crate::suite::redact;
@@ -58,7 +59,8 @@ pub(super) async fn prepare(
     Ok((target, prepared))
 }
 
-/// Discovers a suite like a worker does: in its directory, and with its environment.
+/// Discovers a suite like a worker does: in its directory, and with its environment. Workers in this program then need no
+/// discovery of their own.
 ///
 /// # Errors
 /// What is wrong with the suite and what to do about it, for the user.
@@ -71,11 +73,16 @@ pub async fn discover_suite(
     certified: bool,
 ) -> Result<Discovery, String> {
     let options = discovery_of(suite, binary, cache, seed, certified);
-    let found = discover(guard, &options).await;
-    found.map_err(|error| {
-        let message = unloadable(suite, &options.suite).unwrap_or_else(|| with_causes(&error));
-        Redactor::of(suite).redact(&message).into_owned()
-    })
+    let found =
+        discover(guard, &options).await.map_err(|error| explain(suite, &options, &error))?;
+    share_with_workers(&found);
+    Ok(found)
+}
+
+/// An error of a discovery as a message for the user.
+fn explain(suite: &SuiteSpec, options: &DiscoverOptions, error: &DiscoverError) -> String {
+    let message = unloadable(suite, &options.suite).unwrap_or_else(|| with_causes(error));
+    Redactor::of(suite).redact(&message).into_owned()
 }
 
 /// Whether a suite's filters select no spec, or it ends well without ever calling Ginkgo.
@@ -119,10 +126,10 @@ pub fn check_binary(path: &Path) -> Result<(), String> {
 async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareError> {
     let Prepare { suite, seed, certified, .. } = order;
     let binary = workshop.suite.as_deref();
-    let directory = directory_of(suite, binary.unwrap_or(Path::new(&suite.binary)));
-    let found =
-        discover_suite(&workshop.guard, suite, binary, &workshop.cache, *seed, *certified).await;
-    let found = found.map_err(|message| PrepareError { input: true, message })?;
+    let wanted = discovery_of(suite, binary, &workshop.cache, *seed, *certified);
+    let found = find(&workshop.guard, &wanted, true).await;
+    let found = found
+        .map_err(|error| PrepareError { input: true, message: explain(suite, &wanted, &error) })?;
     let failed = |what: &str, error: std::io::Error| PrepareError {
         input: false,
         message: format!("cannot {what}: {error}"),
@@ -138,7 +145,7 @@ async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareE
     Ok(Target {
         name: order.target_name.clone(),
         binary: found.suite,
-        directory,
+        directory: wanted.directory,
         suite: order.suite.clone(),
         options: options(suite),
         digest: digest(&found.catalog, options(suite).effective(*seed)),
@@ -146,7 +153,8 @@ async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareE
         map: Arc::new(suite_map(&found.catalog)),
         catalog: found.catalog,
         limits: order.limits.clone(),
-        admission,
+        admission: admission.into(),
+        dry_run: found.dry_run,
         is_looked_ahead: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
         last_probe: Default::default(),

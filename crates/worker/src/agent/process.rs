@@ -1,6 +1,7 @@
 //! The shell around one suite process: its server, its guard, and the tasks that send its reports to the
 //! ledger. The [`Driver`] decides how its requests are answered.
 
+mod hung;
 mod observe;
 mod stop;
 
@@ -9,18 +10,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
-use multibeam_model::link::{ProcessNews, WorkerMessage};
+use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument as _;
 
+use self::hung::HungWatch;
 use super::executions::Executions;
 use super::start::{Context, Started, start};
 use super::starts::{self, Inbox, ToProcess, TurnRequest};
+use crate::discover;
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::guard::wire::Signal;
 use crate::spool::Loss;
+use crate::suite::last_words::ErrorPipe;
 use crate::suite::process::Control;
 use crate::suite::server::Incoming;
 
@@ -33,18 +37,12 @@ const ABORT_NOTICED: Duration = Duration::from_secs(1);
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub(super) enum Done {
     Input(Input),
-    /// The next step of ending a process.
-    Step(StopStep),
+    /// The grace period of an interrupted process is over.
+    GraceOver,
     /// The aggregators refuse this worker's reports.
     CannotShip(String),
     /// There is nothing more to do.
     Answered,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum StopStep {
-    Interrupt,
-    Kill,
 }
 
 /// Starts a suite process when it is its turn, and runs it to its end.
@@ -69,7 +67,8 @@ pub(super) async fn run(
     };
     let map = Arc::clone(&context.target.map);
     let cluster = context.cluster.as_ref().map(|cluster| cluster.name().to_owned());
-    let mut driver = Driver::new(context.process, map, cluster);
+    let mut driver = Driver::new(context.process, map, cluster)
+        .started_with(&context.start.serial_share, context.target.admission.clone());
     let mut nothing = Vec::new();
     for fact in &context.start.facts {
         driver.handle(Input::Fact(fact.clone()), &mut nothing);
@@ -82,7 +81,8 @@ pub(super) async fn run(
         checks: JoinSet::new(),
         killed: false,
         interrupted: false,
-        interrupt_is_due: false,
+        hung: HungWatch::new(),
+        errors: ErrorPipe::default(),
         greedy: None,
         loss_told: None,
         waits: JoinSet::new(),
@@ -122,8 +122,8 @@ pub(super) struct Shell {
     pub(super) killed: bool,
     /// Whether it was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
-    /// Whether a hung spec was asked for its progress, and is still to be interrupted.
-    interrupt_is_due: bool,
+    hung: HungWatch,
+    pub(super) errors: ErrorPipe,
     /// The message if the worker had to kill it because of its memory use.
     pub(super) greedy: Option<String>,
     /// The lost output that the coordinator knows about.
@@ -140,6 +140,8 @@ impl Shell {
     async fn live(&mut self, mut driver: Driver, mut started: Started, inbox: &mut Inbox) {
         let mut out = Vec::new();
         let mut open = true;
+        let mut ticks = tokio::time::interval(hung::TICK);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut loss = started.handle.loss();
         let mut memory = self.context.memory.add(started.handle.pid());
         loop {
@@ -147,15 +149,17 @@ impl Shell {
                 // Requests come before the end, because the last requests of a process still count.
                 biased;
                 Some(incoming) = started.requests.recv() => {
-                    if let Request::DidRun(report) = &incoming.request {
-                        self.observe(report);
-                        self.interrupt_if_due().await;
+                    match &incoming.request {
+                        Request::DidRun(report) => self.observe(report),
+                        // Ginkgo asks before each node.
+                        Request::ShouldAbort => self.errors.follow(started.handle.pid()),
+                        _ => {}
                     }
                     if self.waits_for_probe(&incoming.request) {
                         let _ = incoming.reply.send(Answer::TooEarly);
                         continue;
                     }
-                    self.incoming(incoming)
+                    self.incoming(incoming).await
                 }
                 Some(error) = started.refusals.recv() => {
                     self.refuse(&error).await;
@@ -174,6 +178,12 @@ impl Shell {
                     None => continue,
                 },
                 message = inbox.recv(), if open => match message {
+                    Some(ToProcess::Order(ProcessOrder::Stop(StopHow::Hung), _)) => {
+                        self.hung.suspect();
+                        driver.retire(&mut out);
+                        self.perform(&mut out).await;
+                        continue;
+                    }
                     Some(ToProcess::Order(order, contexts)) => {
                         self.executions.ordered(&order, contexts);
                         self.stop(&order).await;
@@ -184,7 +194,7 @@ impl Shell {
                         if !std::mem::replace(&mut self.interrupted, true) {
                             self.control.signal(Signal::Interrupt).await;
                         }
-                        self.later(self.grace, StopStep::Kill);
+                        self.kill_after_grace();
                         Input::Leave
                     }
                     None => {
@@ -193,6 +203,10 @@ impl Shell {
                         self.control.kill().await;
                         continue;
                     }
+                },
+                _ = ticks.tick() => match self.stop_if_hung(&driver).await {
+                    Some(input) => input,
+                    None => continue,
                 },
                 Ok(()) = self.context.lease.changed() => {
                     let lease = *self.context.lease.borrow();
@@ -223,7 +237,7 @@ impl Shell {
         }
     }
 
-    fn incoming(&mut self, incoming: Incoming) -> Input {
+    async fn incoming(&mut self, incoming: Incoming) -> Input {
         let Incoming { request, reply, .. } = incoming;
         if let Some(starting) = self.starting.take() {
             starting.abort();
@@ -232,6 +246,7 @@ impl Shell {
         if !matches!(request, Request::ShouldAbort) {
             tracing::trace!(process = %self.context.process, request = request.name());
         }
+        self.hung.asked(ticket, &request).await;
         self.replies.insert(ticket, reply);
         Input::Request { ticket, request }
     }
@@ -247,11 +262,7 @@ impl Shell {
     ) -> Option<Input> {
         match done {
             Ok(Done::Input(input)) => Some(input),
-            Ok(Done::Step(StopStep::Interrupt)) => {
-                self.interrupt_if_due().await;
-                None
-            }
-            Ok(Done::Step(StopStep::Kill)) => {
+            Ok(Done::GraceOver) => {
                 self.control.kill().await;
                 None
             }
@@ -270,6 +281,7 @@ impl Shell {
         for output in out.drain(..) {
             match output {
                 Output::Answer(ticket, answer) => {
+                    self.hung.answered(ticket);
                     // The process may be gone.
                     let _ = self.replies.remove(&ticket).map(|reply| reply.send(answer));
                 }
@@ -327,6 +339,12 @@ impl Shell {
                     });
                 }
                 Output::News(news) => {
+                    let target = &self.context.target;
+                    if matches!(news, ProcessNews::Mismatch { .. })
+                        && discover::is_worth_remembering(&target.catalog)
+                    {
+                        discover::forget(&target.dry_run);
+                    }
                     self.executions.on_news(&news);
                     self.context.observer.iter().for_each(|it| it.on_news(&news));
                     tell(&self.context, news).await;

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use multibeam_kubernetes::Access;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
@@ -169,7 +168,7 @@ impl Shared {
         found: &Target,
     ) -> Result<(), tonic::Status> {
         let (run, digest) = (run.0.clone(), found.digest.clone());
-        let chunks = multibeam_proto::chunks(Bytes::from(found.admission.clone()));
+        let chunks = multibeam_proto::chunks(found.admission.clone());
         let requests = chunks.map(move |data| UploadCatalogRequest {
             run: run.clone(),
             target: target.0,

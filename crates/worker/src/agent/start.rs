@@ -27,6 +27,7 @@ use super::target::{REPO_LIST_VARIABLE, Target};
 use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
 use crate::metrics::SPOOL;
+use crate::suite::last_words;
 use crate::suite::process::{self, GuardProgram, Handle, Launch};
 use crate::suite::server::{Incoming, Server};
 
@@ -35,6 +36,9 @@ const TARGET_VARIABLE: &str = "MULTIBEAM_TARGET";
 
 /// Tells a suite process its cluster's name, unless the run file sets it.
 const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
+
+/// The settings of Go's runtime.
+const GODEBUG: &str = "GODEBUG";
 
 /// The report directory of a process, in its own directory.
 pub(super) const REPORTS: &str = "reports";
@@ -121,6 +125,8 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     for (name, value) in &target.suite.env {
         launch = launch.env(name, value);
     }
+    let own = target.suite.env.get(GODEBUG).map(Into::into).or_else(|| std::env::var_os(GODEBUG));
+    launch = launch.env(GODEBUG, last_words::godebug(own));
     let handle = process::spawn_without(&context.guard, launch, &personal).await;
     let handle = handle.map_err(|error| error.to_string())?;
     let (requests_tx, requests) = mpsc::channel(16);

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
+use bytes::Bytes;
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
@@ -38,7 +40,9 @@ pub(super) struct Target {
     /// The run's limits.
     pub(super) limits: Limits,
     /// The data for the ledger: the catalog and the reports of the dry run, compressed.
-    pub(super) admission: Vec<u8>,
+    pub(super) admission: Bytes,
+    /// The report of the dry run, in the cache.
+    pub(super) dry_run: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
     pub(super) digest: String,
     /// Whether its suite was looked into for later runs.
@@ -52,6 +56,14 @@ pub(super) struct Target {
 }
 
 impl Target {
+    /// How long a spec may take; `None` if it has no limit.
+    pub(super) fn limit_of(&self, spec: &Expected) -> Option<Duration> {
+        let index = SpecIndex(spec.spec.0);
+        let (text, labels) = (self.catalog.full_text(index), &self.catalog.spec(index).labels);
+        let mut timeouts = self.limits.spec_timeouts.iter();
+        timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
+    }
+
     /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.
     pub(super) fn first_spec(&self, group: GroupId) -> &str {
         let specs = self.map.parallel.iter().chain(&self.map.serial).nth(group.0 as usize);

@@ -78,3 +78,32 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     }
     Ok(Binary { path: absolute, digest: hex::encode(digest.finalize()) })
 }
+
+/// Whether a suite may be started with a flag that it may not know. Go ends a program at once when it meets such a flag.
+/// So whatever a `TestMain` has set up before would stay. Kubernetes' suite and its copies read their flags first.
+#[doc(hidden)]
+pub async fn may_be_asked(path: &Path) -> bool {
+    let words = [".TestMain\0", "Kubernetes e2e suite", "Displays version information"];
+    match contains(path, words).await {
+        [true, is_kubernetes, has_its_flag] => is_kubernetes || has_its_flag,
+        [false, ..] => true,
+    }
+}
+
+/// For each of some words, whether a program has it. One that cannot be read has none.
+#[doc(hidden)]
+pub async fn contains<const N: usize>(path: &Path, words: [&'static str; N]) -> [bool; N] {
+    let path = path.to_owned();
+    let search = move || -> io::Result<[bool; N]> {
+        let overlap = words.iter().map(|word| word.len()).max().unwrap_or(0);
+        let (mut file, mut window, mut found) = (File::open(path)?, Vec::new(), [false; N]);
+        while (&mut file).take(1 << 20).read_to_end(&mut window)? > 0 {
+            for (found, word) in found.iter_mut().zip(words) {
+                *found = *found || memchr::memmem::find(&window, word.as_bytes()).is_some();
+            }
+            window.drain(..window.len().saturating_sub(overlap));
+        }
+        Ok(found)
+    };
+    tokio::task::spawn_blocking(search).await.ok().and_then(Result::ok).unwrap_or([false; N])
+}

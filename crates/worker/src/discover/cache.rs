@@ -195,6 +195,18 @@ impl Cache {
         Ok(dry_run_path)
     }
 
+    /// Removes the discovery with this report, and what is known about seeds, which may lead to it again.
+    pub(super) fn forget(dry_run: &Path) -> io::Result<()> {
+        let entry = dry_run.with_extension("").with_extension("catalog.json");
+        for file in fs::read_dir(dry_run.parent().unwrap_or(dry_run))? {
+            let path = file?.path();
+            if path == entry || path.to_string_lossy().ends_with(SEEDS) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Removes the discoveries that have not been used for the longest time.
     fn prune(&self, now: SystemTime) -> io::Result<()> {
         let (mut entries, mut seeds) = (Vec::new(), Vec::new());

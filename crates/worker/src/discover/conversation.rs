@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome, Step};
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -45,7 +47,9 @@ pub(super) async fn talk(
         // Sending and dropping both mean stop.
         let _ = stopped.await;
     });
+    tokio::pin!(serving);
     let handle = steps.start(spool, args(&host), steps.options.timeout).await?;
+    let mut alive = KillOnDrop(Some(Pid::from_raw(handle.pid())));
     let output = Output::of(&handle);
     // As a task it runs on the thread of its connection. Otherwise each request would have to wake another one.
     let mut conversation = JoinSet::new();
@@ -55,7 +59,8 @@ pub(super) async fn talk(
         drop(stop);
         talk
     });
-    let (mut talks, ()) = tokio::join!(conversation.join_all(), serving);
+    let (mut talks, ()) = tokio::join!(conversation.join_all(), &mut serving);
+    alive.0 = None;
     match talks.remove(0) {
         Err(error @ MessageError::TooLarge { .. }) => {
             let what = format!("list the specs of {}", steps.suite().display());
@@ -69,6 +74,16 @@ pub(super) async fn talk(
             Err(steps.unknown_protocol(detail.to_owned()).await)
         }
         Ok(talk) => Ok(talk),
+    }
+}
+
+/// Kills the process of a discovery that is given up, before its server is gone. Without a server it would run its nodes.
+struct KillOnDrop(Option<Pid>);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        // It may have ended a moment ago.
+        let _ = self.0.map(|pid| kill(pid, nix::sys::signal::SIGKILL));
     }
 }
 
@@ -96,7 +111,7 @@ impl Conversation {
                     }
                     let captured = matches!(message.request, Request::ShouldAbort)
                         && self.output.is_captured();
-                    match probe.handle(message.request, captured) {
+                    match next_step(&mut probe, &mut failure, message.request, captured) {
                         Ok(step) => {
                             self.take(step, message.reply).await;
                             continue;
@@ -145,6 +160,30 @@ impl Conversation {
     async fn interrupt(&self) {
         self.handle.signal(Signal::Interrupt).await;
         self.handle.signal(Signal::Progress).await;
+    }
+}
+
+/// What to do after a request. A process whose probe has failed is led to its end if that is safe, so that its `TestMain`
+/// can clean up. `failure` keeps the reason then. After an error, the process has to be killed.
+fn next_step(
+    probe: &mut Probe,
+    failure: &mut Option<ProbeError>,
+    request: Request,
+    captured: bool,
+) -> Result<Step, ProbeError> {
+    let beginning = matches!(request, Request::SuiteWillBegin(_)).then(|| request.clone());
+    match probe.handle(request, captured) {
+        Err(
+            error @ (ProbeError::NothingSelected { .. }
+            | ProbeError::NotQuiet
+            | ProbeError::Aborted),
+        ) => {
+            failure.get_or_insert(error);
+            let Some(beginning) = beginning else { return Ok(Step::Answer(Answer::Ok)) };
+            *probe = Probe::glance();
+            probe.handle(beginning, captured)
+        }
+        step => step,
     }
 }
 

@@ -8,6 +8,7 @@ use multibeam_ginkgo::version::Version;
 
 use super::DiscoverError;
 use super::steps::Steps;
+use crate::suite::last_words::REPLACED_TRANSPORT;
 
 impl Steps<'_> {
     /// The error for a suite that said something unknown. Only a dry run can tell its version then.
@@ -22,6 +23,11 @@ impl Steps<'_> {
         error: DiscoverError,
         ginkgo: Option<Version>,
     ) -> DiscoverError {
+        let is_unconnected = matches!(
+            &error,
+            DiscoverError::DryRunFailed { output, .. } | DiscoverError::NotGinkgo { output, .. }
+                if output.to_string().contains("Could not reach ginkgo")
+        );
         let detail = match &error {
             DiscoverError::Catalog(source) => source.to_string(),
             DiscoverError::Probe {
@@ -31,22 +37,26 @@ impl Steps<'_> {
                     | ProbeError::Unexpected { .. }),
                 ..
             } => source.to_string(),
-            DiscoverError::DryRunFailed { output, .. }
-            | DiscoverError::NotGinkgo { output, .. }
-                if output.to_string().contains("Could not reach ginkgo parallel host") =>
-            {
-                "it does not connect by HTTP".to_owned()
-            }
+            _ if is_unconnected => "it does not connect by HTTP".to_owned(),
             _ => return error,
         };
         let ginkgo = match ginkgo {
             Some(ginkgo) => Some(ginkgo),
             None => self.ginkgo().await,
         };
-        match ginkgo.is_some_and(Version::is_newer_than_known) {
-            true => self.unsupported(UnknownProtocol { ginkgo, detail }),
-            false => error,
+        if ginkgo.is_some_and(Version::is_newer_than_known) {
+            self.unsupported(UnknownProtocol { ginkgo, detail })
+        } else if is_unconnected {
+            self.replaced_transport()
+        } else {
+            error
         }
+    }
+
+    /// The error for a suite whose messages do not arrive.
+    pub(super) fn replaced_transport(&self) -> DiscoverError {
+        let error = io::Error::other(format!("its process {REPLACED_TRANSPORT}"));
+        DiscoverError::io(format!("run {}", self.suite().display()))(error)
     }
 
     async fn ginkgo(&self) -> Option<Version> {

@@ -1,16 +1,22 @@
 //! Lists the specs of a suite without running any node of it.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
 use multibeam_ginkgo::conclude::{Conclusion, conclude};
 use multibeam_ginkgo::dryrun;
 use multibeam_ginkgo::order::Gap;
-use multibeam_ginkgo::priority::{self, MoreProbes};
+use multibeam_ginkgo::priority;
 use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome};
+use multibeam_ginkgo::spec::SpecKey;
 use multibeam_ginkgo::version::Version;
 
 use super::conversation::{Talk, talk};
 use super::steps::{Listing, Steps};
 use super::{DiscoverError, Found};
 use crate::guard::wire::Exit;
+use crate::names::likeness;
+use crate::suite::last_words::has_finished_tests;
 
 impl Steps<'_> {
     /// Lists the specs of a suite. `None` if that is not possible without running reporting nodes.
@@ -32,7 +38,7 @@ impl Steps<'_> {
                     let dry_run = self.read(&report)?;
                     return Ok(Some(Found { report, dry_run, probe, lasting, version }));
                 }
-                Err(Gap::Open) => match self.shuffled(probes.len()).await {
+                Err(Gap::Open) => match self.shuffled(&probes).await {
                     Err(DiscoverError::Probe { source: ProbeError::NotQuiet, .. }) => {
                         return Ok(None);
                     }
@@ -69,26 +75,21 @@ impl Steps<'_> {
 
     /// Adds the priorities that Ginkgo does not report to the first probe. That may need more probes.
     async fn infer_priorities(&self, probes: &mut Vec<ProbeOutcome>) -> Result<(), DiscoverError> {
-        while let Err(MoreProbes(more)) = priority::infer(probes) {
-            // Several at once, because each spends most of its time waiting.
-            let done = probes.len();
-            let next = |nth: usize| async move {
-                match nth < more {
-                    true => self.shuffled(done + nth).await.map(Some),
-                    false => Ok(None),
-                }
-            };
-            let (a, b, c, d) = tokio::join!(next(0), next(1), next(2), next(3));
-            probes.extend([a?, b?, c?, d?].into_iter().flatten());
+        while priority::infer(probes).is_err() {
+            probes.push(self.shuffled(probes).await?);
         }
         Ok(())
     }
 
-    /// A further probe, with all groups shuffled.
-    async fn shuffled(&self, number: usize) -> Result<ProbeOutcome, DiscoverError> {
+    /// A probe after these, with all groups shuffled.
+    async fn shuffled(&self, earlier: &[ProbeOutcome]) -> Result<ProbeOutcome, DiscoverError> {
+        let number = earlier.len();
         let seed = self.options.seed.wrapping_add_unsigned(number as u64);
         let args = |host: &str| self.options.options.shuffled().quiet_probe(host, seed);
-        self.probed(talk(self, &format!("probe-{number}.log"), Probe::hasty(), args).await?)
+        let talk = talk(self, &format!("probe-{number}.log"), Probe::hasty(), args).await?;
+        let mut probe = self.probed(talk)?;
+        name_as_in(&earlier[0], &mut probe);
+        Ok(probe)
     }
 
     /// The result of a first probe that skips everything.
@@ -114,6 +115,10 @@ impl Steps<'_> {
             }
             ProbeError::NotBegun => {
                 let text = Self::said(&handle);
+                // It has called the server before it built its specs, and then no more.
+                if called && has_finished_tests(&text) {
+                    return self.replaced_transport();
+                }
                 let listing = if called { Listing::Failed } else { Listing::of(&text) };
                 self.no_listing(listing, exit, &text)
             }
@@ -124,5 +129,26 @@ impl Steps<'_> {
                 source,
             },
         })
+    }
+}
+
+/// Gives specs whose names change at each start the names that they have in the first probe, so that orders can be compared.
+fn name_as_in(first: &ProbeOutcome, later: &mut ProbeOutcome) {
+    let keys = |probe: &ProbeOutcome| -> BTreeSet<SpecKey> {
+        probe.specs().map(|listed| listed.header.key()).collect()
+    };
+    let (first_keys, later_keys) = (keys(first), keys(later));
+    let gone = first.specs().map(|listed| (&listed.header, listed.header.key()));
+    let mut gone = Vec::from_iter(gone.filter(|(_, key)| !later_keys.contains(key)));
+    for listed in later.parallel.iter_mut().flatten().chain(&mut later.serial) {
+        let (header, key) = (&listed.header, listed.header.key());
+        let at_its_place = (0..gone.len()).filter(|&at| {
+            gone[at].1.location == key.location
+                && gone[at].0.container_hierarchy_locations == header.container_hierarchy_locations
+        });
+        let closest = at_its_place.min_by_key(|&at| Reverse(likeness(&gone[at].1.text, &key.text)));
+        if let Some(at) = closest.filter(|_| !first_keys.contains(&key)) {
+            listed.header = gone.remove(at).0.clone();
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anstream::adapter::strip_str;
 
 use super::error::Output;
-use super::{Binary, DiscoverError, DiscoverOptions};
+use super::{Binary, DiscoverError, DiscoverOptions, may_be_asked};
 use crate::guard::clock::BootMillis;
 use crate::guard::wire::Exit;
 use crate::suite::process::{GuardProgram, Handle, Launch, spawn};
@@ -92,6 +92,9 @@ impl Steps<'_> {
 
     /// What `--version` prints, if it looks like a version.
     pub(super) async fn suite_version(&self) -> Option<String> {
+        if !may_be_asked(&self.binary.path).await {
+            return None;
+        }
         let mut handle = self.ask("--version", "version.log", VERSION_TIMEOUT).await.ok()?;
         let exit = handle.wait().await;
         let output = handle.output_tail(READ);

@@ -48,3 +48,8 @@ pub(super) fn first_lines(message: &str) -> String {
 pub(super) fn may_be_the_cluster(state: SpecState) -> bool {
     matches!(state, SpecState::Failed | SpecState::Panicked | SpecState::TimedOut)
 }
+
+/// Whether a spec has failed for another reason than an interrupt.
+pub(super) fn is_own_failure(spec: &spec::SpecHeader) -> bool {
+    spec.state.is_failure() && spec.state != spec::SpecState::Interrupted
+}

@@ -7,16 +7,21 @@
 
 use multibeam_ginkgo::protocol::SuiteReport;
 use multibeam_model::outcome::ProcessEnd;
+use nix::sys::signal::Signal;
+
+use crate::suite::last_words::{FAILED_TEST, REPLACED_TRANSPORT, has_finished_tests};
 
 /// Exit status of a suite that passed with programmatic focus.
 const FOCUSED: i32 = 197;
 
-const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
+/// The signals with which people, service managers, and the kernel end a process.
+const FROM_OUTSIDE: [Signal; 4] =
+    [Signal::SIGKILL, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP];
 
-/// What Go's `testing` always prints for a failed test. `RunSpecs` is one test.
-const FAILED_TEST: &str = "--- FAIL: ";
+/// How Ginkgo says that it could not ask for the next group.
+const NO_COUNTER: &str = "Failed to iterate over specs";
 
-/// What it prints below a test in which `-race` has found a data race.
+/// What Go prints below a test in which `-race` has found a data race.
 const RACE: &str = "race detected during execution of test";
 
 /// What a process has reported about its suite at the end.
@@ -32,7 +37,7 @@ pub(super) struct SuiteEnd {
 /// What a process was doing when it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum At {
-    /// It ran a spec, or started its session. That is repeated.
+    /// It ran a spec, or started its session. That is repeated if it was ended from outside.
     Repeated,
     /// It waited for a group, or started while others were running. Other processes can continue without it.
     Waiting,
@@ -68,20 +73,32 @@ impl From<&SuiteReport> for SuiteEnd {
 }
 
 impl Ending<'_> {
-    /// How the process failed, in words that follow its name, if no other report shows that.
+    /// Whether the process has ended by itself before the end of its suite.
+    pub(super) fn has_crashed(&self) -> bool {
+        let by_itself = match self.end {
+            ProcessEnd::Exit(_) => true,
+            ProcessEnd::Signal(signal) => !FROM_OUTSIDE.iter().any(|known| *known as i32 == signal),
+            ProcessEnd::LeaseExpired | ProcessEnd::NotStarted => false,
+        };
+        by_itself && !self.stopped && self.suite.is_none()
+    }
+
+    /// How the process failed, in words that follow its name, if no report of its own shows that.
     pub(super) fn failure(&self) -> Option<String> {
         let end = self.end;
         if self.stopped || matches!(end, ProcessEnd::LeaseExpired | ProcessEnd::NotStarted) {
             return None;
         }
+        let is_cut_off = match self.suite {
+            Some(suite) => suite.reasons.iter().any(|reason| reason.starts_with(NO_COUNTER)),
+            None => self.has_crashed() && has_finished_tests(self.output),
+        };
+        if is_cut_off {
+            return Some(REPLACED_TRANSPORT.to_owned());
+        }
         let Some(suite) = self.suite else {
-            let is_excused = match (end, self.at) {
-                (ProcessEnd::Exit(0), _) | (_, At::Repeated) => true,
-                // This is how the kernel kills processes when memory runs out.
-                (ProcessEnd::Signal(signal), At::Waiting) => signal == SIGKILL,
-                _ => false,
-            };
-            return (!is_excused).then(|| format!("ended before its suite was over ({end})"));
+            let has_failed = self.has_crashed() || self.at == At::Rest;
+            return has_failed.then(|| format!("ended before its suite was over ({end})"));
         };
         let unknown = !suite.succeeded && !self.has_reason;
         match end {
@@ -164,16 +181,18 @@ mod tests {
     fn a_process_that_ended_before_its_suite() {
         use ProcessEnd::{Exit, Signal};
 
-        let at = |at, end| Ending { at, ..ended(end, None) };
+        let at = |at, end| Ending { at, output: "", ..ended(end, None) };
         let before = |end: &str| format!("ended before its suite was over ({end})");
-        for end in [Exit(0), Exit(1), Exit(2), Signal(9), Signal(11)] {
+        for end in [Signal(9), Signal(15)] {
             check("its spec is run again", at(At::Repeated, end), None);
         }
-        for place in [At::Waiting, At::Rest] {
-            check("no failure", at(place, Exit(0)), None);
+        for place in [At::Repeated, At::Waiting, At::Rest] {
+            check("exit with 0", at(place, Exit(0)), Some(&before("exit status 0")));
             check("exit", at(place, Exit(1)), Some(&before("exit status 1")));
             check("panic", at(place, Exit(2)), Some(&before("exit status 2")));
             check("crash", at(place, Signal(11)), Some(&before("killed by signal 11")));
+            let unheard = Ending { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(place, Exit(1)) };
+            check("its messages were lost", unheard, Some(REPLACED_TRANSPORT));
         }
         check("others take its place", at(At::Waiting, Signal(9)), None);
         let killed = before("killed by signal 9");

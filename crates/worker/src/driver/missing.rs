@@ -4,9 +4,8 @@
 use multibeam_ginkgo::protocol::{Request, SpecReport};
 use multibeam_ginkgo::report::{GoTime, Substitute};
 use multibeam_ginkgo::spec::{SpecKey, SpecState};
-use serde_json::json;
 
-use super::{Driver, Expected, Output, Ticket};
+use super::{Driver, Expected, Output, SuiteMap, Ticket};
 
 const MESSAGE: &str = "the suite process ran this spec but sent no report of it, so its result is unknown (hint: Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function)";
 
@@ -19,19 +18,31 @@ impl Driver {
             Request::DidRun(report) if report.header.is_spec() => {
                 let key = report.header.key();
                 match self.serial.has_begun() {
-                    true => passed_by(self.serial.unreported(), &key),
-                    false => passed_by(self.parallel.unreported().iter(), &key),
+                    true => passed_by(&self.map, self.serial.unreported(), &key),
+                    false => passed_by(&self.map, self.parallel.unreported().iter(), &key),
                 }
             }
             _ => None,
         };
-        match missing.and_then(|expected| substitute(expected, self.process.number.0)) {
+        match missing.and_then(|expected| self.substitute(expected)) {
             Some(report) => {
                 self.postponed = Some((ticket, request));
                 self.did_run(ticket, report, out);
             }
             None => self.request(ticket, request, out),
         }
+    }
+
+    fn substitute(&self, expected: &Expected) -> Option<SpecReport> {
+        let substitute = Substitute {
+            state: if expected.selected { SpecState::Failed } else { SpecState::Skipped },
+            message: if expected.selected { MESSAGE } else { "" }.to_owned(),
+            start_time: GoTime::default(),
+            end_time: GoTime::default(),
+            parallel_process: self.process.number.0.into(),
+            output: String::new(),
+        };
+        self.descriptions.report(expected, &substitute)
     }
 
     /// The answer to a substitute is not for the process. It means that the request that waited has its turn.
@@ -49,23 +60,10 @@ impl Driver {
 
 /// The first of these specs, if a report is not about it but about a later one.
 fn passed_by<'a>(
+    map: &SuiteMap,
     mut specs: impl Iterator<Item = &'a Expected>,
     reported: &SpecKey,
 ) -> Option<&'a Expected> {
-    let first = specs.next().filter(|first| first.key != *reported)?;
-    specs.any(|later| later.key == *reported).then_some(first)
-}
-
-fn substitute(expected: &Expected, process: u32) -> Option<SpecReport> {
-    let SpecKey { text, location } = &expected.key;
-    let spec = json!({"LeafNodeType": "It", "LeafNodeText": text, "LeafNodeLocation": location});
-    let substitute = Substitute {
-        state: if expected.selected { SpecState::Failed } else { SpecState::Skipped },
-        message: if expected.selected { MESSAGE } else { "" }.to_owned(),
-        start_time: GoTime::default(),
-        end_time: GoTime::default(),
-        parallel_process: process.into(),
-        output: String::new(),
-    };
-    SpecReport::parse(substitute.report(spec.to_string().as_bytes()).ok()?.into()).ok()
+    let first = specs.next().filter(|first| !map.is_report_of(first, reported))?;
+    specs.any(|later| map.is_report_of(later, reported)).then_some(first)
 }

@@ -13,8 +13,12 @@
 //! - `/counter` never returns an index that was not assigned. If a process repeats that request it gets the same
 //!   index. If it has run the group meanwhile, the specs without a report count as failed (see [`missing`]).
 //! - A report that does not belong to the assigned group never counts, and stops the target.
+//! - If a process crashes by itself, its spec fails and does not run again (see [`ended`]).
 
+mod agreement;
 mod convert;
+mod deadline;
+mod descriptions;
 mod ended;
 mod failure;
 mod journal;
@@ -23,6 +27,7 @@ mod missing;
 mod parallel;
 mod recall;
 mod reports;
+mod retirement;
 mod serial;
 mod suite_map;
 #[cfg(test)]
@@ -34,14 +39,17 @@ use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, BeforeSuite, Request};
 use multibeam_model::command::Report;
 use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StopHow};
-use multibeam_model::{AttemptId, ProcessId, SpecState};
+use multibeam_model::{AttemptId, GroupId, ProcessId, SpecState};
 
 use convert::{state_for, state_of};
+use deadline::Deadline;
+use descriptions::Descriptions;
 use failure::SuiteEnd;
 use journal::Journal;
 pub use message::{Ended, Input, Output, Shipment, Ticket};
 use parallel::{Counter, Parallel};
 use recall::Recall;
+use retirement::Retirement;
 use serial::Serial;
 pub use suite_map::{Expected, SuiteMap};
 
@@ -90,6 +98,15 @@ pub struct Driver {
     suite: Option<SuiteEnd>,
     /// Whether a mismatch was reported. After that, nothing counts.
     refused: bool,
+    descriptions: Descriptions,
+    /// For process 1: how many selected specs its filters name, because they run elsewhere.
+    excluded: Option<usize>,
+    /// How many specs it selects beyond the others. Only excluded ones whose names have changed may explain that.
+    surplus: usize,
+    retirement: Retirement,
+    deadline: Option<Deadline>,
+    /// Whether the process has ended.
+    is_gone: bool,
 }
 
 impl Driver {
@@ -116,7 +133,19 @@ impl Driver {
             failed: false,
             suite: None,
             refused: false,
+            descriptions: Descriptions::default(),
+            excluded: None,
+            surplus: 0,
+            retirement: Retirement::No,
+            deadline: None,
+            is_gone: false,
         }
+    }
+
+    /// Adds the serial groups that the process was started with, and the compressed admission of its target.
+    pub(crate) fn started_with(self, share: &[GroupId], admission: Bytes) -> Self {
+        let excluded = self.process.number.is_first().then(|| self.map.excluded_by(share));
+        Self { excluded, descriptions: Descriptions::new(admission), ..self }
     }
 
     /// Takes one input and appends what follows to `out`.
@@ -164,30 +193,10 @@ impl Driver {
                 self.journal.tell(ProcessNews::Up, out);
                 Answer::Ok
             }
-            Request::SuiteWillBegin(suite) => {
-                let checked = self.map.check(self.process.number, &suite.header);
-                match checked.and_then(|()| self.map.check_names(suite.spec_identities())) {
-                    Ok(()) => Answer::Ok,
-                    Err(differs) => {
-                        let message = format!("suite process {} {differs}", self.process);
-                        self.refuse(message, out);
-                        match self.stop {
-                            // The request is held, so that the process runs nothing before it is stopped.
-                            None | Some(StopHow::Kill) => {
-                                return self.waiting.push((ticket, Waiting::Stop));
-                            }
-                            // Another process was refused earlier, and this one has its signal already.
-                            Some(_) => Answer::Ok,
-                        }
-                    }
-                }
-            }
+            Request::SuiteWillBegin(suite) => return self.suite_will_begin(ticket, &suite, out),
             Request::EmitOutput(_) | Request::ProgressReport(_) => Answer::Ok,
             Request::SuiteDidEnd(report) => {
-                self.suite = Some(SuiteEnd::from(&report));
-                if !self.process.number.is_first() {
-                    out.push(Output::KeepReport(report.raw));
-                }
+                self.suite_did_end(report, out);
                 Answer::Ok
             }
             Request::ReportBeforeSuiteCompleted(_) | Request::BeforeSuiteCompleted(_)
@@ -259,7 +268,7 @@ impl Driver {
                     out.push(Output::Answer(ticket, Answer::Gone));
                     return out.push(Output::AwaitAbort(held));
                 }
-                None if self.recall.is_answered() => Answer::Gone,
+                None if self.recall.is_answered() || self.aborts_to_retire() => Answer::Gone,
                 None => Answer::Ok,
             },
             Request::Abort => {
@@ -278,7 +287,7 @@ impl Driver {
             // The shell starts the process before it makes the driver.
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
-                if self.stop.is_some() {
+                if self.stop.is_some() || self.retirement != Retirement::No {
                     self.journal.tell(ProcessNews::NotRun { attempt }, out);
                 } else if let Some((ticket, answer, started)) = self.parallel.hand_out(attempt) {
                     self.tell_started(Some(started), out);

@@ -7,8 +7,12 @@ use multibeam_ginkgo::protocol::Answer;
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::AttemptId;
 
-use super::reports::Placed;
+use super::convert::is_own_failure;
+use super::reports::{Placed, Running};
 use super::{Expected, SuiteMap, Ticket};
+
+/// The index that says that there are no more groups. It also does so to a process with more groups than were discovered.
+pub(super) const NO_GROUP: u32 = i32::MAX.cast_unsigned();
 
 /// How `/counter` is answered.
 #[derive(Debug)]
@@ -28,6 +32,8 @@ struct Current {
     /// Whether the process has asked whether to stop, which it does before each spec that it runs.
     active: bool,
     failed: bool,
+    /// Whether a spec has failed by itself. The group then counts even if Ginkgo passes over its rest.
+    keeps_results: bool,
     /// Whether the rest is ignored, because a selected spec was skipped or the cluster was lost.
     void: bool,
 }
@@ -86,6 +92,13 @@ impl Parallel {
             self.map.parallel_group(current.attempt.group)?.get(current.reported as usize..)
         });
         rest.unwrap_or_default()
+    }
+
+    /// The group that it runs, unless that no longer counts.
+    pub(super) fn running(&self) -> Option<Running<'_>> {
+        let current = self.current.as_ref().filter(|current| !current.void)?;
+        let group = self.map.parallel_group(current.attempt.group)?;
+        Running::new(current.attempt, group, current.reported as usize)
     }
 
     /// Whether it has no group and will get no more.
@@ -173,7 +186,7 @@ impl Parallel {
                 header.key()
             ));
         };
-        if expected.key != header.key() {
+        if !self.map.is_report_of(expected, &header.key()) {
             return Placed::Mismatch(format!(
                 "group {} should have run {}, but {} was reported",
                 attempt.group,
@@ -186,7 +199,8 @@ impl Parallel {
         if current.void {
             return Placed::Ignored;
         }
-        if expected.selected && header.was_passed_over() {
+        current.keeps_results |= is_own_failure(header);
+        if expected.selected && header.was_passed_over() && !current.keeps_results {
             current.void = true;
             return Placed::NotRun { attempt, ordinal };
         }
@@ -212,13 +226,19 @@ impl Parallel {
     }
 
     fn start(&mut self, attempt: AttemptId) -> (Answer, AttemptId) {
-        self.current =
-            Some(Current { attempt, reported: 0, active: false, failed: false, void: false });
+        self.current = Some(Current {
+            attempt,
+            reported: 0,
+            active: false,
+            failed: false,
+            keeps_results: false,
+            void: false,
+        });
         self.asked = true;
         (Answer::counter(attempt.group.0), attempt)
     }
 
     pub(super) fn past_the_end(&self) -> Answer {
-        Answer::counter(self.map.past_the_end())
+        Answer::counter(NO_GROUP)
     }
 }

@@ -7,6 +7,7 @@ use multibeam_model::outcome::LossCause;
 use multibeam_model::{AttemptId, SpecState};
 
 use super::convert::{first_lines, may_be_the_cluster, state_of};
+use super::suite_map::SAME_SPECS;
 use super::{Driver, Expected, Output, Shipment, Ticket, Waiting};
 
 /// Where a spec report belongs.
@@ -22,7 +23,32 @@ pub(super) enum Placed {
     Mismatch(String),
 }
 
+/// The group that a process runs.
+#[derive(Debug)]
+pub(super) struct Running<'a> {
+    pub(super) attempt: AttemptId,
+    /// How many of its specs have a report.
+    pub(super) reported: usize,
+    /// The others.
+    pub(super) rest: &'a [Expected],
+    /// The first selected one of these.
+    pub(super) spec: &'a Expected,
+}
+
+impl<'a> Running<'a> {
+    /// `None` if no selected spec of the group is left.
+    pub(super) fn new(attempt: AttemptId, group: &'a [Expected], reported: usize) -> Option<Self> {
+        let rest = group.get(reported..)?;
+        Some(Self { attempt, reported, rest, spec: rest.iter().find(|spec| spec.selected)? })
+    }
+}
+
 impl Driver {
+    /// The group that the process runs, as far as is known.
+    pub(super) fn running(&self) -> Option<Running<'_>> {
+        self.serial.running().or_else(|| self.parallel.running())
+    }
+
     pub(super) fn did_run(&mut self, ticket: Ticket, report: SpecReport, out: &mut Vec<Output>) {
         self.failed |= report.header.state.is_failure();
         if self.refused || (self.leaving && !report.header.is_spec()) {
@@ -45,11 +71,25 @@ impl Driver {
             self.give_back(&placed, out);
             return out.push(Output::Answer(ticket, Answer::Ok));
         }
+        self.retirement.note_report(self.is_between_groups());
         match placed {
+            Placed::Report { expected, .. }
+                if expected.selected && state_of(report.header.state) == SpecState::Pending =>
+            {
+                let message =
+                    format!("{} is pending, unlike in the discovery {SAME_SPECS}", expected.key);
+                self.refuse(message, out);
+                out.push(Output::Answer(ticket, Answer::Ok));
+            }
             Placed::Report { attempt, ordinal, expected } => {
                 self.spec(ticket, attempt, ordinal, expected, &report, out);
             }
             Placed::NotRun { attempt, .. } => {
+                if let Some(message) =
+                    self.deadline.take().and_then(|own| own.missed_by(&report.header))
+                {
+                    self.journal.tell(ProcessNews::Mismatch { message }, out);
+                }
                 self.tell_next_serial(out);
                 self.journal.tell(ProcessNews::NotRun { attempt }, out);
                 out.push(Output::Answer(ticket, Answer::Ok));
@@ -77,7 +117,7 @@ impl Driver {
         }
     }
 
-    fn spec(
+    pub(super) fn spec(
         &mut self,
         ticket: Ticket,
         attempt: AttemptId,
@@ -105,7 +145,7 @@ impl Driver {
             cluster_lost: false,
             payload: report.raw.to_vec(),
         };
-        if self.has_cluster && self.stop.is_none() && may_be_the_cluster(state) {
+        if self.has_cluster && self.stop.is_none() && !self.is_gone && may_be_the_cluster(state) {
             self.waiting.push((ticket, Waiting::Check { report, done }));
             out.push(Output::CheckCluster(ticket));
         } else {
@@ -227,7 +267,7 @@ impl Driver {
     }
 
     pub(super) fn tell_next_serial(&mut self, out: &mut Vec<Output>) {
-        if self.leaving {
+        if self.leaving || self.is_gone {
             return;
         }
         if let Some(attempt) = self.serial.next_started() {

@@ -9,7 +9,8 @@ use multibeam_ginkgo::protocol::Answer;
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::AttemptId;
 
-use super::reports::Placed;
+use super::convert::is_own_failure;
+use super::reports::{Placed, Running};
 use super::{Expected, SuiteMap};
 
 /// The serial share of one process.
@@ -24,26 +25,30 @@ pub(super) struct Serial {
     cursor: (usize, usize),
     /// The group of the share whose start was reported last.
     last_place: Option<usize>,
+    /// How many specs outside of the share have run under another name.
+    pub(super) renamed: usize,
 }
 
 #[derive(Debug)]
 struct Share {
     attempt: AttemptId,
     failed: bool,
+    /// Whether a spec has failed by itself. The group then counts even if Ginkgo passes over its rest.
+    keeps_results: bool,
     /// Whether nothing of the group counts, because a selected spec was skipped.
     void: bool,
 }
 
 impl Serial {
     pub(super) fn new(map: Arc<SuiteMap>) -> Self {
-        Self { map, share: None, begun: false, cursor: (0, 0), last_place: None }
+        Self { map, share: None, begun: false, cursor: (0, 0), last_place: None, renamed: 0 }
     }
 
     /// The others have finished, and these attempts are in the ledger.
     pub(super) fn begin(&mut self, attempts: Vec<AttemptId>) {
         let places = attempts.into_iter().filter_map(|attempt| {
             let place = self.map.serial_place(attempt.group)?;
-            Some((place, Share { attempt, failed: false, void: false }))
+            Some((place, Share { attempt, failed: false, keeps_results: false, void: false }))
         });
         self.share = Some(places.collect());
     }
@@ -80,6 +85,28 @@ impl Serial {
         groups.iter().flatten().skip(at)
     }
 
+    /// The group of the share that it runs, unless that no longer counts.
+    pub(super) fn running(&self) -> Option<Running<'_>> {
+        let (group, at) = self.cursor;
+        let share = self.share.as_ref().filter(|_| self.begun)?.get(&group)?;
+        Running::new(share.attempt, &self.map.serial[group], at).filter(|_| !share.void)
+    }
+
+    /// Whether its last report has ended a group.
+    pub(super) fn is_between_groups(&self) -> bool {
+        self.cursor.1 == 0
+    }
+
+    /// The attempts of the share that have no report yet.
+    pub(super) fn unreported_attempts(&self) -> Vec<AttemptId> {
+        let next = self.cursor.0 + usize::from(!self.is_between_groups());
+        self.share
+            .iter()
+            .flat_map(|share| share.range(next..))
+            .map(|(_, own)| own.attempt)
+            .collect()
+    }
+
     /// Finds out where a spec report belongs, and moves on.
     pub(super) fn place(&mut self, header: &SpecHeader) -> Placed {
         let (group, at) = self.cursor;
@@ -89,7 +116,7 @@ impl Serial {
                 header.key()
             ));
         };
-        if expected.key != header.key() {
+        if !self.map.is_report_of(expected, &header.key()) {
             return Placed::Mismatch(format!(
                 "serial spec {} should have been next, but {} was reported",
                 expected.key,
@@ -99,19 +126,24 @@ impl Serial {
         self.cursor =
             if at + 1 < self.map.serial[group].len() { (group, at + 1) } else { (group + 1, 0) };
         let Some(share) = self.share.as_mut().and_then(|share| share.get_mut(&group)) else {
-            return match header.was_passed_over() || !expected.selected || self.has_twin(expected) {
-                true => Placed::Ignored,
-                false => Placed::Mismatch(format!(
-                    "serial spec {} ran although it is not in this process's share",
-                    expected.key
-                )),
-            };
+            if header.was_passed_over() || !expected.selected || self.has_twin(expected) {
+                return Placed::Ignored;
+            } else if expected.key != header.key() {
+                // No filter can exclude a spec whose name changes.
+                self.renamed += 1;
+                return Placed::Ignored;
+            }
+            return Placed::Mismatch(format!(
+                "serial spec {} ran although it is not in this process's share",
+                expected.key
+            ));
         };
         if share.void {
             return Placed::Ignored;
         }
         let ordinal = u32::try_from(at).expect("a group has fewer than 2^32 specs");
-        if expected.selected && header.was_passed_over() {
+        share.keeps_results |= is_own_failure(header);
+        if expected.selected && header.was_passed_over() && !share.keeps_results {
             share.void = true;
             return Placed::NotRun { attempt: share.attempt, ordinal };
         }

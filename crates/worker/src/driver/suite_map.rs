@@ -6,6 +6,11 @@ use multibeam_ginkgo::dryrun::SuiteHeader;
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_model::{GroupId, ProcessNumber, SpecIndex};
 
+use crate::names::likeness;
+
+/// What a suite has to be like, if its processes differ from its discovery.
+pub(super) const SAME_SPECS: &str = "(hint: which specs a suite has and selects must not depend on the process number, the time, or chance)";
+
 /// One spec that a group should report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
@@ -50,38 +55,84 @@ impl SuiteMap {
                 config.randomize_all_specs, self.randomize_all
             ));
         }
-        let specs = || self.parallel.iter().chain(&self.serial).flatten();
-        let differs = |what: &str, found: u32, expected: usize| {
-            format!(
-                "{what} {found} specs instead of {expected} (hint: specs must not depend on the process number, the time, or chance)"
-            )
-        };
-        let (total, found) = (specs().count(), suite.pre_run_stats);
+        let (total, found) = (self.specs().count(), suite.pre_run_stats);
         if found.total_specs as usize != total {
-            return Err(differs("has", found.total_specs, total));
+            return Err(format!("has {} specs instead of {total} {SAME_SPECS}", found.total_specs));
         }
         // The filters of process 1 exclude the serial specs of other clusters.
-        let selected = specs().filter(|spec| spec.selected).count();
-        if !process.is_first() && found.specs_that_will_run as usize != selected {
-            return Err(differs("selects", found.specs_that_will_run, selected));
-        }
-        Ok(())
+        let excluded = if process.is_first() { usize::MAX } else { 0 };
+        self.check_selection(suite, excluded).map(drop)
     }
 
-    /// Checks the names of a process's specs, which Ginkgo sends since 2.37.
+    /// Checks how many specs a process selects, if its filters name `excluded` selected ones. Returns how many of these
+    /// it selects all the same, as it does if their names have changed.
+    ///
+    /// The number is enough: a selected spec that does not run is noticed, so no other one can be selected in its place.
+    pub(super) fn check_selection(
+        &self,
+        suite: &SuiteHeader,
+        excluded: usize,
+    ) -> Result<usize, String> {
+        let all = self.specs().filter(|spec| spec.selected).count();
+        let expected = all.saturating_sub(excluded);
+        let found = suite.pre_run_stats.specs_that_will_run as usize;
+        if !(expected..=all).contains(&found) {
+            let nearest = found.clamp(expected, all);
+            return Err(format!("selects {found} specs instead of {nearest} {SAME_SPECS}"));
+        }
+        Ok(found - expected)
+    }
+
+    /// How many selected specs the filters of a process 1 with this serial share exclude.
+    pub(super) fn excluded_by(&self, share: &[GroupId]) -> usize {
+        let own: BTreeSet<usize> =
+            share.iter().filter_map(|group| self.serial_place(*group)).collect();
+        let texts = |is_own: bool| -> BTreeSet<&str> {
+            let groups = self.serial.iter().enumerate();
+            let specs = groups.filter(|(place, _)| own.contains(place) == is_own);
+            let selected = specs.flat_map(|(_, specs)| specs).filter(|spec| spec.selected);
+            selected.map(|spec| spec.key.text.as_str()).collect()
+        };
+        let skipped = &texts(false) - &texts(true);
+        self.specs()
+            .filter(|spec| spec.selected && skipped.contains(spec.key.text.as_str()))
+            .count()
+    }
+
+    /// Checks the specs of a process, which Ginkgo names since 2.37. A name may have changed, but not with its location.
     pub(super) fn check_names(&self, identities: &[String]) -> Result<(), String> {
-        let specs = self.parallel.iter().chain(&self.serial).flatten();
-        let texts: BTreeSet<&str> = specs.map(|spec| spec.key.text.as_str()).collect();
+        if identities.is_empty() {
+            return Ok(());
+        }
+        let texts: BTreeSet<&str> = self.specs().map(|spec| spec.key.text.as_str()).collect();
+        let locations: BTreeSet<String> =
+            self.specs().map(|spec| format!("  ({})", spec.key.location)).collect();
         // Both the text and the location may have what separates them.
         let is_known = |identity: &&String| {
-            identity.rmatch_indices("  (").any(|(end, _)| texts.contains(&identity[..end]))
+            let mut parts = identity.rmatch_indices("  (").map(|(end, _)| identity.split_at(end));
+            parts.any(|(text, location)| texts.contains(text) || locations.contains(location))
         };
         match identities.iter().find(|identity| !is_known(identity)) {
-            Some(other) => Err(format!(
-                "has a spec that discovery did not find: {other:?} (hint: specs must not depend on the process number, the time, or chance)"
-            )),
+            Some(other) => {
+                Err(format!("has a spec that discovery did not find: {other:?} {SAME_SPECS}"))
+            }
             None => Ok(()),
         }
+    }
+
+    /// Whether a report is about this spec. Its name may have changed, unless it is now more like that of another spec
+    /// from the same line of the source: Ginkgo sorts those by name, so the process may have another order.
+    pub(super) fn is_report_of(&self, spec: &Expected, reported: &SpecKey) -> bool {
+        if spec.key.location != reported.location || spec.key.text == reported.text {
+            return spec.key == *reported;
+        }
+        let own = likeness(&spec.key.text, &reported.text);
+        let mut neighbours = self.specs().filter(|other| other.key.location == reported.location);
+        neighbours.all(|other| likeness(&other.key.text, &reported.text) <= own)
+    }
+
+    fn specs(&self) -> impl Iterator<Item = &Expected> {
+        self.parallel.iter().chain(&self.serial).flatten()
     }
 
     /// The index that says that there are no more groups.

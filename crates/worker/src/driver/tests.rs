@@ -13,6 +13,7 @@ use multibeam_model::{
 };
 
 use super::convert::state_of;
+use super::parallel::NO_GROUP;
 use super::{Driver, Expected, Input, Output, Shipment, SuiteMap, Ticket};
 
 /// A driver with short commands for tests. Keeps all outputs.
@@ -230,7 +231,7 @@ fn skip_with_a_message_is_a_result() {
 fn the_serial_share_waits_for_the_others_and_the_rest_is_ignored() {
     let mut bench = Bench::new(1, None);
     bench.order(ProcessOrder::NoMoreGroups);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2), "past the end");
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP), "past the end");
     assert_eq!(bench.answered(Request::HaveNonprimaryProcsFinished), Answer::TooEarly);
     bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(3)] });
     let (ticket, out) = bench.ask(Request::HaveNonprimaryProcsFinished);
@@ -349,7 +350,7 @@ fn a_stop_returns_what_has_not_begun_and_lets_the_process_end() {
     let out = bench.order(ProcessOrder::Stop(StopHow::Interrupt));
     assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(1) }]);
     bench.report(report(0, "a", "interrupted", "by user"), Reply::Sealed);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
     let out = bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(1) }], "too late");
     assert_eq!(bench.answered(Request::BeforeSuiteState), Answer::Gone);
@@ -374,7 +375,7 @@ fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
         );
     }
     assert_eq!(bench.order(ProcessOrder::HandOut { attempt: attempt(1) }), [], "too late");
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
 
     let mut early = Bench::new(2, None);
     early.order(ProcessOrder::HandOut { attempt: attempt(0) });

@@ -9,6 +9,7 @@ use crate::common::{guard, newest, suite, suites, versions};
 use bytes::Bytes;
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::dryrun::{DryRun, Selection};
+use multibeam_ginkgo::reorder::reorder;
 use multibeam_ginkgo::version::Version;
 use multibeam_worker::discover::{
     DiscoverError, DiscoverOptions, Discovery, discover, inspect, look_ahead,
@@ -26,6 +27,21 @@ fn options(suite: &Path, dir: &TempDir) -> DiscoverOptions {
         timeout: Duration::from_secs(300),
         allow_programmatic_focus: false,
     }
+}
+
+/// Makes the shaped suite large enough to be remembered. The additional specs are not selected.
+fn large(suite: &Path, dir: &TempDir) -> DiscoverOptions {
+    DiscoverOptions { env: vec![("SHAPED_EXTRA".into(), "600".into())], ..options(suite, dir) }
+}
+
+/// A script that starts the shaped suite after these commands.
+fn wrapped(dir: &TempDir, commands: &str) -> PathBuf {
+    let shaped = suite(&newest(), "shaped.test");
+    let script = dir.path().join("wrapped.test");
+    std::fs::write(&script, format!("#!/bin/sh\n{commands}\nexec '{}' \"$@\"\n", shaped.display()))
+        .unwrap();
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
+    script
 }
 
 async fn find(options: &DiscoverOptions) -> Result<Discovery, DiscoverError> {
@@ -73,7 +89,7 @@ async fn finds_the_zoo_of_every_version() {
 async fn finds_the_shaped_suite_of_every_version_and_keeps_it() {
     for version in versions() {
         let dir = tempfile::tempdir().unwrap();
-        let mut options = options(&suite(&version, "shaped.test"), &dir);
+        let mut options = large(&suite(&version, "shaped.test"), &dir);
         options.options.args = vec!["--provider=local".into(), "--report-dir=/nowhere".into()];
         let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
         let catalog = &found.catalog;
@@ -105,60 +121,60 @@ async fn finds_the_shaped_suite_of_every_version_and_keeps_it() {
     }
 }
 
-/// The orders with two seeds show whether those with others can be computed.
+fn report_of(found: &Discovery) -> Bytes {
+    std::fs::read(&found.dry_run).unwrap().into()
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn the_third_seed_of_a_suite_needs_no_start() {
+async fn the_order_with_another_seed_can_be_computed() {
     let zoos = versions().into_iter().map(|version| (version, "zoo.test"));
     for (version, name) in zoos.chain([(newest(), "shaped.test")]) {
         let dir = tempfile::tempdir().unwrap();
         let mut options = options(&suite(&version, name), &dir);
         options.options.randomize_all = true;
-        for seed in [1, 2] {
-            options.seed = seed;
-            assert!(!find(&options).await.unwrap().cached);
-        }
+        let known = find(&options).await.unwrap();
         for seed in [3, i64::from(i32::MAX)] {
             options.seed = seed;
-            let computed = find(&options).await.unwrap();
-            assert!(computed.cached, "{version} {name} {seed}");
-            let elsewhere = DiscoverOptions { cache: dir.path().join("new"), ..options.clone() };
-            let found = find(&elsewhere).await.unwrap();
-            assert!(!found.cached);
-            assert!(computed.catalog.to_json() == found.catalog.to_json(), "{version} {name}");
-            let keys = |found: &Discovery| -> Vec<_> {
-                let report = Bytes::from(std::fs::read(&found.dry_run).unwrap());
-                let specs = DryRun::parse(&report).unwrap().specs;
+            let (catalog, report) =
+                reorder(&known.catalog, &report_of(&known), &options.options, seed).unwrap();
+            let found = find(&options).await.unwrap();
+            assert!(!found.cached, "a small suite is always listed");
+            assert!(catalog.to_json() == found.catalog.to_json(), "{version} {name}");
+            let keys = |report: &Bytes| -> Vec<_> {
+                let specs = DryRun::parse(report).unwrap().specs;
                 specs.iter().map(|spec| (spec.header.key(), spec.selection())).collect()
             };
-            assert_eq!(keys(&computed), keys(&found));
-            std::fs::remove_dir_all(elsewhere.cache).unwrap();
+            assert_eq!(keys(&report), keys(&report_of(&found)));
         }
     }
 }
 
+/// The orders with two seeds show whether those with others can be computed.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_second_seed_needs_no_start_if_somebody_looked_ahead() {
+async fn the_third_seed_of_a_large_suite_needs_no_listing() {
     let dir = tempfile::tempdir().unwrap();
-    let starts = dir.path().join("starts");
-    let text = format!(
-        "#!/bin/sh\ncase $* in *parallel.total=0*) ;; *) echo >> '{}' ;; esac\nexec '{}' \"$@\"\n",
-        starts.display(),
-        suite(&newest(), "zoo.test").display()
-    );
-    let counted = dir.path().join("counted.test");
-    std::fs::write(&counted, text).unwrap();
-    std::fs::set_permissions(&counted, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let count = || std::fs::read_to_string(&starts).unwrap().lines().count();
-    let mut options = options(&counted, &dir);
+    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
+    for (seed, is_remembered) in [(1, false), (2, false), (3, true)] {
+        options.seed = seed;
+        assert_eq!(find(&options).await.unwrap().cached, is_remembered, "{seed}");
+    }
+    let elsewhere = DiscoverOptions { cache: dir.path().join("new"), ..options.clone() };
+    assert!(find(&options).await.unwrap().catalog == find(&elsewhere).await.unwrap().catalog);
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_second_seed_needs_no_listing_if_somebody_looked_ahead() {
+    let dir = tempfile::tempdir().unwrap();
+    let counted = wrapped(&dir, "case $* in *parallel.total=0*) ;; *) echo >> starts ;; esac");
+    let count = || std::fs::read_to_string(dir.path().join("starts")).unwrap().lines().count();
     let binary = inspect(&counted).await.unwrap();
-    // Its order with one seed does not show the others.
-    assert!(!find(&options).await.unwrap().cached);
+    let small = options(&counted, &dir);
+    assert!(!find(&small).await.unwrap().cached);
     let before = count();
-    look_ahead(&guard(), &options, &binary).await.unwrap();
-    assert_eq!(count(), before);
+    look_ahead(&guard(), &small, &binary).await.unwrap();
+    assert_eq!(count(), before, "a small suite is not remembered");
 
-    options.options.randomize_all = true;
+    let mut options = large(&counted, &dir);
     assert!(!find(&options).await.unwrap().cached);
     let first = count() - before;
     look_ahead(&guard(), &options, &binary).await.unwrap();
@@ -168,14 +184,24 @@ async fn the_second_seed_needs_no_start_if_somebody_looked_ahead() {
         assert!(find(&options).await.unwrap().cached, "{seed}");
     }
     look_ahead(&guard(), &options, &binary).await.unwrap();
-    assert_eq!(count(), before + 2 * first);
+    assert_eq!(count(), before + 2 * first + 2, "one short start for each");
+}
+
+#[tokio::test]
+async fn a_remembered_list_is_held_against_the_suite() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = options(&wrapped(&dir, "export SHAPED_EXTRA=$(cat extra)"), &dir);
+    for (extra, is_remembered) in [(600, false), (600, true), (601, false), (601, true)] {
+        std::fs::write(dir.path().join("extra"), extra.to_string()).unwrap();
+        let found = find(&options).await.unwrap();
+        assert_eq!((found.catalog.specs.len(), found.cached), (402 + extra, is_remembered));
+    }
 }
 
 #[tokio::test]
 async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = options(&suite(&newest(), "shaped.test"), &dir);
-    options.options.randomize_all = true;
+    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
     let first = find(&options).await.unwrap();
     // As if the suite had been different with the first seed.
     let version = first.catalog.suite_version.unwrap();
@@ -196,7 +222,7 @@ async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
 #[tokio::test]
 async fn damaged_caches_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let options = options(&suite(&newest(), "zoo.test"), &dir);
+    let options = large(&suite(&newest(), "shaped.test"), &dir);
     let found = find(&options).await.unwrap();
     let files: Vec<PathBuf> =
         std::fs::read_dir(&options.cache).unwrap().map(|file| file.unwrap().path()).collect();

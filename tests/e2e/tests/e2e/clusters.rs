@@ -323,7 +323,8 @@ fn a_clean_up_goes_on_when_the_api_server_is_back() {
     let once = scratch.path().join("once");
     let file = small(200).env("SHAPED_CRASH_ONCE", once.to_str().unwrap());
     let (done, results) = run(&scratch, file.target_json(target("one", &[&a])));
-    let _ = done.expect(0);
+    // The spec has failed, and what it has left is removed all the same.
+    let _ = done.expect(1);
     assert!(!a.has("left-behind"));
     let cleaned = results.summary()["cleaned"].to_string();
     assert!(cleaned.contains("removed namespace left-behind"), "{cleaned}");
@@ -462,7 +463,8 @@ fn leftovers_of_a_dead_process_are_removed_before_its_group_is_retried() {
     let deleted = a.note_deletion("/left-behind");
     let scratch = Scratch::new();
     let once = scratch.path().join("once");
-    let file = small(200).env("SHAPED_CRASH_ONCE", once.to_str().unwrap());
+    let file =
+        small(200).env("SHAPED_CRASH_ONCE", once.to_str().unwrap()).env("CRASH_BY_KILL", "1");
     let (done, results) = run(&scratch, file.target_json(target("one", &[&a])));
     let _ = done.expect(0);
     let deleted = deleted.lock().unwrap().expect("the namespace was not deleted");

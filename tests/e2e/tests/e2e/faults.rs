@@ -61,10 +61,12 @@ fn lost(results: &Results) -> Vec<Value> {
     results.target("sick")["lostAttempts"].as_array().unwrap().clone()
 }
 
-/// Tests a spec that kills its process whenever it runs.
-fn kills_its_process(switch: &str, name: &str, how: &str, attempts: usize) {
+/// As when memory runs out, which says nothing about the spec: the last attempt runs alone.
+#[test]
+fn a_spec_whose_process_is_killed() {
+    let (name, how, attempts) = ("is killed", "killed by signal 9", 3);
     let scratch = Scratch::new();
-    let (_, results) = run(&scratch, file(json!({switch: "7"}), &[]), 2);
+    let (_, results) = run(&scratch, file(json!({"ZOO_KILL": "1"}), &[]), 2);
     assert_eq!(results.target("sick")["verdict"], "incomplete");
     assert_eq!(lost(&results).len(), attempts, "{:#?}", lost(&results));
     let report = results.report("sick");
@@ -80,24 +82,53 @@ fn kills_its_process(switch: &str, name: &str, how: &str, attempts: usize) {
     assert_eq!(begun.count(), attempts);
 }
 
+/// Tests a spec that ends its process. `value` is that of its switch, and `skipped` the number of specs that depend on it.
+fn crashes(switch: &str, value: &str, name: &str, said: &[&str], skipped: usize) {
+    let scratch = Scratch::new();
+    let value = value.replace("$D", scratch.path().to_str().unwrap());
+    let (_, results) = run(&scratch, file(json!({switch: value}), &[]), 1);
+    assert_eq!(lost(&results), [] as [Value; 0]);
+    let report = results.report("sick");
+    let failed = Vec::from_iter(report.specs().filter(|spec| spec.state == "failed"));
+    let [spec] = failed[..] else { panic!("{switch}: {failed:?}") };
+    for words in said {
+        assert!(spec.message().contains(words), "{words}: {}", spec.message());
+    }
+    assert_eq!(report.count("passed") + skipped_itself(&report), SELECTED - 1, "{switch}");
+    let after_it = |spec: &&SpecLine| spec.message().contains("ended the process");
+    assert_eq!(report.specs().filter(after_it).count(), skipped, "{switch}");
+    let begun = trace::executions(&scratch.trace("a"));
+    let mut unended = begun.iter().filter(|execution| execution.end.is_none());
+    let crashed = &unended.next().unwrap().start.text;
+    assert!(crashed.contains(name), "{crashed}");
+    assert_eq!(begun.iter().filter(|execution| execution.start.text == *crashed).count(), 1);
+}
+
 #[test]
 fn a_spec_that_exits() {
-    kills_its_process("ZOO_EXIT", "exits the process", "exit status 7", 2);
+    crashes("ZOO_EXIT", "7", "exits the process", &["exit status 7"], 0);
 }
 
 #[test]
 fn a_spec_that_panics_in_a_goroutine() {
-    kills_its_process("ZOO_GOPANIC", "panics in a goroutine", "exit status 2", 2);
-}
-
-/// As when memory runs out, which says nothing about the spec: the last attempt runs alone.
-#[test]
-fn a_spec_whose_process_is_killed() {
-    kills_its_process("ZOO_KILL", "is killed", "killed by signal 9", 3);
+    let said = ["exit status 2", "\npanic: ", "zoo/dangerous.go:"];
+    crashes("ZOO_GOPANIC", "1", "panics in a goroutine", &said, 0);
 }
 
 #[test]
-fn processes_that_die_once() {
+fn a_crash_that_would_not_happen_again_fails_the_run() {
+    crashes("ZOO_SERIAL_EXIT_ONCE", "$D/once", "crashes once, alone", &["exit status 7"], 0);
+    crashes("ZOO_ORDERED_CRASH_ONCE", "$D/once", "crashes once", &["exit status 7"], 1);
+    let scratch = Scratch::new();
+    let once = json!({"ZOO_BEFORESUITE_EXIT_ONCE": scratch.path().join("once")});
+    let (_, results) = run(&scratch, file(once, &[]), 1);
+    let reason = &results.target("sick")["failedProcesses"][0]["reason"];
+    let how = "p1 ended before its suite was over (exit status 7)";
+    assert!(reason.as_str().unwrap().ends_with(how), "{reason}");
+}
+
+#[test]
+fn processes_that_are_killed_once() {
     let cases = [
         ("ZOO_CRASH_ONCE", 1),
         ("ZOO_SERIAL_EXIT_ONCE", 1),
@@ -108,7 +139,7 @@ fn processes_that_die_once() {
     for (switch, losses) in cases {
         let scratch = Scratch::new();
         let once = scratch.path().join("once");
-        let (_, results) = run(&scratch, file(json!({switch: once}), &[]), 0);
+        let (_, results) = run(&scratch, file(json!({switch: once, "CRASH_BY_KILL": "1"}), &[]), 0);
         assert!(once.exists(), "{switch} did nothing");
         assert_eq!(lost(&results).len(), losses, "{switch}: {:#?}", lost(&results));
         let report = results.report("sick");

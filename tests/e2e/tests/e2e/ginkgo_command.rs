@@ -343,7 +343,7 @@ fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
 #[test]
 fn a_lost_process_is_replaced_and_the_run_has_a_page() {
     let project = project(suites::NEWEST);
-    let line = "ZOO_CRASH_ONCE=$D/once MULTIBEAM_RESULTS=results ginkgo -procs=2 --label-filter=!red bin/zoo.test";
+    let line = "CRASH_BY_KILL=1 ZOO_CRASH_ONCE=$D/once MULTIBEAM_RESULTS=results ginkgo -procs=2 --label-filter=!red bin/zoo.test";
     let ended = Program::start(command(&program_path(), &project, line)).wait().expect(0);
     assert!(ended.stderr.contains("runs again"), "{}", ended.stderr);
     assert!(project.results().read("index.html").contains("zoo"));

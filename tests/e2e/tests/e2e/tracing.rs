@@ -16,6 +16,7 @@ fn eventful(scratch: &Scratch) -> RunFile {
     zoo(suites::KUBERNETES)
         .processes(2)
         .env("ZOO_CRASH_ONCE", crash.to_str().unwrap())
+        .env("CRASH_BY_KILL", "1")
         .target("one", &["a", "b"])
 }
 

@@ -1,15 +1,10 @@
 //! The signals with which a suite process is stopped, the times between them, and the end of its probes.
 
-use std::time::Duration;
-
 use multibeam_ginkgo::protocol::{MessageError, Request, UnknownProtocol};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
-use super::{Done, Inbox, Shell, StopStep, ToProcess, tell};
+use super::{Done, Inbox, Shell, ToProcess, tell};
 use crate::guard::wire::Signal;
-
-/// How long before the interrupt of a hung spec a progress report is requested.
-const PROGRESS_REPORT: Duration = Duration::from_secs(2);
 
 impl Shell {
     /// Sends the signals that an order requires.
@@ -19,8 +14,8 @@ impl Shell {
         }
         let ProcessOrder::Stop(how) = order else { return };
         match how {
-            // The answers that the process gets bring it to its end.
-            StopHow::Recall => {}
+            // The answers that the process gets bring it to its end. A hung spec is interrupted when it is late here too.
+            StopHow::Recall | StopHow::Hung => {}
             StopHow::Interrupt => {
                 self.interrupted = true;
                 self.control.signal(Signal::Interrupt).await;
@@ -29,21 +24,6 @@ impl Shell {
                 self.killed = true;
                 self.control.kill().await;
             }
-            StopHow::Hung => {
-                self.interrupted = true;
-                self.control.signal(Signal::Progress).await;
-                self.interrupt_is_due = true;
-                self.later(PROGRESS_REPORT, StopStep::Interrupt);
-                self.later(PROGRESS_REPORT + self.grace, StopStep::Kill);
-            }
-        }
-    }
-
-    /// Sends the interrupt that a hung spec is waiting for. If the spec ends meanwhile, this is called before its
-    /// report is answered, because the interrupt would hit the next spec.
-    pub(super) async fn interrupt_if_due(&mut self) {
-        if std::mem::take(&mut self.interrupt_is_due) {
-            self.control.signal(Signal::Interrupt).await;
         }
     }
 
@@ -85,10 +65,11 @@ impl Shell {
         probes.end().await;
     }
 
-    pub(super) fn later(&mut self, after: Duration, step: StopStep) {
+    pub(super) fn kill_after_grace(&mut self) {
+        let grace = self.grace;
         self.waits.spawn(async move {
-            tokio::time::sleep(after).await;
-            Done::Step(step)
+            tokio::time::sleep(grace).await;
+            Done::GraceOver
         });
     }
 }

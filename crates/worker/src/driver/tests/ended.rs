@@ -24,7 +24,7 @@ fn done() -> Bench {
     bench.answered(Request::Counter);
     bench.report(report(0, "a", "passed", ""), Reply::Sealed);
     bench.order(ProcessOrder::NoMoreGroups);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
     bench
 }
 
@@ -112,13 +112,44 @@ fn ends_that_say_nothing_new_need_no_report() {
     bench.input(Input::AbortSeen { ticket });
     bench.answered(suite_did_end(false));
     quiet(bench, ProcessEnd::Exit(1));
-    // What it was doing is done again: a spec, serial specs, and the start of a session.
+    // It was killed, and what it was doing is done again: a spec, serial specs, and the start of a session.
     let mut bench = Bench::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
-    quiet(bench, ProcessEnd::Exit(2));
-    quiet(in_serial_part(), ProcessEnd::Exit(2));
-    quiet(Bench::new(1, None), ProcessEnd::Exit(2));
+    quiet(bench, ProcessEnd::Signal(9));
+    quiet(in_serial_part(), ProcessEnd::Signal(9));
+    quiet(Bench::new(1, None), ProcessEnd::Signal(15));
+}
+
+#[test]
+fn a_crash_fails_the_running_spec_and_returns_the_serial_groups_after_it() {
+    let mut bench = in_serial_part();
+    let out = bench.input(ended(ProcessEnd::Exit(2), "before\npanic: boom\n\ngoroutine 7:\n"));
+    let [Output::Ship(ticket, Shipment::Report(report))] = &out[..] else { panic!("{out:?}") };
+    assert_eq!((report.attempt, report.state), (attempt(2), SpecState::Failed));
+    let sent = multibeam_ginkgo::report::SpecReport::parse(&report.payload).unwrap();
+    let message =
+        "its process ended before its suite was over (exit status 2)\npanic: boom\n\ngoroutine 7:";
+    assert_eq!((&*sent.failure.message, &*sent.captured_std_out_err), (message, "before\n"));
+    let out = bench.input(Input::Shipped { ticket: *ticket, reply: Reply::Sealed });
+    let [_, sealed, returned, ProcessNews::Ended { .. }] = news(&out)[..] else {
+        panic!("{out:?}")
+    };
+    assert_eq!(sealed, &ProcessNews::Sealed { attempt: attempt(2), failed: true });
+    assert_eq!(returned, &ProcessNews::NotRun { attempt: attempt(3) });
+}
+
+#[test]
+fn a_process_that_retires_is_told_to_abort_only_between_two_groups() {
+    let mut bench = in_serial_part();
+    bench.driver.retire(&mut Vec::new());
+    assert_eq!(bench.answered(Request::ShouldAbort), Answer::Ok);
+    bench.report(report(3, "s", "passed", ""), Reply::Sealed);
+    assert_eq!(bench.answered(Request::ShouldAbort), Answer::Gone);
+    bench.answered(report(4, "t", "skipped", ""));
+    bench.answered(suite_did_end(false));
+    let out = bench.input(ended(ProcessEnd::Exit(1), "FAIL"));
+    assert!(matches!(out[..], [Output::News(ProcessNews::Ended { .. })]), "{out:?}");
 }
 
 #[test]

@@ -41,7 +41,11 @@ fn a_refused_process_that_was_stopped_before_is_not_held() {
     let mut bench = Bench::new(2, None);
     bench.order(ProcessOrder::Stop(StopHow::Interrupt));
     assert_eq!(bench.answered(suite_will_begin(8, true, 5, 4)), Answer::Ok);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2), "there is nothing to run");
+    assert_eq!(
+        bench.answered(Request::Counter),
+        Answer::counter(NO_GROUP),
+        "there is nothing to run"
+    );
 }
 
 #[test]
@@ -50,5 +54,84 @@ fn a_process_that_ran_something_else_gets_nothing_more() {
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     assert_eq!(bench.answered(Request::Counter), Answer::counter(0));
     bench.ask(report(1, "b", "passed", ""));
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(2), "not the same group again");
+    assert_eq!(
+        bench.answered(Request::Counter),
+        Answer::counter(NO_GROUP),
+        "not the same group again"
+    );
+}
+
+fn is_refused(out: &[Output]) -> bool {
+    matches!(news(out)[..], [ProcessNews::Mismatch { .. }])
+}
+
+#[test]
+fn process_1_may_select_only_what_is_not_excluded_or_has_changed_its_name() {
+    let first = |share: &[GroupId]| {
+        let bench = Bench::new(1, None);
+        Bench { driver: bench.driver.started_with(share, Default::default()), ..bench }
+    };
+    for (selected, is_wrong) in [(3, true), (4, false), (5, true)] {
+        let (_, out) = first(&[GroupId(2), GroupId(3)]).ask(suite_will_begin(7, true, 5, selected));
+        assert_eq!(is_refused(&out), is_wrong, "{selected}");
+    }
+    // It selects one spec more than its share explains.
+    for (text, state, is_wrong) in [("t", "skipped", true), ("t at 12:00", "passed", false)] {
+        let mut bench = first(&[GroupId(2)]);
+        bench.answered(suite_will_begin(7, true, 5, 4));
+        bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(2)] });
+        bench.answered(Request::HaveNonprimaryProcsFinished);
+        bench.report(report(3, "s", "passed", ""), Reply::Sealed);
+        bench.answered(report(4, text, state, ""));
+        let end = Request::parse("POST", "/suite-did-end", r#"{"SuiteSucceeded":true}"#.into());
+        assert_eq!(is_refused(&bench.ask(end.unwrap()).1), is_wrong, "{text}");
+    }
+}
+
+#[test]
+fn a_selected_spec_that_has_become_pending_is_a_mismatch() {
+    let mut bench = Bench::new(2, None);
+    bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
+    bench.answered(Request::Counter);
+    assert!(is_refused(&bench.ask(report(0, "a", "pending", "")).1));
+}
+
+#[test]
+fn a_name_may_change_unless_it_becomes_that_of_a_neighbour() {
+    let (one, two) = (expected(0, "at 1 case one", true), expected(0, "at 1 case two", true));
+    let map = SuiteMap { parallel: vec![vec![one.clone()], vec![two]], ..SuiteMap::default() };
+    let fits = |line, text| map.is_report_of(&one, &expected(line, text, true).key);
+    assert!(fits(0, "at 2 case one"));
+    assert!(!fits(0, "at 2 case two"));
+    assert!(!fits(1, "at 1 case one"));
+}
+
+#[test]
+fn a_spec_that_is_passed_over_after_the_suites_timeout_ends_the_target() {
+    for (second, is_late) in [(10, false), (59, true)] {
+        let mut bench = Bench::new(2, None);
+        let begin = r#"{"SuiteConfig":{"RandomSeed":7,"RandomizeAllSpecs":true,"Timeout":50000000000},
+            "PreRunStats":{"TotalSpecs":5,"SpecsThatWillRun":4},"StartTime":"2026-01-01T00:00:00Z"}"#;
+        bench.answered(Request::parse("POST", "/suite-will-begin", begin.into()).unwrap());
+        bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
+        bench.answered(Request::Counter);
+        let Request::DidRun(mut skipped) = report(0, "a", "skipped", "") else { panic!() };
+        skipped.header.start_time = format!("2026-01-01T00:00:{second}Z");
+        let (_, out) = bench.ask(Request::DidRun(skipped));
+        let message = "the suite's timeout of 50s has elapsed".to_owned();
+        assert_eq!(news(&out).contains(&&ProcessNews::Mismatch { message }), is_late, "{out:?}");
+    }
+}
+
+#[test]
+fn a_failure_stays_if_the_rest_of_its_group_is_passed_over() {
+    let group = vec![expected(0, "a", true), expected(1, "b", true)];
+    let map = Arc::new(SuiteMap { parallel: vec![group], ..SuiteMap::default() });
+    let mut bench = Bench::new(2, None);
+    bench.driver = Driver::new(bench.driver.process, map, None);
+    bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
+    bench.answered(Request::Counter);
+    bench.report(report(0, "a", "timedout", "late"), Reply::Done);
+    let out = bench.report(report(1, "b", "skipped", ""), Reply::Sealed);
+    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: true }));
 }

@@ -1,0 +1,137 @@
+//! Interrupts a hung spec, and no other.
+//!
+//! The coordinator orders that, but it judges by news that may be old. So the worker keeps the time of the running spec too,
+//! and interrupts it only when it has itself seen it run for longer than its limit.
+
+use std::time::Duration;
+
+use multibeam_ginkgo::protocol::Request;
+use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_rt::clock::Stopwatch;
+use tokio::time::{Instant, sleep_until};
+
+use super::Shell;
+use crate::driver::{Driver, Input, Ticket};
+use crate::guard::wire::Signal;
+
+/// How often the time of the running spec is looked at.
+pub(super) const TICK: Duration = Duration::from_millis(500);
+
+/// How long before the interrupt of a hung spec a progress report is requested.
+const PROGRESS_REPORT_TIME: Duration = Duration::from_secs(2);
+
+/// How long a signal may take to arrive. A spec that ends meanwhile is held, or the signal could hit the next one.
+const SIGNAL_TIME: Duration = Duration::from_secs(1);
+
+/// The time of the spec that a process runs.
+#[derive(Debug)]
+pub(super) struct HungWatch {
+    running_for: Stopwatch,
+    /// The request with which the process waits between two specs.
+    waits_with: Option<Ticket>,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Normal,
+    /// The coordinator says that a spec hangs.
+    Suspected,
+    /// The spec was asked for its progress after it had run for this long.
+    Asked(Duration),
+    Interrupted(Instant),
+}
+
+impl HungWatch {
+    pub(super) fn new() -> Self {
+        Self { running_for: Stopwatch::start(), waits_with: None, stage: Stage::Normal }
+    }
+
+    pub(super) fn suspect(&mut self) {
+        if self.stage == Stage::Normal {
+            self.stage = Stage::Suspected;
+        }
+    }
+
+    /// Notes a request of the process.
+    pub(super) async fn asked(&mut self, ticket: Ticket, request: &Request) {
+        use Request::{Counter, DidRun, HaveNonprimaryProcsFinished};
+
+        if matches!(request, Counter | DidRun(_) | HaveNonprimaryProcsFinished) {
+            self.waits_with = Some(ticket);
+            match self.stage {
+                Stage::Asked(_) => self.stage = Stage::Suspected,
+                Stage::Interrupted(at) => sleep_until(at + SIGNAL_TIME).await,
+                Stage::Normal | Stage::Suspected => {}
+            }
+        }
+    }
+
+    /// Notes that a request was answered.
+    pub(super) fn answered(&mut self, ticket: Ticket) {
+        if self.waits_with.take_if(|waiting| *waiting == ticket).is_some() {
+            self.running_for = Stopwatch::start();
+        }
+    }
+
+    /// The signal that is due for the running spec. `limit` is only called when the coordinator has ordered a stop.
+    fn due(&mut self, limit: impl FnOnce() -> Option<Duration>) -> Option<Signal> {
+        let time = self.running_for.read();
+        match self.stage {
+            Stage::Suspected if self.waits_with.is_none() && time >= limit()? => {
+                self.stage = Stage::Asked(time);
+                Some(Signal::Progress)
+            }
+            Stage::Asked(since) if time >= since + PROGRESS_REPORT_TIME => {
+                self.stage = Stage::Interrupted(Instant::now());
+                Some(Signal::Interrupt)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Shell {
+    /// Sends the signal that is due. When that is the interrupt, the driver has to know.
+    pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
+        let target = &self.context.target;
+        let signal = self.hung.due(|| target.limit_of(driver.running_spec()?))?;
+        if signal == Signal::Progress {
+            self.control.signal(signal).await;
+            return None;
+        }
+        if !std::mem::replace(&mut self.interrupted, true) {
+            self.control.signal(signal).await;
+        }
+        self.kill_after_grace();
+        Some(Input::Order(ProcessOrder::Stop(StopHow::Hung)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The signals for a spec with a limit of 5 s within so many seconds, each with its second.
+    async fn signals(watch: &mut HungWatch, seconds: u32) -> Vec<(u32, Signal)> {
+        let mut sent = Vec::new();
+        for second in 1..=seconds {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            sent.extend(watch.due(|| Some(Duration::from_secs(5))).map(|signal| (second, signal)));
+        }
+        sent
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_spec_that_is_late_by_itself_is_interrupted() {
+        let mut watch = HungWatch::new();
+        assert_eq!(signals(&mut watch, 9).await, [], "nobody has ordered it");
+        watch.suspect();
+        assert_eq!(signals(&mut watch, 1).await, [(1, Signal::Progress)]);
+        watch.asked(Ticket(1), &Request::Counter).await;
+        assert_eq!(signals(&mut watch, 9).await, [], "it waits between two specs");
+        watch.answered(Ticket(1));
+        tokio::time::advance(Duration::from_secs(600)).await;
+        assert_eq!(signals(&mut watch, 9).await, [(4, Signal::Progress), (6, Signal::Interrupt)]);
+    }
+}

@@ -1,0 +1,48 @@
+//! Holds what a process says about its suite against what was discovered.
+
+use multibeam_ginkgo::protocol::{Answer, SuiteReport};
+use multibeam_model::link::StopHow;
+
+use super::deadline::Deadline;
+use super::failure::SuiteEnd;
+use super::suite_map::SAME_SPECS;
+use super::{Driver, Output, Ticket, Waiting};
+
+impl Driver {
+    pub(super) fn suite_will_begin(
+        &mut self,
+        ticket: Ticket,
+        suite: &SuiteReport,
+        out: &mut Vec<Output>,
+    ) {
+        self.deadline = Deadline::from_report(suite);
+        if let Err(differs) = self.check(suite) {
+            self.refuse(format!("suite process {} {differs}", self.process), out);
+            // The request is held, so that the process runs nothing before it is stopped. But if another process was
+            // refused earlier, this one has its signal already.
+            if matches!(self.stop, None | Some(StopHow::Kill)) {
+                return self.waiting.push((ticket, Waiting::Stop));
+            }
+        }
+        out.push(Output::Answer(ticket, Answer::Ok));
+    }
+
+    fn check(&mut self, suite: &SuiteReport) -> Result<(), String> {
+        self.map.check(self.process.number, &suite.header)?;
+        if let Some(excluded) = self.excluded {
+            self.surplus = self.map.check_selection(&suite.header, excluded)?;
+        }
+        self.map.check_names(suite.spec_identities())
+    }
+
+    pub(super) fn suite_did_end(&mut self, suite: SuiteReport, out: &mut Vec<Output>) {
+        if suite.header.suite_succeeded && self.surplus > self.serial.renamed {
+            let process = self.process;
+            self.refuse(format!("suite process {process} selects specs that were not selected in the discovery {SAME_SPECS}"), out);
+        }
+        self.suite = Some(SuiteEnd::from(&suite));
+        if !self.process.number.is_first() {
+            out.push(Output::KeepReport(suite.raw));
+        }
+    }
+}

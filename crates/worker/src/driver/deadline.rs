@@ -1,0 +1,41 @@
+//! The time limit of the whole suite. Each process counts it from its own start, so a process that took the place of one
+//! that has run out of time would get it all again. So the first process that passes over a spec for that reason ends its
+//! target.
+
+use multibeam_ginkgo::protocol::SuiteReport;
+use multibeam_ginkgo::report::GoTime;
+use multibeam_ginkgo::report::duration::display;
+use multibeam_ginkgo::spec::SpecHeader;
+use serde::Deserialize;
+
+/// Ginkgo starts its timer up to so many nanoseconds before the start that it reports.
+const MAX_HEAD_START: i64 = 1_000_000_000;
+
+/// When a process runs out of time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deadline {
+    start: GoTime,
+    /// In nanoseconds.
+    timeout: i64,
+}
+
+impl Deadline {
+    /// Reads the first report of a process. `None` if it has no limit.
+    pub(super) fn from_report(suite: &SuiteReport) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Times {
+            #[serde(rename = "StartTime")]
+            start: GoTime,
+        }
+        let timeout = suite.header.suite_config.other.get("Timeout")?.as_i64()?;
+        let Times { start } = serde_json::from_slice(&suite.raw).ok()?;
+        (timeout > 0).then_some(Self { start, timeout })
+    }
+
+    /// Why the target ends, if this spec came too late.
+    pub(super) fn missed_by(self, spec: &SpecHeader) -> Option<String> {
+        let elapsed = GoTime::parse(&spec.start_time)?.since(&self.start);
+        let is_late = elapsed >= self.timeout - MAX_HEAD_START.min(self.timeout / 10);
+        is_late.then(|| format!("the suite's timeout of {} has elapsed", display(self.timeout)))
+    }
+}

@@ -1,0 +1,42 @@
+//! Makes reports for specs whose process has sent none.
+
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::dryrun::DryRun;
+use multibeam_ginkgo::protocol::SpecReport;
+use multibeam_ginkgo::report::Substitute;
+use serde_json::json;
+
+use super::Expected;
+
+/// Ginkgo's own descriptions of the specs, with their containers and labels.
+#[derive(Debug, Default)]
+pub(super) struct Descriptions {
+    /// The target's admission, compressed. Few processes ever need it.
+    admission: Bytes,
+    dry_run: OnceLock<Option<DryRun>>,
+}
+
+impl Descriptions {
+    pub(super) fn new(admission: Bytes) -> Self {
+        Self { admission, dry_run: OnceLock::new() }
+    }
+
+    /// The report of a spec with this outcome. Without an admission it has only the spec's text and location.
+    pub(super) fn report(&self, spec: &Expected, outcome: &Substitute) -> Option<SpecReport> {
+        let dry_run = self.dry_run.get_or_init(|| {
+            let admission = zstd::decode_all(&*self.admission).ok()?;
+            Some(Admission::decode(&admission.into()).ok()?.dry_run)
+        });
+        let listed = dry_run.as_ref().and_then(|dry_run| dry_run.specs.get(spec.spec.0 as usize));
+        let description = listed.map(|listed| listed.raw.clone()).unwrap_or_else(|| {
+            let (text, location) = (&spec.key.text, &spec.key.location);
+            let bare =
+                json!({"LeafNodeType": "It", "LeafNodeText": text, "LeafNodeLocation": location});
+            bare.to_string().into()
+        });
+        SpecReport::parse(outcome.report(&description).ok()?.into()).ok()
+    }
+}

@@ -1,0 +1,56 @@
+//! How a process ends after an order to stop its hung spec, if that spec turns out not to hang.
+//!
+//! The order may come when the spec has already ended, for example after the worker was paused. An interrupt would then hit
+//! another spec. But the coordinator counts on the end of the process. So the process gets no further group. Process 1 would
+//! go on to its serial specs, so it is told to abort between two groups: Ginkgo asks for that before each spec.
+
+use multibeam_model::link::ProcessNews;
+
+use super::{Driver, Expected, Output};
+
+/// How far a process has come on its way to the end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Retirement {
+    #[default]
+    No,
+    /// It finishes the group that it runs.
+    Finishing,
+    /// It begins no other.
+    Done,
+}
+
+impl Retirement {
+    pub(super) fn note_report(&mut self, ends_group: bool) {
+        if *self == Self::Finishing && ends_group {
+            *self = Self::Done;
+        }
+    }
+}
+
+impl Driver {
+    /// Lets the process finish the group that it runs, and begin no other.
+    pub(crate) fn retire(&mut self, out: &mut Vec<Output>) {
+        let is_running = self.parallel.is_running() || self.serial.is_running();
+        self.retirement = if is_running { Retirement::Finishing } else { Retirement::Done };
+        for attempt in self.parallel.drop_queue() {
+            self.journal.tell(ProcessNews::NotRun { attempt }, out);
+        }
+        if let Some((ticket, answer)) = self.parallel.no_more() {
+            out.push(Output::Answer(ticket, answer));
+        }
+    }
+
+    /// The spec that the process runs, or is about to.
+    pub(crate) fn running_spec(&self) -> Option<&Expected> {
+        self.running().map(|running| running.spec)
+    }
+
+    /// Whether the process is told to abort. One that was interrupted is not, or it would skip its clean-up.
+    pub(super) fn aborts_to_retire(&self) -> bool {
+        self.retirement == Retirement::Done && self.process.number.is_first() && self.stop.is_none()
+    }
+
+    pub(super) fn is_between_groups(&self) -> bool {
+        !self.parallel.is_running() && self.serial.is_between_groups()
+    }
+}

@@ -1,0 +1,104 @@
+//! What a suite process has printed last: how to get it, and what it says.
+//!
+//! While a node runs, Ginkgo turns standard error into a pipe that the process reads itself. So the panic that ends the
+//! process goes into that pipe and is lost. The worker holds the pipe open too, and reads it when the process is gone.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::Read as _;
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+
+use multibeam_ginkgo::report::last_lines;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+
+/// How many bytes the pipe holds. A process that dies with more to say would wait for ever.
+pub(crate) const MAX_BYTES: u32 = 256 << 10;
+
+/// How many bytes are kept of a panic, and as many of what was printed before it.
+const KEPT_BYTES: usize = 16 << 10;
+
+/// What Go's `testing` always prints for a failed test. `RunSpecs` is one test.
+pub(crate) const FAILED_TEST: &str = "--- FAIL: ";
+
+/// Why the messages of a process do not arrive, in words that follow its name.
+pub(crate) const REPLACED_TRANSPORT: &str = "cannot report to Multibeam, most likely because the suite has replaced Go's http.DefaultTransport, as HTTP mocks do (hint: let the mock pass requests to 127.0.0.1 on, or give the code under test an http.Client of its own)";
+
+/// The value of `GODEBUG` for a suite process that would have had `own`. With this setting, no goroutine wakes up once the
+/// program has crashed. Otherwise Ginkgo's reader would take the first lines of the panic out of the pipe.
+pub(crate) fn godebug(own: Option<OsString>) -> OsString {
+    let mut value = OsString::from("dontfreezetheworld=1");
+    if let Some(own) = own.filter(|own| !own.is_empty()) {
+        value.extend([",".into(), own]);
+    }
+    value
+}
+
+/// The pipe that was the standard error of a process when it was last looked at.
+#[derive(Debug, Default)]
+pub(crate) struct ErrorPipe(Option<File>);
+
+impl ErrorPipe {
+    /// Opens the pipe that the process has now. Ginkgo makes a new one for each spec.
+    pub(crate) fn follow(&mut self, pid: i32) {
+        let path = format!("/proc/{pid}/fd/2");
+        if std::fs::metadata(&path).is_ok_and(|file| file.file_type().is_fifo())
+            && let Ok(pipe) =
+                File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&path)
+        {
+            // It keeps its usual size if the user has too many large ones.
+            let _ = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(MAX_BYTES.cast_signed()));
+            self.0 = Some(pipe);
+        }
+    }
+
+    /// What the process has written and not read any more.
+    pub(crate) fn take_rest(&mut self) -> String {
+        let mut rest = Vec::new();
+        if let Some(pipe) = self.0.take() {
+            // What was read before an error is kept.
+            let _ = pipe.take(MAX_BYTES.into()).read_to_end(&mut rest);
+        }
+        String::from_utf8_lossy(&rest).into_owned()
+    }
+}
+
+/// Splits output into what comes before a crash of the Go program, and the crash with its stacks.
+pub(crate) fn split_at_crash(output: &str) -> (&str, &str) {
+    let starts =
+        ["panic: ", "fatal error: "].into_iter().flat_map(|words| output.match_indices(words));
+    let has_stack = |at: &usize| output[*at..].contains("\ngoroutine ");
+    output.split_at(starts.map(|(at, _)| at).filter(has_stack).min().unwrap_or(output.len()))
+}
+
+/// The part of the output that is kept: its end, but of a crash the beginning.
+pub(crate) fn shorten(output: &str) -> String {
+    let (before, crash) = split_at_crash(output);
+    [last_lines(before, KEPT_BYTES), &crash[..crash.floor_char_boundary(KEPT_BYTES)]].concat()
+}
+
+/// Whether the output shows that Go's tests have come to their end.
+pub(crate) fn has_finished_tests(output: &str) -> bool {
+    let is_summary = |line: &str| line == "PASS" || line == "FAIL";
+    output.lines().any(is_summary) && split_at_crash(output).1.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_beginning_of_a_long_crash_is_kept() {
+        let stacks = "\ngoroutine 7 [running]:\nmain.work()".repeat(5000);
+        let kept =
+            shorten(&format!("{}last line\nfatal error: boom\n{stacks}", "x\n".repeat(50_000)));
+        assert!(kept.contains("last line\nfatal error: boom\n\ngoroutine 7"));
+        assert!(kept.len() <= 2 * KEPT_BYTES);
+        assert_eq!(split_at_crash("no panic: all is well\n").1, "");
+    }
+
+    #[test]
+    fn the_users_own_godebug_has_the_last_word() {
+        assert_eq!(godebug(Some("a=1".into())), "dontfreezetheworld=1,a=1");
+        assert_eq!(godebug(None), "dontfreezetheworld=1");
+    }
+}
