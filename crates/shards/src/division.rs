@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_ginkgo::admission::Admission;
-use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
+use multibeam_ginkgo::catalog::{Catalog, Spec, SpecIndex};
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_ginkgo::report::{GoTime, Substitute};
-use multibeam_ginkgo::spec::SpecState;
+use multibeam_ginkgo::spec::{SpecKey, SpecState};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
@@ -18,7 +18,7 @@ use crate::balance::{Work, balance};
 /// The selected specs of each shard, by the text that Ginkgo's filters match, and sorted by it.
 ///
 /// Specs with the same text are in the same shard, because no filter tells them apart. So are those of an Ordered
-/// container.
+/// container. A spec whose name changes at each start is known by its [place](changing_places) instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Division(Vec<Vec<String>>);
 
@@ -46,6 +46,31 @@ impl Division {
         }
         parts.iter_mut().for_each(|part| part.sort());
         Self(parts)
+    }
+
+    /// The same for a suite whose specs at some places have names that change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_changing_names(
+        catalog: &Catalog,
+        places: &BTreeSet<String>,
+        count: u32,
+        expect: impl Fn(&str) -> Duration,
+    ) -> Self {
+        let mut catalog = catalog.clone();
+        for spec in &mut catalog.specs {
+            let place = place(&spec.location.file, spec.location.line.into());
+            if places.contains(&place) {
+                (spec.containers, spec.leaf) = (Vec::new(), place);
+            }
+        }
+        Self::of(&catalog, count, expect)
+    }
+
+    /// The name by which it knows a spec with this text at this line of the source.
+    pub(crate) fn name(&self, text: String, file: &str, line: i64) -> String {
+        let place = place(file, line);
+        if self.0.iter().any(|part| part.binary_search(&place).is_ok()) { place } else { text }
     }
 
     /// The texts of the specs of a shard.
@@ -78,7 +103,8 @@ impl Division {
         let own: BTreeSet<&String> = self.part(shard).iter().collect();
         let mut catalog = whole.clone();
         for spec in catalog.specs.iter_mut().filter(|spec| spec.is_selected()) {
-            if !own.contains(&spec.match_text()) {
+            let name = self.name(spec.match_text(), &spec.location.file, spec.location.line.into());
+            if !own.contains(&name) {
                 spec.selection = Selection::Skipped;
             }
         }
@@ -109,6 +135,20 @@ impl Division {
         suite.insert("PreRunStats".to_owned(), &stats);
         Ok(Admission::encode(&catalog, &serde_json::to_vec(&[suite])?))
     }
+}
+
+/// The lines of the source with specs that have other names in a second discovery of the same suite.
+#[doc(hidden)]
+#[must_use]
+pub fn changing_places(first: &Catalog, second: &Catalog) -> BTreeSet<String> {
+    let known: BTreeSet<SpecKey> = first.specs.iter().map(Spec::key).collect();
+    let renamed = second.specs.iter().filter(|spec| !known.contains(&spec.key()));
+    renamed.map(|spec| place(&spec.location.file, spec.location.line.into())).collect()
+}
+
+/// A line of the source in the place of a name. The directory is left out, because jobs may build in different ones.
+fn place(file: &str, line: i64) -> String {
+    format!("[changing name] {}:{line}", file.rsplit('/').next().unwrap_or(file))
 }
 
 /// What makes the report of a spec that never began. Without a message, it looks as if a filter had left it out.

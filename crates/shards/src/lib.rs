@@ -13,6 +13,8 @@ mod record;
 mod shard;
 
 pub use division::Division;
+#[doc(hidden)]
+pub use division::changing_places;
 pub use record::{
     Divided, FORMAT, MERGED_JSON, Merged, Record, RecordError, SHARD_JSON, TargetRecord,
 };

@@ -22,6 +22,7 @@ use crate::notice::{Notice, Notices};
 use crate::run_file::kubeconfigs;
 use crate::run_file::origin::Origin;
 use crate::runs::rerun::rename;
+use crate::shards::names::ChangingNames;
 use crate::suites::discovery::catalogs;
 use crate::suites::releases::{of_cluster, of_suites};
 use crate::suites::required::too_old;
@@ -30,14 +31,14 @@ use crate::suites::required::too_old;
 const GLANCE: Duration = Duration::from_secs(5);
 
 /// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. `failures_of` is
-/// the run whose failures it repeats.
+/// the run whose failures it repeats. For a shard, it returns the specs whose names change.
 pub(super) async fn for_this_process(
     spec: &mut RunSpec,
     origin: Origin<'_>,
     failures_of: Option<&RunJson>,
     keeps_arguments: bool,
     notices: &Notices,
-) -> Result<(), Error> {
+) -> Result<ChangingNames, Error> {
     if let Origin::EarlierRun = origin {
         kubeconfigs::check(spec)?;
     }
@@ -50,7 +51,7 @@ pub(super) async fn for_this_process(
     if spec.pods.is_some() {
         // This host needs no suite. The coordinator compares those of the pods.
         note_uncertified(spec, notices);
-        return Ok(());
+        return Ok(ChangingNames::default());
     }
     if let Some(first) = failures_of {
         // The old names may select nothing in a newer suite, so look into the whole suite first.
@@ -59,6 +60,7 @@ pub(super) async fn for_this_process(
         rename(spec, first, &catalogs(&whole, seed, origin, notices).await?);
     }
     let suites = catalogs(spec, seed, origin, notices).await?;
+    let changing = ChangingNames::find(spec, &suites, origin, notices).await?;
     note_gaps(spec, &suites, notices);
     warn_of_host(spec, &suites, notices);
     for (targets, suite) in suites {
@@ -66,7 +68,7 @@ pub(super) async fn for_this_process(
             spec.targets[target].suite_digest = Some(suite.suite_digest.clone());
         }
     }
-    Ok(())
+    Ok(changing)
 }
 
 /// Checks a run for a coordinator service, whose workers have their own kubeconfigs and suites.

@@ -19,6 +19,7 @@ use crate::run_file::load::Loaded;
 use crate::runs::{rerun, scrub};
 use crate::services::embedded::Start;
 use crate::shards::Settings;
+use crate::shards::names::ChangingNames;
 use crate::snapshot::Planned;
 use crate::suites::selection::Selection;
 use crate::suites::{releases, repo_list, selection};
@@ -35,6 +36,7 @@ pub struct Resolved {
     /// The run to resume; `None` for the newest.
     pub(super) resumes: Option<String>,
     pub(super) coverage_sources: Option<Sources>,
+    pub(super) changing_names: ChangingNames,
     pub(super) keeps_arguments: bool,
     pub(super) report_dir: Option<ReportDir>,
     pub(super) shards: Settings,
@@ -89,6 +91,7 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
         failures_of,
         resumes,
         coverage_sources: None,
+        changing_names: ChangingNames::default(),
         keeps_arguments: run.keeps_arguments,
         report_dir,
         shards,

@@ -150,18 +150,18 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     }
     let origin = run.file.as_ref().map_or(Origin::EarlierRun, Origin::RunFile);
     if is_here {
-        checks::for_this_process(
+        run.changing_names = checks::for_this_process(
             spec,
             origin,
             run.failures_of.as_ref(),
             run.keeps_arguments,
             notices,
         )
-        .await
+        .await?;
     } else {
         checks::for_services(spec, origin, notices);
-        Ok(())
     }
+    Ok(())
 }
 
 async fn prepare(run: &Resolved) -> Result<Prepared, Error> {
@@ -298,6 +298,7 @@ fn save_settings(run: &Resolved, spec: &RunSpec, directory: &RunDirectory) -> Re
     save_coverage_sources(run, directory.path())?;
     save_report_dir(run, directory)?;
     run.shards.save(spec, directory)?;
+    run.changing_names.save(directory)?;
     stage::save(run.plugins.as_ref(), spec, directory, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }

@@ -16,6 +16,7 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_shards::{Divided, FORMAT, LABEL, Record, SHARD_JSON, Shard, TargetRecord};
 use sha2::{Digest as _, Sha256};
 
+use super::names::ChangingNames;
 use super::settings::{Settings, read_durations};
 use crate::clock::now;
 use crate::error::{Error, ErrorKind, OrFail as _};
@@ -31,6 +32,7 @@ const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUIL
 #[derive(Debug)]
 pub(crate) struct Job {
     settings: Settings,
+    changing: ChangingNames,
     record: Mutex<Record>,
     path: PathBuf,
 }
@@ -112,7 +114,8 @@ impl Job {
             return Ok(None);
         }
         let record = Mutex::new(Self::record(directory)?);
-        Ok(Some(Arc::new(Self { settings, record, path: directory.path().join(SHARD_JSON) })))
+        let (changing, path) = (ChangingNames::load(directory)?, directory.path().join(SHARD_JSON));
+        Ok(Some(Arc::new(Self { settings, changing, record, path })))
     }
 
     /// Checks that a run which is resumed as a shard is that shard.
@@ -144,7 +147,8 @@ impl Narrow for Job {
         whole: &Admission,
     ) -> Result<Vec<u8>, String> {
         let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
-        let division = self.settings.divide(&whole.catalog, record.shard.count());
+        let division =
+            self.settings.divide_with(&whole.catalog, &self.changing, record.shard.count());
         let admission =
             division.admission(whole, record.shard).map_err(|error| error.to_string())?;
         let own = record

@@ -5,6 +5,7 @@ mod archive;
 mod find;
 mod job;
 mod merge;
+pub(crate) mod names;
 mod settings;
 mod write;
 

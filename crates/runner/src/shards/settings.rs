@@ -8,6 +8,7 @@ use multibeam_history::file::{self, Origin};
 use multibeam_history::{Durations, History, Labels};
 use multibeam_shards::{Division, Shard};
 
+use super::names::ChangingNames;
 use crate::error::{Error, ErrorKind};
 use crate::files::read;
 use crate::notice::Notices;
@@ -74,8 +75,17 @@ impl Settings {
     /// Divides the selected specs of a suite. This uses nothing of this machine, and not its history.
     #[must_use]
     pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
+        self.divide_with(catalog, &ChangingNames::default(), count)
+    }
+
+    pub(super) fn divide_with(
+        &self,
+        catalog: &Catalog,
+        changing: &ChangingNames,
+        count: u32,
+    ) -> Division {
         let durations = Durations::of(&self.durations, &Labels::new());
-        Division::of(catalog, count, |spec| durations.expect(spec))
+        Division::with_changing_names(catalog, &changing.0, count, |spec| durations.expect(spec))
     }
 
     /// The catalog in which only the specs of this job are selected.

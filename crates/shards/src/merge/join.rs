@@ -1,6 +1,6 @@
 //! Joins the reports of a target's shards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use multibeam_ginkgo::report::{GoTime, SpecSummary, Substitute, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
@@ -161,8 +161,9 @@ fn entries(used: &[Used<'_>]) -> Vec<Entry> {
         let reported =
             one.target.sessions.iter().filter_map(|it| it.reports).fold(0, usize::saturating_add);
         for (position, spec) in one.report.specs.iter().enumerate() {
+            let text = text(one.part, spec);
             let owner =
-                spec.is_spec().then(|| owners.get(text(spec).as_str()).map(|(number, _)| *number));
+                spec.is_spec().then(|| owners.get(text.as_str()).map(|(number, _)| *number));
             let own = one.part.shard.map(Shard::number);
             let (rank, substitute) = match owner {
                 None => (0, None),
@@ -170,7 +171,7 @@ fn entries(used: &[Used<'_>]) -> Vec<Entry> {
                 Some(_) if one.at != first.at => continue,
                 Some(None) => (2, None),
                 Some(Some(owner)) if present.contains(&owner) => continue,
-                Some(Some(_)) => (1, not_run(spec, &mut owners)),
+                Some(Some(_)) => (1, not_run(spec, owners.get_mut(text.as_str()))),
             };
             entries.push((rank, Entry { part: one.at, position, substitute }));
         }
@@ -180,9 +181,8 @@ fn entries(used: &[Used<'_>]) -> Vec<Entry> {
 }
 
 /// Says of a spec that its shard has no results, unless it only has the text of a selected spec.
-fn not_run(spec: &SpecSummary, owners: &mut BTreeMap<&str, (u32, usize)>) -> Option<Substitute> {
-    let (shard, left) =
-        owners.get_mut(text(spec).as_str()).filter(|_| spec.state != SpecState::Pending)?;
+fn not_run(spec: &SpecSummary, owner: Option<&mut (u32, usize)>) -> Option<Substitute> {
+    let (shard, left) = owner.filter(|_| spec.state != SpecState::Pending)?;
     *left = left.checked_sub(1)?;
     Some(skipped(format!("not run: there are no results of shard {shard}")))
 }

@@ -29,9 +29,13 @@ impl Report {
     }
 }
 
-/// The text by which a division knows a spec.
-pub(super) fn text(spec: &SpecSummary) -> String {
-    match_text(&spec.container_texts, &spec.leaf_text)
+/// The text by which the division of a part knows a spec.
+pub(super) fn text(part: &Part<'_>, spec: &SpecSummary) -> String {
+    let text = match_text(&spec.container_texts, &spec.leaf_text);
+    match part.divided {
+        Some(divided) => divided.division.name(text, &spec.file, spec.line),
+        None => text,
+    }
 }
 
 /// Checks a report against the summary of its target, and against the division.
@@ -67,7 +71,7 @@ pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Re
         own.entry(text).or_default()[0] += 1;
     }
     for spec in specs() {
-        let (text, has_result) = (text(spec), !spec.is_unselected() || spec.num_attempts > 0);
+        let (text, has_result) = (text(part, spec), !spec.is_unselected() || spec.num_attempts > 0);
         match own.get_mut(text.as_str()) {
             Some([_, reports, results]) => {
                 *reports += 1;

@@ -1,0 +1,76 @@
+//! Finds the specs whose names change at each start of their suite. Jobs cannot agree on such a spec by its name, so they
+//! divide it by its line of the source.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::run::RunSpec;
+use multibeam_results::layout::RunDirectory;
+use multibeam_shards::{Shard, changing_places};
+
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{MOST_TEXT, read, write_file};
+use crate::notice::Notices;
+use crate::run_file::origin::Origin;
+use crate::suites::discovery::catalogs;
+
+/// So many digits in a word may be a time.
+const DIGITS_OF_A_TIME: usize = 6;
+
+/// The lines of the source with such specs.
+#[derive(Debug, Default)]
+pub(crate) struct ChangingNames(pub(super) BTreeSet<String>);
+
+impl ChangingNames {
+    /// Discovers the suites of a shard once more, and compares them with `known`. Kubernetes' suite has fixed names.
+    pub(crate) async fn find(
+        spec: &RunSpec,
+        known: &[(Vec<usize>, Catalog)],
+        origin: Origin<'_>,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
+        let is_shard = spec.targets.iter().any(|target| Shard::of(&target.labels).is_some());
+        let first = || known.iter().map(|(_, catalog)| catalog);
+        let own_suite = first().find(|catalog| catalog.required_tests.is_empty());
+        let Some(Catalog { seed, .. }) = own_suite.filter(|_| is_shard) else {
+            return Ok(Self::default());
+        };
+        if first().flat_map(|catalog| &catalog.specs).any(|spec| may_have_time(&spec.match_text()))
+        {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        let again = catalogs(spec, *seed, origin, notices).await?;
+        let places =
+            first().zip(&again).flat_map(|(first, (_, second))| changing_places(first, second));
+        Ok(Self(places.collect()))
+    }
+
+    /// Saves them in the directory of a new run, one on each line.
+    pub(crate) fn save(&self, directory: &RunDirectory) -> Result<(), Error> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let lines = Vec::from_iter(self.0.iter().map(String::as_str));
+        write_file(&file_in(directory), lines.join("\n").as_bytes())
+    }
+
+    /// Those that were saved with a run.
+    pub(super) fn load(directory: &RunDirectory) -> Result<Self, Error> {
+        let path = file_in(directory);
+        if !path.exists() {
+            return Ok(Self::default());
+        }
+        let lines = read(&path, MOST_TEXT).or_fail(ErrorKind::Environment)?;
+        Ok(Self(String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect()))
+    }
+}
+
+fn may_have_time(name: &str) -> bool {
+    name.split(' ').any(|word| word.bytes().filter(u8::is_ascii_digit).count() >= DIGITS_OF_A_TIME)
+}
+
+fn file_in(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("changing-names.txt")
+}

@@ -1,0 +1,155 @@
+//! Suites that differ from one start to the next, or whose starts have effects.
+
+use std::process::Command;
+
+use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, wait_for};
+use nix::sys::signal::Signal;
+use serde_json::json;
+
+/// The number of specs in the suite, without additional ones.
+const SPECS: usize = 7;
+
+/// Ginkgo 2.37 has another protocol, in which a process names all its specs.
+const VERSIONS: [&str; 2] = [suites::KUBERNETES, suites::NEWEST];
+
+/// A run of the suite with a quirk in the scratch directory. The seed and the cache are always the same.
+fn command(scratch: &Scratch, version: &str, quirk: &str, more: &[&str]) -> Command {
+    let suite = scratch.path().join("quirks.test");
+    if !suite.exists() {
+        multibeam_e2e::copy_program(&suites::quirks(version), &suite);
+    }
+    let args = ["run", "--plain", "--suite", "./quirks.test", "--seed=1"];
+    let mut command = scratch.multibeam(args.iter().chain(more));
+    command.env("QUIRK", quirk).env("QUIRK_PAUSE", "1ms").env("QUIRK_NOTES", "notes");
+    command
+}
+
+fn run(scratch: &Scratch, quirk: &str, more: &[&str]) -> Ended {
+    Program::start(command(scratch, suites::KUBERNETES, quirk, more)).wait()
+}
+
+fn notes(scratch: &Scratch) -> Vec<String> {
+    let notes = std::fs::read_to_string(scratch.path().join("notes")).unwrap_or_default();
+    let mut notes = Vec::from_iter(notes.lines().map(str::to_owned));
+    notes.sort();
+    notes
+}
+
+fn says(ended: &Ended, words: &str) {
+    let said = format!("{}{}", ended.stdout, ended.stderr);
+    let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(said.contains(words), "expected {words:?} in: {said}");
+}
+
+#[test]
+fn a_selection_by_a_variable_is_not_remembered() {
+    let scratch = Scratch::new();
+    for (family, status) in [("ipv4", 0), ("ipv6", 1), ("ipv4", 0), ("", 1)] {
+        let mut command = command(&scratch, suites::KUBERNETES, "family", &["--processes=1"]);
+        command.env("FAMILY", family);
+        let _ = Program::start(command).wait().expect(status);
+    }
+}
+
+#[test]
+fn specs_that_are_made_of_files_are_not_remembered() {
+    let scratch = Scratch::new();
+    let good = scratch.write("good.txt", "");
+    let _ = run(&scratch, "files", &[]).expect(0);
+    std::fs::rename(good, scratch.path().join("bad.txt")).unwrap();
+    says(&run(&scratch, "files", &[]).expect(1), "bad file");
+    scratch.write("more.txt", "");
+    says(&run(&scratch, "files", &[]).expect(1), "9 of 9 specs selected");
+}
+
+#[test]
+fn a_single_process_that_selects_more_than_the_discovery_does_not_pass() {
+    let ended = run(&Scratch::new(), "other-in-run", &["--processes=1"]).expect(2);
+    says(&ended, "selects 8 specs instead of 7");
+}
+
+#[test]
+fn names_that_change_at_each_start_are_no_error() {
+    for (version, processes) in VERSIONS.into_iter().zip(["--processes=1", "--processes=3"]) {
+        let scratch = Scratch::new();
+        let ended = Program::start(command(&scratch, version, "start-times", &[processes])).wait();
+        let _ = ended.expect(0);
+        assert_eq!(
+            notes(&scratch),
+            ["plain 1", "plain 2", "plain 3", "plain 4", "step 1", "step 2"]
+        );
+    }
+}
+
+#[test]
+fn every_start_comes_to_the_end_of_its_test_main_before_the_next() {
+    let scratch = Scratch::new();
+    let cases: [(&[&str], i32); 3] =
+        [(&[], 0), (&["--focus=no such spec"], 3), (&["--report-dir=reports"], 0)];
+    for (more, status) in cases {
+        let _ = run(&scratch, "set-up", &[&["--processes=1"], more].concat()).expect(status);
+        assert!(!scratch.path().join("database").exists(), "{more:?}");
+    }
+}
+
+#[test]
+fn a_rare_crash_fails_its_spec_with_the_panic_and_its_stack() {
+    let scratch = Scratch::new();
+    let args = ["ginkgo", "--junit-report=junit.xml", "--repeat=1"];
+    let mut command = scratch.multibeam(args);
+    multibeam_e2e::copy_program(&suites::quirks(suites::NEWEST), &scratch.path().join("q.test"));
+    command.arg("q.test").env("MULTIBEAM_RESULTS", "results").env("QUIRK", "goroutine");
+    command.env("QUIRK_ONCE", "once").env("QUIRK_NOTES", "notes");
+    let ended = Program::start(command).wait().expect(1);
+    assert_eq!(notes(&scratch), ["worker"]);
+    says(&ended, &format!("{SPECS} Passed | 1 Failed"));
+    let junit = std::fs::read_to_string(scratch.path().join("junit.xml")).unwrap();
+    for words in ["panic: assignment to entry in nil map", "changing_test.go:", "[crash]"] {
+        says(&ended, words);
+        assert!(junit.contains(words), "{words}: {junit}");
+    }
+}
+
+#[test]
+fn a_suite_that_has_replaced_the_http_transport_is_told_so() {
+    for (quirk, status) in [("mock-at-start", 3), ("mock-in-tree", 3), ("mock-in-spec", 1)] {
+        let ended = run(&Scratch::new(), quirk, &["--processes=1"]).expect(status);
+        says(&ended, "the suite has replaced Go's http.DefaultTransport");
+    }
+}
+
+#[test]
+fn a_pause_counts_against_no_time_limit() {
+    let scratch = Scratch::new();
+    let file = RunFile::new(&suites::quirks(suites::KUBERNETES))
+        .env("QUIRK", "waits")
+        .env("QUIRK_NOTES", "notes")
+        .set(&["suite", "workdir"], scratch.path().to_str().unwrap())
+        .set(&["specTimeout"], json!({"byTag": [{"match": "waits", "timeout": "12s"}]}))
+        .processes(2)
+        .target("t", &["a"]);
+    let file = scratch.run_file("run.yaml", file);
+    let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
+    wait_for("a spec to wait", || notes(&scratch).pop());
+    program.signal(Signal::SIGSTOP);
+    scratch.write("gate", "");
+    // The pause itself, which is longer than the limit.
+    std::thread::sleep(std::time::Duration::from_secs(13));
+    program.signal(Signal::SIGCONT);
+    let ended = program.wait().expect(0);
+    assert!(!ended.stdout.contains("ran longer than"), "{}", ended.stdout);
+    assert_eq!(notes(&scratch).len(), 4);
+    assert_eq!(scratch.results().report("t").count("passed"), SPECS + 4);
+}
+
+#[test]
+fn shards_agree_on_specs_whose_names_change() {
+    let scratch = Scratch::new();
+    for shard in ["--shard=1/2", "--shard=2/2"] {
+        let _ = run(&scratch, "start-times", &["--processes=2", shard]).expect(0);
+    }
+    let merged = scratch.run(["merge", "results", "--results", "merged", "--json"]).expect(0);
+    let merged: serde_json::Value = merged.stdout.parse().unwrap();
+    assert_eq!(merged["targets"][0]["specs"]["states"]["passed"], SPECS + 6, "{merged:#}");
+    assert_eq!(notes(&scratch)[..4], ["plain 1", "plain 2", "plain 3", "plain 4"]);
+}
