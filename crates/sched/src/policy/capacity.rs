@@ -32,6 +32,11 @@ impl Run {
         {
             return None;
         }
+        // A suite that runs in one process may not bear a second one, even if the first is about to end.
+        let is_alone = || self.most_processes(session.target, session.cluster) <= 1;
+        if session.first().is_some_and(Process::is_skipping) && is_alone() {
+            return None;
+        }
         let worker = self.worker_with_room(session.target, session.cluster)?;
         if self.demand(session) == Some(0) || self.unclaimed(session.target, session.cluster) == 0 {
             return None;

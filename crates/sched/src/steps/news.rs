@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use multibeam_model::event::Phase;
 use multibeam_model::link::{ProcessNews, SessionFact};
-use multibeam_model::outcome::{SpecState, Verdict};
+use multibeam_model::outcome::{SUITE_PROCESS, SpecState, Verdict};
 use multibeam_model::{Cause, ProcessId, SessionId, WorkerId};
 
 use crate::Output;
@@ -29,6 +29,8 @@ impl Run {
             ProcessNews::SuiteNodeDone { node, state, message } => {
                 if node.ends_with("BeforeSuite") {
                     self.before_suite_ended(id, &node, state, message);
+                } else if node == SUITE_PROCESS && !process.has_asked() {
+                    self.crashed_in_set_up(id.session);
                 }
             }
             ProcessNews::Fact(fact) => self.learn(id.session, fact),
@@ -90,6 +92,14 @@ impl Run {
         } else {
             let reason = format!("the {node} of a suite process ended as {state}");
             session.failure.get_or_insert(reason);
+        }
+    }
+
+    /// A process has crashed before its first group. That counts as a failed before-suite, so it is not tried again.
+    fn crashed_in_set_up(&mut self, id: SessionId) {
+        if let Some(session) = self.sessions.get_mut(&id) {
+            session.failure.get_or_insert_with(|| "a suite process crashed in it".to_owned());
+            session.closing = true;
         }
     }
 

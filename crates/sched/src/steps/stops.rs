@@ -58,7 +58,10 @@ impl Run {
             return Some((StopHow::Kill, StopReason::ClusterGivenUp));
         }
         if session.is_lost() {
-            return Some((StopHow::Kill, StopReason::Useless));
+            // After a failure nothing waits for the next session, so the others have time to clean up.
+            let may_clean_up = session.failure.is_some() && target.halt() < Some(Halt::Kill);
+            let how = if may_clean_up { StopHow::Interrupt } else { StopHow::Kill };
+            return Some((how, StopReason::Useless));
         }
         match target.excluded.get(&session.cluster) {
             // After a failed before-suite the suite skips everything by itself, and its clean-up is not to be

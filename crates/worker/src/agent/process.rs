@@ -22,7 +22,6 @@ use super::start::{Context, Started, start};
 use super::starts::{self, Inbox, ToProcess, TurnRequest};
 use crate::discover;
 use crate::driver::{Driver, Input, Output, Ticket};
-use crate::guard::wire::Signal;
 use crate::spool::Loss;
 use crate::suite::last_words::ErrorPipe;
 use crate::suite::process::Control;
@@ -81,6 +80,7 @@ pub(super) async fn run(
         checks: JoinSet::new(),
         killed: false,
         interrupted: false,
+        has_begun: false,
         hung: HungWatch::new(),
         errors: ErrorPipe::default(),
         greedy: None,
@@ -122,6 +122,8 @@ pub(super) struct Shell {
     pub(super) killed: bool,
     /// Whether it was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
+    /// Whether Ginkgo has begun its suite, and so handles signals.
+    has_begun: bool,
     hung: HungWatch,
     pub(super) errors: ErrorPipe,
     /// The message if the worker had to kill it because of its memory use.
@@ -151,6 +153,7 @@ impl Shell {
                 Some(incoming) = started.requests.recv() => {
                     match &incoming.request {
                         Request::DidRun(report) => self.observe(report),
+                        Request::SuiteWillBegin(_) => self.begin().await,
                         // Ginkgo asks before each node.
                         Request::ShouldAbort => self.errors.follow(started.handle.pid()),
                         _ => {}
@@ -191,9 +194,7 @@ impl Shell {
                     }
                     Some(ToProcess::Fact(fact)) => Input::Fact(fact),
                     Some(ToProcess::Leave) => {
-                        if !std::mem::replace(&mut self.interrupted, true) {
-                            self.control.signal(Signal::Interrupt).await;
-                        }
+                        self.interrupt().await;
                         self.kill_after_grace();
                         Input::Leave
                     }

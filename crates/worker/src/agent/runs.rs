@@ -51,6 +51,8 @@ pub(super) struct Runs {
     processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ToProcess>>,
     /// The same with those that have ended.
     started: BTreeSet<(RunId, ProcessId)>,
+    /// The facts of each session. The order to start a process may be older than a fact, and still come after it.
+    facts: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
     inventory: ProcessInventory,
     /// The processes' tasks.
     running: JoinSet<()>,
@@ -102,6 +104,7 @@ impl Runs {
             paces: BTreeMap::new(),
             processes: BTreeMap::new(),
             started: BTreeSet::new(),
+            facts: BTreeMap::new(),
             inventory: ProcessInventory::default(),
             running: JoinSet::new(),
             uploads: Uploads::default(),
@@ -244,6 +247,7 @@ impl Runs {
 
     /// Passes a fact to every process of a session.
     fn share(&mut self, run: &RunId, session: SessionId, fact: &SessionFact) {
+        self.facts.entry((run.clone(), session)).or_default().push(fact.clone());
         let members = self.processes.keys();
         let members = members.filter(|(of, process)| of == run && process.session == session);
         for member in members.cloned().collect::<Vec<_>>() {
@@ -327,6 +331,7 @@ impl Runs {
         self.inventory.forget(run);
         self.processes.retain(|(of, _), _| of != run);
         self.started.retain(|(of, _)| of != run);
+        self.facts.retain(|(of, _), _| of != run);
         self.uploads.forget(run);
         self.paces.remove(run);
         self.set_lease();

@@ -121,7 +121,7 @@ fn a_crash_that_would_not_happen_again_fails_the_run() {
     crashes("ZOO_ORDERED_CRASH_ONCE", "$D/once", "crashes once", &["exit status 7"], 1);
     let scratch = Scratch::new();
     let once = json!({"ZOO_BEFORESUITE_EXIT_ONCE": scratch.path().join("once")});
-    let (_, results) = run(&scratch, file(once, &[]), 1);
+    let (_, results) = run(&scratch, file(once, &[]), 2);
     let reason = &results.target("sick")["failedProcesses"][0]["reason"];
     let how = "p1 ended before its suite was over (exit status 7)";
     assert!(reason.as_str().unwrap().ends_with(how), "{reason}");

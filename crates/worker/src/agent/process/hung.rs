@@ -100,9 +100,7 @@ impl Shell {
             self.control.signal(signal).await;
             return None;
         }
-        if !std::mem::replace(&mut self.interrupted, true) {
-            self.control.signal(signal).await;
-        }
+        self.interrupt().await;
         self.kill_after_grace();
         Some(Input::Order(ProcessOrder::Stop(StopHow::Hung)))
     }

@@ -16,14 +16,26 @@ impl Shell {
         match how {
             // The answers that the process gets bring it to its end. A hung spec is interrupted when it is late here too.
             StopHow::Recall | StopHow::Hung => {}
-            StopHow::Interrupt => {
-                self.interrupted = true;
-                self.control.signal(Signal::Interrupt).await;
-            }
+            StopHow::Interrupt => self.interrupt().await,
             StopHow::Kill => {
                 self.killed = true;
                 self.control.kill().await;
             }
+        }
+    }
+
+    /// Sends an interrupt that was ordered before the suite began. It would have ended the process in the middle of its
+    /// `TestMain`, without any clean-up.
+    pub(super) async fn begin(&mut self) {
+        if !std::mem::replace(&mut self.has_begun, true) && self.interrupted {
+            self.control.signal(Signal::Interrupt).await;
+        }
+    }
+
+    /// Sends the interrupt, unless the process has had one.
+    pub(super) async fn interrupt(&mut self) {
+        if !std::mem::replace(&mut self.interrupted, true) && self.has_begun {
+            self.control.signal(Signal::Interrupt).await;
         }
     }
 

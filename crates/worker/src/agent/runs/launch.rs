@@ -1,5 +1,6 @@
 //! Starts the task of a suite process, with everything that it needs.
 
+use std::mem::discriminant;
 use std::sync::Arc;
 
 use multibeam_model::link::{ProcessNews, StartProcess, WorkerMessage};
@@ -27,7 +28,7 @@ impl Runs {
         &mut self,
         run: RunId,
         process: ProcessId,
-        start: StartProcess,
+        mut start: StartProcess,
         context: Option<&str>,
     ) {
         let (orders, inbox) = mpsc::channel(ORDER_QUEUE);
@@ -43,6 +44,11 @@ impl Runs {
             return;
         };
         self.ahead.begin(&shared, &target);
+        for fact in self.facts.get(&(run.clone(), process.session)).into_iter().flatten() {
+            if start.facts.iter().all(|known| discriminant(known) != discriminant(fact)) {
+                start.facts.push(fact.clone());
+            }
+        }
         let span = process_span(&run, process, &shared.config, context);
         let directory = shared.config.data.join(&run.0).join(process.to_string());
         let probe = shared.cluster.get().and_then(Option::as_ref).map(|link| Job {
