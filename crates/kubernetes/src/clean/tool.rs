@@ -56,7 +56,10 @@ impl ToolNamespace {
             (tool, true)
         } else if has_our_label(&labels) {
             let of_run = labels.get(RUN).map(|run| format!("multibeam-{run}").to_lowercase());
-            let has_our_name = of_run.as_ref() == Some(&name) || Purpose::has_named(&name);
+            let rest = of_run.and_then(|start| name.strip_prefix(&start));
+            let is_of_run =
+                rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("-plugins-"));
+            let has_our_name = is_of_run || Purpose::has_named(&name);
             (Tool::Multibeam, has_our_name && may_be_ours(&object))
         } else {
             let mut roles = others.iter().filter(|role| is_for(role, &name));
@@ -179,5 +182,23 @@ mod tests {
         let started = pod(json!({"metadata": {}, "status": {"phase": "Pending"}}));
         assert!(Tool::Sonobuoy.runs_in(&started) && Tool::Hydrophone.runs_in(&started));
         assert!(Tool::Multibeam.runs_in(&started));
+    }
+}
+
+#[cfg(test)]
+mod namespace_tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_namespaces_of_workers_and_of_plugins_are_our_own() {
+        let is_own = |name: &str| {
+            let labels = json!({MANAGED_BY.0: MANAGED_BY.1, RUN: "r1"});
+            let metadata = serde_json::from_value(json!({"name": name, "labels": labels})).unwrap();
+            ToolNamespace::of(&metadata, &[]).unwrap().own
+        };
+        assert!(is_own("multibeam-r1") && is_own("multibeam-r1-plugins-2"));
+        assert!(!is_own("multibeam-r1-copy") && !is_own("multibeam-workers"));
     }
 }
