@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use multibeam_history::file::{self, FileError, Mistake, Origin, Problems};
 use multibeam_history::{History, Labels};
@@ -108,6 +109,10 @@ impl Imported {
                     .iter()
                     .filter(|it| it.role == Role::Test && it.outcome == Outcome::Passed),
             );
+            // In a dry run, no test takes any time.
+            if passed.iter().all(|test| test.took == Some(Duration::ZERO)) {
+                passed.clear();
+            }
             passed.sort_by_key(|test| test.line);
             let durations =
                 passed.into_iter().filter_map(|test| took(test, &mut problems)).collect();
@@ -222,6 +227,14 @@ mod tests {
             .map(|(path, _)| path.file_name().unwrap().to_str().unwrap())
             .collect();
         assert_eq!(failed, ["notes.txt", "other.json", "absent.csv"]);
+    }
+
+    #[test]
+    fn a_dry_run_teaches_nothing() {
+        let home = tempfile::tempdir().unwrap();
+        let dry = REPORT.replace("2500000000", "0").replace(":-1", ":0");
+        let found = import(&[write(home.path(), "report.json", &dry)], &Labels::new());
+        assert_eq!((found.files, seen(&found)), (1, Vec::new()));
     }
 
     #[test]
