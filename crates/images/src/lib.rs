@@ -37,3 +37,9 @@ pub use registry::RegistryAccess;
 pub use release::release_of;
 pub use source::SuiteSource;
 pub use suite::{suite, suite_with};
+
+/// For the other crates of Multibeam. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::registry::web::download;
+}

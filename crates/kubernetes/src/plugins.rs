@@ -14,5 +14,7 @@ mod state;
 
 pub use definition::{Config, Definition, DefinitionError};
 pub use objects::Settings;
+#[doc(hidden)]
+pub use objects::default_pod_spec;
 pub use place::{PluginPlace, create_namespace};
 pub use pod::{News, PluginPod, Trouble, Wanted};

@@ -10,6 +10,7 @@ mod abandoned;
 mod account;
 pub(crate) mod exec;
 mod install;
+mod leftovers;
 mod nodes;
 pub mod objects;
 mod place;
@@ -19,6 +20,8 @@ pub mod state;
 pub use abandoned::OwnPod;
 pub use account::{AccountError, write_kubeconfig};
 pub use install::INPUTS;
+#[doc(hidden)]
+pub use leftovers::OwnNamespace;
 pub use objects::{Site, WorkerPod};
 pub use place::{PodError, RunPods};
 pub use program::{Program, ProgramError};

@@ -81,5 +81,7 @@ pub use run::{
     Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, look_at_auto,
     run_as_guard, watch,
 };
+#[doc(hidden)]
+pub use run::{DRY_RUN_FLAGS, dry_runs};
 pub use run_file::clusters::Clusters;
 pub use suites::selection::Selection;

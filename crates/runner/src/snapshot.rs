@@ -23,7 +23,8 @@ use crate::services::secrets::{decrypted_text, encrypted_text};
 use crate::suites::repo_list::busybox;
 
 /// In the directory of a run, with a directory for each cluster. No target can have this name.
-pub(crate) const SNAPSHOTS: &str = "_snapshot";
+#[doc(hidden)]
+pub const SNAPSHOTS: &str = "_snapshot";
 
 /// In the hidden directory of a run: what to take at its end.
 const SAVED: &str = "snapshot.json";

@@ -6,6 +6,8 @@
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
+#[doc(hidden)]
+pub mod internal;
 mod native;
 mod perform;
 mod request;

@@ -3,7 +3,11 @@
 use std::fmt;
 
 use multibeam_model::secrets::{REDACTED, is_secret, redact_arguments};
+use multibeam_runner::DRY_RUN_FLAGS;
 use multibeam_text::shell::word;
+
+/// The variable that names the registry of the suite.
+pub(crate) const REGISTRY: &str = "MULTIBEAM_REGISTRY";
 
 /// A call of the `multibeam` program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,6 +35,20 @@ impl Native {
         }
     }
 
+    /// The value of a flag, as [`Self::flag`] has added it.
+    pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
+        self.words.iter().enumerate().find_map(|(at, word)| {
+            match word.strip_prefix("--")?.strip_prefix(name)? {
+                "" => self.words.get(at + 1).map(String::as_str),
+                rest => rest.strip_prefix('='),
+            }
+        })
+    }
+
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.suite_args.iter().any(|arg| arg.strip_prefix("--") == Some(DRY_RUN_FLAGS[0]))
+    }
+
     /// All arguments of the program.
     #[must_use]
     pub fn args(&self) -> Vec<String> {
@@ -55,4 +73,12 @@ impl fmt::Display for Native {
         f.write_str("multibeam")?;
         shown.args().iter().try_for_each(|arg| write!(f, " {}", word(arg)))
     }
+}
+
+/// A URL for a message: without its login and its query, which may have a token.
+pub(crate) fn without_login(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let rest = rest.split(['?', '#']).next().unwrap_or_default();
+    let (server, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    format!("{scheme}://{}{path}", server.rsplit('@').next().unwrap_or_default())
 }

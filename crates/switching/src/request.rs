@@ -25,6 +25,14 @@ pub struct Request {
     pub notes: Vec<String>,
 }
 
+/// A request, and what its type has no room for.
+#[derive(Debug)]
+pub(crate) struct Translated {
+    pub(crate) request: Request,
+    /// How [`Action::Delete`] waits until namespaces are gone.
+    pub(crate) deletion_wait: Option<Wait>,
+}
+
 /// A cluster and a namespace. There is one current run for each, although nothing of it is in that namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {

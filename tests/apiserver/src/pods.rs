@@ -36,6 +36,8 @@ pub(crate) struct Kubelet {
     state: Weak<Mutex<State>>,
     /// How many long outputs are still to be cut.
     cuts: Arc<AtomicUsize>,
+    /// Files of all images, each with its path on this machine.
+    files: Vec<(String, String)>,
 }
 
 /// A pod that runs.
@@ -46,6 +48,7 @@ pub(crate) struct Pod {
     directory: PathBuf,
     /// The paths of its volumes.
     mounts: Vec<String>,
+    files: Vec<(String, String)>,
     /// That of its last container, in which commands run.
     environment: Vec<(String, String)>,
     cuts: Arc<AtomicUsize>,
@@ -56,6 +59,12 @@ impl StandIn {
     pub fn run_pods(&self) {
         let kubelet = Kubelet::new(self.dir.path(), self.address, self.ca.pem(), &self.state);
         self.state.lock().unwrap().kubelet = Some(kubelet);
+    }
+
+    /// From now on, images have a file of this machine at `path`.
+    pub fn provide(&self, path: &str, file: &Path) {
+        let entry = (path.to_owned(), file.display().to_string());
+        self.state.lock().unwrap().kubelet.as_mut().unwrap().files.push(entry);
     }
 
     /// Deletes a pod or a namespace, as somebody else would.
@@ -109,6 +118,7 @@ impl Kubelet {
             pods: BTreeMap::new(),
             state: Arc::downgrade(state),
             cuts: Arc::default(),
+            files: Vec::new(),
         }
     }
 
@@ -190,6 +200,7 @@ impl Kubelet {
             pids: Vec::new(),
             directory,
             mounts,
+            files: self.files.clone(),
             environment: Vec::new(),
             cuts: Arc::clone(&self.cuts),
         };
@@ -327,7 +338,8 @@ impl Pod {
         let real = |text: String, mount: &String| {
             text.replace(mount.as_str(), &format!("{}{mount}", self.directory.display()))
         };
-        self.mounts.iter().fold(text.to_owned(), real)
+        let text = self.mounts.iter().fold(text.to_owned(), real);
+        self.files.iter().fold(text, |text, (path, file)| text.replace(path, file))
     }
 
     /// A command that runs in the pod.

@@ -3,8 +3,7 @@
 use std::io;
 
 use multibeam_rt::drain::Signals;
-use multibeam_runner::files::read_text;
-use multibeam_switching::{Tool, failed_specs, perform, translate};
+use multibeam_switching::{Tool, internal};
 
 use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrFail as _};
@@ -19,18 +18,10 @@ pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
 async fn carry_out(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
-    let request = match tool {
-        Tool::Sonobuoy => {
-            translate::sonobuoy(&args, &std::env::current_dir().unwrap_or_default(), failed_specs)
-        }
-        Tool::Hydrophone => {
-            translate::hydrophone(&args, &std::env::var("HOME").unwrap_or_default(), read_text)
-        }
-    }?;
     let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
     let (mut out, notices) = (io::stdout(), notices());
     tokio::select! {
-        done = perform(request, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(done?),
+        done = internal::carry_out(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(done?),
         _ = signals.asked() => {
             let ends = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
             Err(CliError::environment("interrupted")

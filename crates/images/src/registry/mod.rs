@@ -9,6 +9,7 @@ mod login;
 mod push;
 mod session;
 mod tls;
+pub(crate) mod web;
 
 use std::time::Duration;
 

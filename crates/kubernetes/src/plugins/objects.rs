@@ -61,6 +61,28 @@ pub(super) struct Objects {
     pub(super) site: Site,
 }
 
+/// The `podSpec` of a plugin that has none.
+#[must_use]
+pub fn default_pod_spec(is_daemon_set: bool) -> Value {
+    if is_daemon_set {
+        return json!({
+            "dnsPolicy": "ClusterFirstWithHostNet", "hostIPC": true, "hostPID": true, "hostNetwork": true,
+            "serviceAccountName": ACCOUNT,
+            "tolerations": [{"operator": "Exists"}],
+            "volumes": [{"name": "root", "hostPath": {"path": "/"}}],
+        });
+    }
+    json!({
+        "serviceAccountName": ACCOUNT,
+        "nodeSelector": {"kubernetes.io/os": "linux"},
+        "tolerations": [
+            {"key": "node-role.kubernetes.io/master", "operator": "Exists", "effect": "NoSchedule"},
+            {"key": "CriticalAddonsOnly", "operator": "Exists"},
+            {"key": "kubernetes.io/e2e-evict-taint-key", "operator": "Exists"},
+        ],
+    })
+}
+
 impl Objects {
     /// The name of its pod on a node. Without a node, that of a Job's pod, and of the plugin's other objects.
     pub(super) fn name(&self, node: Option<&str>) -> String {
@@ -87,23 +109,9 @@ impl Objects {
 
     /// Its own `podSpec`, or else the one of its driver.
     pub(super) fn pod_spec(&self) -> Value {
-        let mut spec = match (&self.definition.pod, self.definition.is_daemon_set()) {
-            (Value::Null, true) => json!({
-                "dnsPolicy": "ClusterFirstWithHostNet", "hostIPC": true, "hostPID": true, "hostNetwork": true,
-                "serviceAccountName": ACCOUNT,
-                "tolerations": [{"operator": "Exists"}],
-                "volumes": [{"name": "root", "hostPath": {"path": "/"}}],
-            }),
-            (Value::Null, false) => json!({
-                "serviceAccountName": ACCOUNT,
-                "nodeSelector": {"kubernetes.io/os": "linux"},
-                "tolerations": [
-                    {"key": "node-role.kubernetes.io/master", "operator": "Exists", "effect": "NoSchedule"},
-                    {"key": "CriticalAddonsOnly", "operator": "Exists"},
-                    {"key": "kubernetes.io/e2e-evict-taint-key", "operator": "Exists"},
-                ],
-            }),
-            (own, _) => own.clone(),
+        let mut spec = match &self.definition.pod {
+            Value::Null => default_pod_spec(self.definition.is_daemon_set()),
+            own => own.clone(),
         };
         if self.definition.is_daemon_set() {
             let tolerate =

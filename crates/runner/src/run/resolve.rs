@@ -6,8 +6,8 @@ use multibeam_model::run::RunSpec;
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_results::RunJson;
 
-use super::adapt;
 use super::describe::{Run, Source};
+use super::{adapt, dry};
 use crate::coverage::sources::Sources;
 use crate::error::Error;
 use crate::location::Location;
@@ -45,10 +45,12 @@ pub struct Resolved {
     pub(super) snapshot: Option<Planned>,
     pub(super) location: Location,
     pub(super) is_detached: bool,
+    pub(super) is_dry: bool,
     pub(super) notices: Notices,
 }
 
-pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
+pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
+    let is_dry = dry::take_request(&mut run);
     let (mut location, mut report_dir) = (run.location.clone(), run.report_dir.clone());
     let (mut file, mut failures_of, mut resumes) = (None, None, None);
     let is_fresh = matches!(run.source, Source::Described(..) | Source::Spec(_));
@@ -72,6 +74,10 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
             Start::Resume { force: *force }
         }
     };
+    if is_dry && (shards.shard.is_some() || report_dir.is_some()) {
+        return Err(Error::input("a dry run has no shards and no report directory")
+            .hint("`multibeam list` shows the specs of a shard"));
+    }
     scrub::scrub(location.results(), &run.notices);
     let (mut plugins, mut snapshot) = (None, None);
     if let Start::New(spec) = &mut start {
@@ -99,6 +105,7 @@ pub(super) async fn resolve(run: Run) -> Result<Resolved, Error> {
         snapshot,
         location,
         is_detached: run.is_detached,
+        is_dry,
         notices: run.notices,
     })
 }

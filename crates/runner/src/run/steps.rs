@@ -13,6 +13,7 @@
 //!
 //! [`execute`] calls steps 2 to 9. What happens to a test during step 5 is in docs/architecture.md.
 
+use std::future::pending;
 use std::path::Path;
 
 use multibeam_model::run::RunSpec;
@@ -27,7 +28,7 @@ use super::outcome::{Detached, Outcome};
 use super::resolve::{Resolved, resolve};
 use super::started::{Ended, Started, clean_up, collect};
 use super::submit::submit;
-use super::{checks, follow};
+use super::{checks, dry, follow};
 use crate::coverage::sources::Sources;
 use crate::coverage::spool::Spool;
 use crate::error::{Error, ErrorKind, OrFail as _, both};
@@ -96,6 +97,15 @@ impl Resolved {
     pub async fn detach(mut self) -> Result<Detached, Error> {
         check(&mut self).await?;
         match prepare(&self).await? {
+            Prepared::InThisProcess(Start::New(spec), directory, _claim) if self.is_dry => {
+                let written = dry::write(&spec, &directory, &self.notices).await;
+                let summary = written.inspect_err(|_| directory::remove(&directory))?;
+                if self.plugins.is_some() {
+                    return Ok(Detached::Saved(directory));
+                }
+                snapshot::after_run(&directory, &summary, pending(), &self.notices).await;
+                Ok(Detached::Submitted(summary.run))
+            }
             Prepared::InThisProcess(Start::New(spec), directory, _claim) => {
                 let saved = embedded::save(&directory, &spec, &self.notices);
                 saved.inspect_err(|_| directory::remove(&directory))?;
@@ -111,6 +121,9 @@ impl Resolved {
 }
 
 async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
+    if run.is_dry {
+        return Err(Error::input("a dry run can only be detached"));
+    }
     check(&mut run).await?;
     let prepared = prepare(&run).await?;
     let mut plugins = prepared.plugins(run.plugins.take())?;

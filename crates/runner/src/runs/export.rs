@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::export::{Subject, testgrid};
 use multibeam_results::{ExportError, TargetJson};
-pub use sonobuoy::sonobuoy_archive;
+pub use sonobuoy::{sonobuoy_archive, sonobuoy_archive_with};
 
 use super::read::RunResults;
 use crate::error::Error;

@@ -52,7 +52,12 @@ pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<Strin
 
 /// Prints a text, in which a CI runner finds no command. Gives success.
 pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
-    printed(out.write_all(as_text(text).as_bytes()).and_then(|()| out.flush())).map(|()| true)
+    say_exactly(out, &as_text(text))
+}
+
+/// Prints a text that has nothing from a cluster or a suite. Gives success.
+pub(super) fn say_exactly(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
+    printed(out.write_all(text.as_bytes()).and_then(|()| out.flush())).map(|()| true)
 }
 
 /// It is no error if the reader is gone, as with `| head`.

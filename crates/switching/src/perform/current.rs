@@ -1,5 +1,6 @@
 //! The current run of a cluster. The two tools find it in the cluster. Here a link in the user's state directory leads
-//! to it, so that commands find it from any working directory.
+//! to it, so that commands find it from any working directory. The link belongs to an address, at which there may be
+//! another cluster later. So the run also notes the identity of its cluster.
 
 use std::fs::{self, File};
 use std::io;
@@ -7,22 +8,24 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_kubernetes::Access;
 use multibeam_kubernetes::kubeconfig::look_up;
+use multibeam_kubernetes::{Access, Cluster, ClusterError, Identity, Timeouts};
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::records;
 use multibeam_results::export::Subject;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
-use multibeam_runner::files::unwritten;
+use multibeam_runner::files::{read, read_text, unwritten, write_file};
 use multibeam_runner::run_file::clusters::without_cluster;
-use multibeam_runner::runs::export::sonobuoy_archive;
+use multibeam_runner::runs::export::sonobuoy_archive_with;
 use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::paste::{RunAt, command};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status;
+use multibeam_runner::snapshot::SNAPSHOTS;
 use multibeam_runner::suites::cache;
 use multibeam_runner::{Error, Location, Notices};
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::native::Native;
@@ -30,6 +33,20 @@ use crate::request::{Place, Tool};
 
 /// How often to look whether a run's program has ended.
 const POLL: Duration = Duration::from_millis(200);
+
+/// How long a cluster may take to say which one it is.
+const IDENTITY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The file in the hidden directory of a run with the UID of its cluster.
+const CLUSTER_UID: &str = "cluster-uid";
+
+/// The file there that says that the run was started without the plugin `systemd-logs`. A script may take any plugin
+/// that has passed for its own.
+pub(super) const NO_JOURNALS: &str = "no-systemd-logs";
+
+/// The namespaces in a snapshot, and the largest such file that is read.
+const NAMESPACES: &str = "resources/cluster/core_v1_namespaces.json";
+const MAX_NAMESPACES_BYTES: usize = 64 << 20;
 
 /// The link to the current run of a place.
 pub(super) struct Current {
@@ -51,8 +68,73 @@ pub(super) fn access(place: &Place) -> Access {
     Access { cluster: String::new(), kubeconfig, context: place.context.clone() }
 }
 
+pub(super) async fn connect(place: &Place) -> Result<(Cluster, Identity), ClusterError> {
+    let timeouts = Timeouts { request: IDENTITY_TIMEOUT, ..Timeouts::default() };
+    let cluster = Cluster::open(&access(place), timeouts).await?;
+    let identity = cluster.identify().await?;
+    Ok((cluster, identity))
+}
+
+pub(super) fn unanswered(error: &ClusterError) -> Error {
+    Error::environment(without_cluster(error, ""))
+}
+
+/// Forgets the current run of a place, unless it is under way.
+pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
+    let Ok(current) = Current::at_address(place, notices) else { return };
+    let Some(run) = current.get().filter(|run| !run.is_under_way()) else { return };
+    match current.forget() {
+        Ok(()) => notices.note(format_args!(
+            "the last run is no longer the current one; its results stay in {}",
+            run.directory.path().display()
+        )),
+        Err(error) => notices.warn(error),
+    }
+}
+
 impl Current {
-    pub(super) fn of(place: &Place, notices: &Notices) -> Result<Self, Error> {
+    /// Asks the cluster whether the run at its address is its own. The run of a cluster that is down is shown.
+    pub(super) async fn of_cluster(place: &Place, notices: &Notices) -> Result<Self, Error> {
+        let current = Self::at_address(place, notices)?;
+        let Some(run) = current.get() else { return Ok(current) };
+        match connect(place).await {
+            Ok((_, cluster)) => current.keep_only_run_of(&cluster)?,
+            Err(error) if error.is_transient() || run.is_under_way() => {
+                let error = unanswered(&error);
+                notices
+                    .warn(format_args!("this is the last run at the cluster's address: {error}"));
+            }
+            // A new cluster refuses the kubeconfig of the old one.
+            Err(error) => {
+                let path = run.directory.path().display();
+                return Err(unanswered(&error)
+                    .hint(format!("the results of the last run at this address are in {path}")));
+            }
+        }
+        Ok(current)
+    }
+
+    /// Forgets the run if it has tested another cluster.
+    pub(super) fn keep_only_run_of(&self, cluster: &Identity) -> Result<(), Error> {
+        let Some(run) = self.get() else { return Ok(()) };
+        let path = run.directory.path().display();
+        match run.cluster_uid() {
+            Some(uid) if uid == cluster.uid => {}
+            Some(_) => {
+                self.forget()?;
+                self.notices.note(format_args!(
+                    "the run in {path} belongs to an earlier cluster at this address"
+                ));
+            }
+            None => self.notices.warn(format_args!(
+                "cannot tell whether the run in {path} belongs to this cluster, or to an earlier one at its address"
+            )),
+        }
+        Ok(())
+    }
+
+    /// Does not contact the cluster.
+    pub(super) fn at_address(place: &Place, notices: &Notices) -> Result<Self, Error> {
         let entry = look_up(&access(place)).map_err(|it| Error::input(without_cluster(&it, "")))?;
         let key = Sha256::digest(format!("{:?} {} {}", place.tool, entry.server, place.namespace));
         let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
@@ -82,9 +164,10 @@ impl Current {
         })
     }
 
-    pub(super) fn set(&self, run: &str) -> Result<(), Error> {
+    pub(super) fn set(&self, run: &RunDirectory, cluster: &Identity) -> Result<(), Error> {
+        write_file(&run.hidden().join(CLUSTER_UID), cluster.uid.as_bytes())?;
         let made = self.link.parent().map_or(Ok(()), fs::create_dir_all);
-        let linked = made.and_then(|()| symlink(self.results.join(run), &self.link));
+        let linked = made.and_then(|()| symlink(run.path(), &self.link));
         linked.map_err(|error| unwritten(&self.link, error))
     }
 
@@ -100,6 +183,20 @@ impl Current {
 }
 
 impl Run {
+    /// The UID of kube-system in its cluster. Runs of earlier releases have it only in their snapshot.
+    fn cluster_uid(&self) -> Option<String> {
+        read_text(&self.directory.hidden().join(CLUSTER_UID)).ok().or_else(|| {
+            let mut snapshots = fs::read_dir(self.directory.path().join(SNAPSHOTS)).ok()?;
+            let file = snapshots.next()?.ok()?.path().join(NAMESPACES);
+            let list: Value =
+                serde_json::from_slice(&read(&file, MAX_NAMESPACES_BYTES).ok()?).ok()?;
+            let mut all = list["items"].as_array()?.iter().map(|item| &item["metadata"]);
+            all.find(|namespace| namespace["name"] == "kube-system")?["uid"]
+                .as_str()
+                .map(str::to_owned)
+        })
+    }
+
     /// A native command about it.
     pub(super) fn native(&self, command: &str) -> Native {
         let results = self.directory.results().to_string_lossy();
@@ -159,7 +256,8 @@ pub(super) fn archive(found: &RunResults) -> Result<(PathBuf, String), Error> {
     let written = |path: &Path| fs::metadata(path).and_then(|it| it.modified()).ok();
     // A resumed run has a newer summary.
     if written(&path) <= written(&RunDirectory::at(&found.directory).summary()) {
-        sonobuoy_archive(found, target, &subject, &directory)?;
+        let has_journals = !RunDirectory::at(&found.directory).hidden().join(NO_JOURNALS).exists();
+        sonobuoy_archive_with(found, target, &subject, has_journals, &directory)?;
     }
     let started = jiff::Timestamp::from_second(subject.started).unwrap_or_default();
     let uuid = multibeam_results::export::sonobuoy::uuid(&subject);

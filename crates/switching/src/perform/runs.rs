@@ -1,31 +1,42 @@
-//! Starting the current run, waiting for it, fetching its results, and ending it.
+//! Starting the current run, waiting for it, and fetching its results.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Write;
+use std::io::{BufRead as _, BufReader, Write};
 use std::path::Path;
 use std::process::Stdio;
 
 use multibeam_model::outcome::Verdict;
-use multibeam_results::layout::{JUNIT, LOG};
+use multibeam_reader::{Outcome, Role, RunResults};
+use multibeam_results::layout::{JUNIT, LOG, RunDirectory};
 use multibeam_results::plugins::LOGS;
-use multibeam_runner::files::{read_text, unwritten};
-use multibeam_runner::{Error, Notices};
-use multibeam_text::clean_lines;
+use multibeam_runner::error::OrFail as _;
+use multibeam_runner::files::{read_text, unwritten, write_file};
+use multibeam_runner::{Error, ErrorKind, Notices, dry_runs};
+use multibeam_text::{clean, clean_lines};
 
 use super::archive::unpack;
-use super::call::{self, call, say, show};
-use super::current::{Current, Run, archive};
+use super::call::{self, say, show};
+use super::current::{Current, NO_JOURNALS, Run, archive, connect, unanswered};
+use super::prepare::{download_plugins, place_suite};
 use crate::native::Native;
 use crate::request::{Place, Tool, Wait};
 
 pub(super) async fn start(
-    current: &Current,
+    place: &Place,
     mut native: Native,
     then: Option<Wait>,
+    out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    if current.get().is_some_and(|run| run.is_under_way()) {
+    let current = &Current::at_address(place, notices)?;
+    // If this run does not start, nobody may take the results of the last one for its own.
+    if current.get().is_none_or(|run| !run.is_under_way()) {
+        current.forget()?;
+    }
+    let (_, cluster) = connect(place).await.map_err(|error| unanswered(&error))?;
+    current.keep_only_run_of(&cluster)?;
+    if current.get().is_some() {
         return Err(
             Error::input("a run for this cluster and namespace is under way").hint(hint(current))
         );
@@ -33,17 +44,39 @@ pub(super) async fn start(
     if let Some(directory) = then.as_ref().and_then(|wait| wait.output_dir.as_ref()) {
         fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
     }
-    // If this run does not start, nobody may take the results of the last one for its own.
-    current.forget()?;
+    let downloads = download_plugins(&mut native, notices).await?;
+    place_suite(&mut native, &cluster.git_version, notices).await;
+    // A dry run is always detached, and has a place of its own.
+    let is_dry = native.is_dry_run();
+    let results = if is_dry { dry_runs(notices) } else { current.results.clone() };
+    native.words.extend(is_dry.then(|| "--detach".to_owned()));
     show(&native, notices);
-    native.words.push("--detach".to_owned());
-    native.flag("results", [current.results.to_string_lossy()]);
+    if !is_dry {
+        native.words.push("--detach".to_owned());
+        native.flag("results", [results.to_string_lossy()]);
+    }
     let Some(run) = call::start(&native, Stdio::piped()).await? else { return Ok(false) };
-    current.set(run.trim())?;
+    drop(downloads);
+    let directory = RunDirectory::new(&results, run.trim());
+    if !native.words.iter().any(|word| word.starts_with("--journal-pod")) {
+        write_file(&directory.hidden().join(NO_JOURNALS), b"")?;
+    }
+    current.set(&directory, &cluster)?;
+    if is_dry {
+        list_specs(&directory, out)?;
+    }
     match then {
         Some(how) => wait(current, &how, notices).await,
         None => Ok(true),
     }
+}
+
+/// Prints the specs that a dry run has selected.
+fn list_specs(run: &RunDirectory, out: &mut dyn Write) -> Result<bool, Error> {
+    let targets = RunResults::in_directory(run.path().to_owned())?.read().targets;
+    let specs = targets.iter().flat_map(|target| &target.tests);
+    let specs = specs.filter(|test| test.role == Role::Test && test.outcome == Outcome::Passed);
+    say(out, &String::from_iter(specs.map(|spec| clean(&spec.name) + "\n")))
 }
 
 fn hint(current: &Current) -> &'static str {
@@ -96,7 +129,7 @@ pub(super) async fn logs(
         if follow {
             run.until_over().await;
         }
-        return logs_of_plugins(&run, out);
+        return log_of_dry_run(&run, out).and_then(|()| logs_of_plugins(&run, out));
     }
     let mut native = run.native("logs");
     native.words.extend(follow.then(|| "--follow".to_owned()));
@@ -106,6 +139,17 @@ pub(super) async fn logs(
         run.until_over().await;
     }
     Ok(has_succeeded)
+}
+
+/// Of the runs without a ledger, only a dry one has a suite.
+fn log_of_dry_run(run: &Run, out: &mut dyn Write) -> Result<(), Error> {
+    let Some(found) = RunResults::of(run.directory.path()) else { return Ok(()) };
+    for target in found.summary.targets.iter().filter(|target| target.suite.is_some()) {
+        for line in BufReader::new(found.file(target, LOG)?.0).lines() {
+            say(out, &(clean(&line.or_fail(ErrorKind::Environment)?) + "\n"))?;
+        }
+    }
+    Ok(())
 }
 
 /// Prints what the pods of plugins that have ended have printed.
@@ -147,44 +191,4 @@ pub(super) async fn retrieve(
     let copy = directory.join(filename.unwrap_or(name));
     fs::copy(&archive, &copy).map_err(|error| unwritten(&copy, error))?;
     say(out, &format!("{}\n", copy.display()))
-}
-
-pub(super) async fn delete(
-    current: &Current,
-    place: &Place,
-    all: bool,
-    dry_run: bool,
-    notices: &Notices,
-) -> Result<bool, Error> {
-    if let Some(run) = current.get() {
-        let path = run.directory.path().display();
-        if dry_run {
-            notices.info(format_args!("the run in {path} would be ended and forgotten"));
-        } else {
-            if run.is_under_way() {
-                // After the suite, the plugins and the snapshot can only be stopped.
-                let is_testing = run.status().await.is_some_and(|status| status.verdict.is_none());
-                let end = run.native(if is_testing { "cancel" } else { "stop" });
-                if !call(&end, notices).await? && run.is_under_way() {
-                    return Ok(false);
-                }
-                run.until_over().await;
-            } else if !all && run.results().is_err() {
-                notices.note("the run did not reach its end (hint: `multibeam clean` removes what it has left)");
-            }
-            current.forget()?;
-            notices.info(format_args!("the results of the run stay in {path}"));
-        }
-    }
-    if !all {
-        return Ok(true);
-    }
-    let is_shared = !["sonobuoy", "conformance"].contains(&place.namespace.as_str());
-    if is_shared {
-        notices.note("other namespaces may hold the runs of others, so nothing more is removed (hint: `multibeam clean`)");
-    }
-    let mut clean =
-        Native::new(&["clean", if dry_run || is_shared { "--dry-run" } else { "--yes" }]);
-    place.name_in(&mut clean);
-    call(&clean, notices).await
 }

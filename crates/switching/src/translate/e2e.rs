@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_images::release_of;
-use multibeam_runner::{Error, Mode};
+use multibeam_runner::{DRY_RUN_FLAGS, Error, Mode};
 
 use super::flags::Flags;
-use crate::native::Native;
+use crate::native::{Native, REGISTRY};
 
 pub(super) const FOCUS: &str = "E2E_FOCUS";
 pub(super) const SKIP: &str = "E2E_SKIP";
@@ -61,7 +62,7 @@ impl E2e {
         self.env.remove(name).filter(|value| !value.is_empty())
     }
 
-    /// `multibeam run`, or `multibeam list` for a dry run.
+    /// The `multibeam run` that does the same.
     pub(super) fn native(mut self, flags: &mut Flags) -> Result<Native, Error> {
         let separator = self.take("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
@@ -77,7 +78,6 @@ impl E2e {
         let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
             if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
         });
-        let mut is_dry = self.take(DRY_RUN).is_some();
         let mut args = Vec::from_iter(self.take(PROVIDER).map(|it| format!("--provider={it}")));
         for arg in &ginkgo_args {
             let arg = arg.trim_start_matches('-');
@@ -85,7 +85,6 @@ impl E2e {
                 ("procs" | "nodes", number) => processes = Some(number.to_owned()),
                 ("p", "true") => processes = None,
                 ("p", _) => {}
-                ("dry-run" | "dryRun", value) => is_dry |= value != "false",
                 _ => args.push(format!("--ginkgo.{arg}")),
             }
         }
@@ -96,7 +95,12 @@ impl E2e {
             }
         }
 
-        let mut native = Native::new(&[if is_dry { "list" } else { "run" }]);
+        // For the image, every value of the variable is true.
+        let has_switch = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
+        let is_dry = self.take(DRY_RUN).is_some() || has_switch;
+        args.extend(is_dry.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
+
+        let mut native = Native::new(&["run"]);
         let filter = |arg: &String| {
             name_of(arg).strip_prefix("ginkgo.").is_some_and(|it| FILTERS.contains(&it))
         };
@@ -105,7 +109,7 @@ impl E2e {
             None => native.flag("suite", &self.release),
             Some((_, Some((registry, release)))) => {
                 // --registry would also move the images of the specs.
-                native.env.push(("MULTIBEAM_REGISTRY", registry.to_owned()));
+                native.env.push((REGISTRY, registry.to_owned()));
                 native.flag("suite", [release]);
             }
             Some((image, None)) if is_dry => {
@@ -122,9 +126,6 @@ impl E2e {
         }
         let set = self.env.iter().filter(|(_, value)| !value.is_empty());
         native.flag("env", set.map(|(name, value)| format!("{name}={value}")));
-        if is_dry {
-            flags.notes.push("a dry run lists the specs, and writes no files".to_owned());
-        }
         Ok(Native { suite_args: args, ..native })
     }
 

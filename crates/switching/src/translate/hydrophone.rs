@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::e2e::{DRY_RUN, E2e, FOCUS, PARALLEL, SKIP, official};
 use super::flags::{Flags, Syntax, expected, refused};
-use crate::request::{Action, Images, Place, Request, Tool, Wait};
+use crate::request::{Action, Images, Place, Request, Tool, Translated, Wait};
 
 const HELP: &str = "\
 Hydrophone's command line, carried out by Multibeam. See docs/switching.md.
@@ -65,6 +65,9 @@ const WITHOUT_EFFECT: [&str; 5] = [
 /// From this verbosity on, Ginkgo is verbose.
 const VERBOSE: u32 = 6;
 
+/// How long `--cleanup` waits until namespaces are gone.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
 /// Translates the arguments of `hydrophone`. `read` gives the text of a configuration file, and `home` stands for `~`.
 ///
 /// # Errors
@@ -74,6 +77,14 @@ pub fn hydrophone(
     home: &str,
     read: impl Fn(&Path) -> Result<String, Error>,
 ) -> Result<Request, Error> {
+    translate_hydrophone(args, home, read).map(|translated| translated.request)
+}
+
+pub(crate) fn translate_hydrophone(
+    args: &[String],
+    home: &str,
+    read: impl Fn(&Path) -> Result<String, Error>,
+) -> Result<Translated, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
     if let Some(word) = flags.words.first() {
         return Err(Error::input(format!("expected only flags, got {word:?}")));
@@ -91,7 +102,8 @@ pub fn hydrophone(
     };
     let action = action(&mut flags, &place)?;
     flags.have_no_effect(&WITHOUT_EFFECT);
-    Ok(Request { action, place, notes: flags.end()? })
+    let deletion_wait = Some(Wait { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
+    Ok(Translated { request: Request { action, place, notes: flags.end()? }, deletion_wait })
 }
 
 fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
@@ -121,10 +133,7 @@ fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
         () => {
             let mut native = e2e.native(flags)?;
             place.name_in(&mut native);
-            match native.words[0].as_str() {
-                "run" => Action::Run { native, wait: Some(wait) },
-                _ => Action::Call(native),
-            }
+            Action::Run { native, wait: Some(wait) }
         }
     })
 }

@@ -4,9 +4,12 @@
 
 mod e2e;
 mod flags;
+mod gen_plugin;
 mod hydrophone;
 mod sonobuoy;
 mod sonobuoy_run;
 
 pub use hydrophone::hydrophone;
+pub(crate) use hydrophone::translate_hydrophone;
 pub use sonobuoy::sonobuoy;
+pub(crate) use sonobuoy::{place_of_run, translate_sonobuoy};

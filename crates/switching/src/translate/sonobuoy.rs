@@ -7,8 +7,9 @@ use multibeam_runner::Error;
 use multibeam_runner::suites::repo_list::{LIST, REPO};
 
 use super::flags::{Flags, Syntax, expected, refused};
-use super::sonobuoy_run::{DAY, release, run, wait};
-use crate::request::{Action, Images, Place, Request, ResultsMode, ResultsQuery, Tool};
+use super::gen_plugin;
+use super::sonobuoy_run::{DAY, USUAL, release, run, wait};
+use crate::request::{Action, Images, Place, Request, ResultsMode, ResultsQuery, Tool, Translated};
 
 const HELP: &str = "\
 Sonobuoy's command line, carried out by Multibeam. See docs/switching.md.
@@ -22,13 +23,16 @@ Commands:
   results    Show the results in an archive: -p PLUGIN, -m report|detailed|dump|readable
   delete     End it, and forget it: --all also cleans the cluster
   images     list, pull, push, download, or delete the images of the suite
+  gen plugin Print the definition of a plugin: --name, --image, --cmd, --env, ...
   gen default-image-config
   version
 ";
 
 const SYNTAX: Syntax = Syntax {
     switches: &[
+        ("add_dir_header", "true"),
         ("all", "true"),
+        ("alsologtostderr", "true"),
         ("debug", "true"),
         ("dry-run", "true"),
         ("existing-service-account", "true"),
@@ -37,14 +41,21 @@ const SYNTAX: Syntax = Syntax {
         ("force-image-pull-policy", "true"),
         ("help", "true"),
         ("json", "true"),
+        ("logtostderr", "true"),
         ("short", "true"),
         ("show-all", "true"),
         ("show-default-podspec", "true"),
         ("skip-prefix", "true"),
         ("skip-preflight", "true"),
-        ("wait", DAY),
+        ("skip_headers", "true"),
+        ("skip_log_headers", "true"),
+        ("wait", USUAL),
     ],
     short: |words, letter| {
+        let of_gen_plugin = gen_plugin::long_name(letter).filter(|_| words == ["gen", "plugin"]);
+        if of_gen_plugin.is_some() {
+            return of_gen_plugin;
+        }
         Some(match (letter, words.first().map(String::as_str)) {
             ('f', Some("logs")) => "follow",
             ('f', Some("retrieve")) => "filename",
@@ -62,6 +73,31 @@ const SYNTAX: Syntax = Syntax {
         })
     },
 };
+
+/// The flags of Sonobuoy's own log, which every command takes. Its help hides those of Go's klog.
+const OF_THE_LOG: [&str; 14] = [
+    "add_dir_header",
+    "alsologtostderr",
+    "debug",
+    "level",
+    "log_backtrace_at",
+    "log_dir",
+    "log_file",
+    "log_file_max_size",
+    "logtostderr",
+    "skip_headers",
+    "skip_log_headers",
+    "stderrthreshold",
+    "v",
+    "vmodule",
+];
+
+/// How many minutes `delete --wait` waits.
+const HOUR: u32 = 60;
+
+/// The commands that are translated.
+const COMMANDS: [&str; 10] =
+    ["delete", "gen", "help", "images", "logs", "results", "retrieve", "run", "status", "wait"];
 
 /// Commands that are not translated, and what to use.
 const INSTEAD: [(&str, &str); 7] = [
@@ -87,59 +123,117 @@ pub fn sonobuoy(
     here: &Path,
     failed: impl Fn(&Path) -> Result<Vec<String>, Error>,
 ) -> Result<Request, Error> {
+    let unread = |_: &Path| Err(refused("--configmap here", "the `multibeam` program does"));
+    translate_sonobuoy(args, here, failed, unread).map(|translated| translated.request)
+}
+
+/// The same. `read` gives the text of a file.
+pub(crate) fn translate_sonobuoy(
+    args: &[String],
+    here: &Path,
+    failed: impl Fn(&Path) -> Result<Vec<String>, Error>,
+    read: impl Fn(&Path) -> Result<String, Error>,
+) -> Result<Translated, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
-    let place = Place {
+    let place = place(&mut flags);
+    let words = std::mem::take(&mut flags.words);
+    let words = Vec::from_iter(words.iter().map(String::as_str));
+    let wants_help = flags.is_on("help")? || words.first() == Some(&"help") || args.is_empty();
+    let words = words.strip_prefix(&["help"]).unwrap_or(&words);
+    flags.have_no_effect(&OF_THE_LOG);
+    let mut deletion_wait = None;
+    let action = match words {
+        // A flag may have taken the command for its value.
+        [] if !wants_help => {
+            flags.end()?;
+            return Err(Error::input("expected a command, got only flags and their values")
+                .hint("`sonobuoy --help` lists the commands"));
+        }
+        [] => Ok(Action::Print(HELP.to_owned())),
+        ["run"] => run(&mut flags, &place, here, failed),
+        ["gen", "plugin"] => gen_plugin::definition(&mut flags, read).map(Action::Print),
+        ["delete"] => {
+            deletion_wait = wait(&mut flags, HOUR)?;
+            flags.have_no_effect(&["rbac"]);
+            Ok(Action::Delete { all: flags.is_on("all")?, dry_run: flags.is_on("dry-run")? })
+        }
+        _ => other_command(&mut flags, words),
+    };
+    let (action, notes) = match action {
+        Ok(_) if wants_help => (Action::Print(HELP.to_owned()), flags.end().map(|_| Vec::new())?),
+        // Who asks for help need not know yet what the command expects.
+        Err(_) if wants_help => (Action::Print(HELP.to_owned()), Vec::new()),
+        action => (action?, flags.end()?),
+    };
+    Ok(Translated { request: Request { action, place, notes }, deletion_wait })
+}
+
+fn place(flags: &mut Flags) -> Place {
+    Place {
         tool: Tool::Sonobuoy,
         kubeconfig: flags.value("kubeconfig"),
         context: flags.value("context"),
         namespace: flags.value("namespace").unwrap_or_else(|| "sonobuoy".to_owned()),
-    };
-    let words = std::mem::take(&mut flags.words);
-    let words = Vec::from_iter(words.iter().map(String::as_str));
-    if flags.is_on("help")? || matches!(words[..], [] | ["help", ..]) {
-        return Ok(Request { action: Action::Print(HELP.to_owned()), place, notes: Vec::new() });
     }
-    flags.have_no_effect(&["level", "debug", "v"]);
-    let action = match words[..] {
-        ["run"] => run(&mut flags, &place, here, failed)?,
+}
+
+/// Where a command line that cannot be translated was meant to start a run. No other flag is looked at, because an
+/// unknown one may or may not have a value.
+pub(crate) fn place_of_run(args: &[String]) -> Option<Place> {
+    const OF_THE_PLACE: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
+    let (mut kept, mut command, mut args) = (Vec::new(), None, args.iter());
+    while let Some(arg) = args.next() {
+        if OF_THE_PLACE.contains(&arg.as_str()) {
+            kept.extend([arg.clone(), args.next()?.clone()]);
+        } else if OF_THE_PLACE.iter().any(|flag| arg.starts_with(flag)) {
+            kept.push(arg.clone());
+        } else if ["--help", "-h"].contains(&arg.as_str()) {
+            return None;
+        } else if COMMANDS.contains(&arg.as_str()) {
+            command = command.or(Some(arg.as_str()));
+        }
+    }
+    let mut flags = Flags::parse(&kept, &SYNTAX).ok().filter(|_| command == Some("run"))?;
+    Some(place(&mut flags))
+}
+
+fn other_command(flags: &mut Flags, words: &[&str]) -> Result<Action, Error> {
+    Ok(match words {
         ["wait"] => {
-            flags.default_to("wait", vec![DAY.to_owned()]);
-            Action::Wait(wait(&mut flags)?.ok_or_else(|| expected("at least 1", "wait", "0"))?)
+            flags.default_to("wait", vec![USUAL.to_owned()]);
+            Action::Wait(wait(flags, DAY)?.ok_or_else(|| expected("at least 1", "wait", "0"))?)
         }
         ["status"] => {
             Action::Status { json: flags.is_on("json")?, show_all: flags.is_on("show-all")? }
         }
-        ["logs"] => logs(&mut flags)?,
+        ["logs"] => logs(flags)?,
         ["retrieve"] | ["retrieve", _] => {
             flags.have_no_effect(&["retrieve-path"]);
             let directory = words.get(1).copied().unwrap_or_default().into();
             let (filename, extract) = (flags.value("filename"), flags.is_on("extract")?);
             Action::Retrieve { directory, filename, extract }
         }
-        ["results", archive] => results(&mut flags, archive)?,
+        ["results", archive] => results(flags, archive)?,
         ["results", ..] => {
             return Err(Error::input("expected one archive after `sonobuoy results`")
                 .hint("`sonobuoy retrieve` fetches it, and prints its name"));
         }
-        ["delete"] => {
-            // It always waits.
-            flags.number("wait")?;
-            flags.have_no_effect(&["rbac", "wait-output"]);
-            Action::Delete { all: flags.is_on("all")?, dry_run: flags.is_on("dry-run")? }
-        }
-        ["images"] => images(&mut flags, "list")?,
+        ["images"] => images(flags, "list")?,
         ["images", task @ ("list" | "pull" | "push" | "download" | "delete")] => {
-            images(&mut flags, task)?
+            images(flags, task)?
         }
         ["gen", "default-image-config"] => Action::Print(usual_repo_list()),
+        ["gen", "plugin", name @ ("e2e" | "systemd-logs")] => {
+            let hint = format!("give these flags to `sonobuoy run --plugin {name}`");
+            return Err(refused(&format!("`sonobuoy gen plugin {name}`"), &hint));
+        }
         ["version"] => Action::Version { short: flags.is_on("short")? },
         _ => {
-            let instead = INSTEAD.iter().find(|(command, _)| *command == words[0]);
+            let instead = INSTEAD.iter().find(|(command, _)| words.first() == Some(command));
             let hint = instead.map_or("`sonobuoy --help` lists the commands", |(_, hint)| hint);
             return Err(refused(&format!("`sonobuoy {}`", words.join(" ")), hint));
         }
-    };
-    Ok(Request { action, place, notes: flags.end()? })
+    })
 }
 
 fn logs(flags: &mut Flags) -> Result<Action, Error> {

@@ -10,11 +10,14 @@ use multibeam_runner::{Error, Mode};
 
 use super::e2e::{E2e, FOCUS, PARALLEL, PROVIDER, SKIP, name_of};
 use super::flags::{Flags, expected, refused};
-use crate::native::Native;
+use crate::native::{Native, without_login};
 use crate::request::{Action, Place, Wait};
 
-/// How many minutes `--wait` waits.
-pub(super) const DAY: &str = "1440";
+/// The value of a `--wait` that stands alone.
+pub(super) const USUAL: &str = "usual";
+
+/// How many minutes that waits for a run.
+pub(super) const DAY: u32 = 24 * 60;
 
 /// Stands for `--timeout 0`, which is no limit.
 const MONTH: &str = "720h";
@@ -77,7 +80,7 @@ pub(super) fn run(
     }
     let (mut e2e, of_plugins) = variables(flags, here, failed)?;
     (e2e.release, e2e.image) = (release(flags)?, images.0);
-    let (timeout, wait) = (flags.number("timeout")?, wait(flags)?);
+    let (timeout, wait) = (flags.number("timeout")?, wait(flags, DAY)?);
     let timeout =
         timeout.map(|seconds| if seconds > 0 { format!("{seconds}s") } else { MONTH.to_owned() });
     flags.have_no_effect(&WITHOUT_EFFECT);
@@ -90,9 +93,6 @@ pub(super) fn run(
         without_e2e(e2e, flags)?
     };
     place.name_in(&mut native);
-    if native.words[0] != "run" {
-        return Ok(Action::Call(native));
-    }
     if !has_e2e && plugins.is_empty() {
         let hint = "`multibeam doctor --snapshot DIR --journal-pod` collects the journals";
         return Err(refused("a run without tests", hint));
@@ -133,12 +133,8 @@ fn without_e2e(mut e2e: E2e, flags: &mut Flags) -> Result<Native, Error> {
 
 /// Refuses what would give the user's plugins other names or rights than Sonobuoy does.
 fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
-    if let Some(url) = plugins.iter().find(|it| it.contains("://")) {
-        return Err(refused(&format!("--plugin {url}"), "download the file, and name that"));
-    }
-    if let Some(renamed) =
-        plugins.iter().find(|it| it.rsplit('/').next().is_some_and(|name| name.contains('@')))
-    {
+    let is_renamed = |path: &String| path.rsplit('/').next().is_some_and(|name| name.contains('@'));
+    if let Some(renamed) = plugins.iter().map(|plugin| without_login(plugin)).find(is_renamed) {
         return Err(refused(
             &format!("--plugin {renamed}"),
             "change `plugin-name` in a copy of the file",
@@ -232,8 +228,14 @@ pub(super) fn release(flags: &mut Flags) -> Result<Option<String>, Error> {
     }
 }
 
-pub(super) fn wait(flags: &mut Flags) -> Result<Option<Wait>, Error> {
+/// `usual` is how many minutes a `--wait` without a value waits.
+pub(super) fn wait(flags: &mut Flags, usual: u32) -> Result<Option<Wait>, Error> {
     let is_silent = flags.value("wait-output").is_some_and(|it| it.eq_ignore_ascii_case("silent"));
-    let limit = flags.number("wait")?.filter(|it| *it > 0).map(|it| Duration::from_secs(60) * it);
-    Ok(limit.map(|limit| Wait { limit, is_silent, output_dir: None }))
+    let minutes = match flags.value("wait").as_deref() {
+        None => 0,
+        Some(USUAL) => usual,
+        Some(text) => text.parse().map_err(|_| expected("a number", "wait", text))?,
+    };
+    let limit = Duration::from_secs(60) * minutes;
+    Ok((minutes > 0).then_some(Wait { limit, is_silent, output_dir: None }))
 }

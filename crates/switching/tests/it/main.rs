@@ -90,13 +90,13 @@ fn runs_select_what_the_tools_select() {
         ),
         (
             "hydrophone --dry-run --focus a --test-repo r/e",
-            "list --focus a --env KUBE_TEST_REPO=r/e",
+            "run --focus a --env KUBE_TEST_REPO=r/e -- --ginkgo.dry-run",
         ),
+        ("hydrophone --focus a --extra-ginkgo-args=--dryRun", "run --focus a -- --ginkgo.dry-run"),
+        ("hydrophone --focus a --extra-args=--ginkgo.dry-run=false", "run --focus a"),
     ];
     for (line, expected) in cases {
-        let (Action::Run { mut native, .. } | Action::Call(mut native)) =
-            request(line).unwrap().action
-        else {
+        let Action::Run { mut native, .. } = request(line).unwrap().action else {
             panic!("{line}")
         };
         if line.starts_with("sonobuoy") && !line.contains("-p mine.yaml") {
@@ -126,7 +126,18 @@ fn what_cannot_be_honoured_is_refused_by_name() {
         ("sonobuoy run -f gen.yaml", "--file"),
         ("sonobuoy run --mode quick --e2e-focus a", "--e2e-focus"),
         ("sonobuoy run --mode fast", "fast"),
-        ("sonobuoy run -p https://example.com/p.yaml", "--plugin https://"),
+        ("sonobuoy run -p https://me:sesame@example.com/p.yaml@q", "--plugin https://example.com"),
+        ("sonobuoy --new-switch run", "--new-switch"),
+        ("sonobuoy --new-switch run --mode quick --wait", "--new-switch"),
+        ("sonobuoy --new-switch", "--new-switch"),
+        ("sonobuoy --new-switch run --help", "--new-switch"),
+        ("sonobuoy run --help --new-switch", "--new-switch"),
+        ("sonobuoy -v run", "expected a command"),
+        ("sonobuoy --kubeconfig run", "expected a command"),
+        ("hydrophone --new-switch --conformance", "--new-switch"),
+        ("sonobuoy gen plugin -n Big -i i", "lower-case"),
+        ("sonobuoy gen plugin -n a -i i -t pod", "--type"),
+        ("sonobuoy gen plugin e2e", "gen plugin e2e"),
         ("sonobuoy run -p e2e@second", "--plugin e2e@second"),
         ("sonobuoy run -p p.yaml --plugin-image p:other", "--plugin-image"),
         ("sonobuoy run -p p.yaml --existing-service-account", "--existing-service-account"),
@@ -174,4 +185,47 @@ fn the_native_command_is_shown_without_secrets() {
     );
     assert_eq!(shown.matches("[redacted]").count(), 3, "{shown}");
     assert_eq!(native.args().concat().matches("sesame").count(), 3);
+}
+
+#[test]
+fn every_command_takes_the_flags_of_the_log_anywhere() {
+    let switches = "--add_dir_header --alsologtostderr --logtostderr --logtostderr=false --skip_headers --skip_log_headers -d";
+    let with_values = "--log_backtrace_at=f.go:1,--log_dir d,--log_file f,--log_file_max_size 1,--stderrthreshold 2,\
+                       -v 4,--v=4,--vmodule a=1,--level debug";
+    for flag in switches.split(' ').chain(with_values.split(',')) {
+        for command in ["run", "status", "retrieve", "delete", "gen plugin -n a -i i"] {
+            let plain = request(&format!("sonobuoy {command}")).unwrap();
+            for line in [format!("sonobuoy {flag} {command}"), format!("sonobuoy {command} {flag}")]
+            {
+                let Request { action, notes, .. } = request(&line).unwrap();
+                assert_eq!(action, plain.action, "{line}");
+                assert!(notes[0].ends_with("has no effect in Multibeam"), "{line}");
+            }
+        }
+    }
+}
+
+#[test]
+fn help_is_printed_for_those_who_ask() {
+    for line in ["", "-h", "help", "help run", "run -m quick --help", "results -h", "gen plugin -h"]
+    {
+        let action = request(&format!("sonobuoy {line}")).unwrap().action;
+        assert!(matches!(action, Action::Print(text) if text.contains("Commands:")), "{line}");
+    }
+}
+
+#[test]
+fn a_generated_plugin_has_what_its_flags_say() {
+    let line = "sonobuoy gen plugin -n mine -i r/i:1 -t daemonset -f junit -c sh -c -c -a 'a: b' -e A=no -e B=1 -e B \
+                -e C=010 --node-selector os=linux,a=b -D text";
+    let Action::Print(text) = request(line).unwrap().action else { panic!("it prints nothing") };
+    // Scripts edit these lines.
+    assert!(text.contains("\n  plugin-name: mine\n"), "{text}");
+    let expected = serde_json::json!({
+        "podSpec": {"containers": [], "nodeSelector": {"a": "b", "os": "linux"}},
+        "sonobuoy-config": {"description": "text", "driver": "DaemonSet", "plugin-name": "mine", "result-format": "junit"},
+        "spec": {"args": ["a: b"], "command": ["sh", "-c"], "image": "r/i:1", "name": "plugin",
+            "env": [{"name": "A", "value": "no"}, {"name": "C", "value": "010"}]},
+    });
+    assert_eq!(serde_saphyr::from_str::<serde_json::Value>(&text).unwrap(), expected);
 }

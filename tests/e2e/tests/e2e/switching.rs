@@ -1,5 +1,8 @@
 //! Scripts for Sonobuoy and Hydrophone, with a program that has their names.
 
+mod current;
+mod scripts;
+
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;

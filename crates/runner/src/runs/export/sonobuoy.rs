@@ -31,6 +31,18 @@ pub fn sonobuoy_archive(
     subject: &Subject,
     to: &Path,
 ) -> Result<PathBuf, Error> {
+    sonobuoy_archive_with(found, target, subject, true, to)
+}
+
+/// The same. Without `journals_as_plugin`, journals are only files of the snapshot, and no plugin that has passed.
+#[doc(hidden)]
+pub fn sonobuoy_archive_with(
+    found: &RunResults,
+    target: &TargetJson,
+    subject: &Subject,
+    journals_as_plugin: bool,
+    to: &Path,
+) -> Result<PathBuf, Error> {
     let open = |name| found.file(target, name);
     let suite = match target.suite {
         Some(_) => Some((open(REPORT)?, open(LOG)?, open(JUNIT)?)),
@@ -46,7 +58,7 @@ pub fn sonobuoy_archive(
         name => name.to_owned(),
     };
     let own = Vec::from_iter(plugins.iter().map(name));
-    let journals = first.filter(|_| !own.iter().any(|name| name == JOURNALS));
+    let journals = first.filter(|_| journals_as_plugin && !own.iter().any(|name| name == JOURNALS));
     let journals = journals.map(snapshot::journals).unwrap_or_default();
     let mut names = Vec::from_iter(suite.is_some().then_some(E2E));
     names.extend(own.iter().map(String::as_str));

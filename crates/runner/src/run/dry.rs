@@ -1,0 +1,172 @@
+//! A dry run as Sonobuoy and Hydrophone have it: the usual files, with each selected spec as passed. No spec runs, but
+//! plugins do, and the snapshot is taken.
+//!
+//! `run --detach -- --ginkgo.dry-run` asks for one. Its files are in the cache, and never in a results directory, so that
+//! nothing takes it for the newest run or learns durations from it. Its JUnit file says `DryRun`, which `verify` refuses.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+
+use multibeam_ginkgo::argv::given::take_switch;
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_ginkgo::render::{console, junit};
+use multibeam_ginkgo::report::GoTime;
+use multibeam_model::SpecState;
+use multibeam_model::outcome::Verdict;
+use multibeam_model::run::{RunSpec, TargetSpec};
+use multibeam_results::layout::{JUNIT, LOG, REPORT, RunDirectory};
+use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson, SuiteJson};
+use multibeam_results::{RunJson, TargetJson};
+use multibeam_worker::agent::discover_suite;
+use multibeam_worker::suite::process::GuardProgram;
+
+use super::describe::{Run, Source};
+use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::files::{unwritten, write_beside, write_whole};
+use crate::notice::Notices;
+use crate::plugins::records::concluded;
+use crate::runs::report_file::ReportFile;
+use crate::suites::cache;
+
+/// Ginkgo's names for the switch.
+pub const DRY_RUN_FLAGS: [&str; 2] = ["ginkgo.dry-run", "ginkgo.dryRun"];
+
+/// What the summary of a dry run says about it.
+const NO_SPEC_RAN: &str = "it is a dry run: no spec has run";
+
+/// The directory that has the directories of dry runs.
+#[must_use]
+pub fn dry_runs(notices: &Notices) -> PathBuf {
+    cache::directory(notices).join("dry-runs")
+}
+
+/// Whether a run is to be a dry one. If so, it loses the switch, and gets its place.
+pub(super) fn take_request(run: &mut Run) -> bool {
+    // In any other run the switch stays, and is refused.
+    let is_plain = run.is_detached && run.location.endpoint.is_none() && run.in_cluster.is_none();
+    let (Source::Described(None, selection), true) = (&mut run.source, is_plain) else {
+        return false;
+    };
+    let is_dry = take_switch(&mut selection.args, &DRY_RUN_FLAGS) == Some(true);
+    if is_dry {
+        run.location.results = Some(dry_runs(&run.notices));
+    }
+    is_dry
+}
+
+/// Writes the files of the targets and the summary. The run has ended then, unless it has plugins.
+pub(super) async fn write(
+    spec: &RunSpec,
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<RunJson, Error> {
+    let (started, seed) = (now(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
+    let mut targets = Vec::new();
+    for target in &spec.targets {
+        targets.push(write_target(spec, target, seed, directory).await?);
+    }
+    let summary = RunJson {
+        format: RUN_JSON_FORMAT,
+        multibeam: env!("CARGO_PKG_VERSION").to_owned(),
+        run: directory.name(),
+        name: spec.name.clone(),
+        rerun_of: None,
+        mode: spec.mode.clone(),
+        not_certifiable: vec![NO_SPEC_RAN.to_owned()],
+        notes: vec![NO_SPEC_RAN.to_owned()],
+        started,
+        ended: Some(now()),
+        cancelled_by: None,
+        resumed: Vec::new(),
+        verdict: Some(Verdict::Passed),
+        resumable: false,
+        seed,
+        matrix_junit: false,
+        targets,
+        cleaned: Vec::new(),
+    };
+    let (summary, path) = (concluded(summary, directory.path()), directory.summary());
+    write_beside(&path, |out| summary.write(out)).map_err(|error| unwritten(&path, error))?;
+    notices.warn(format_args!(
+        "this is a dry run: no spec runs, and {} shows the selected ones as passed",
+        directory.path().display()
+    ));
+    Ok(summary)
+}
+
+async fn write_target(
+    spec: &RunSpec,
+    target: &TargetSpec,
+    seed: i64,
+    directory: &RunDirectory,
+) -> Result<TargetJson, Error> {
+    let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
+    // No process of a run would correct a list from the usual cache.
+    let empty_cache = tempfile::tempdir_in(directory.hidden()).or_fail(ErrorKind::Environment)?;
+    let started = now();
+    let found =
+        discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified).await;
+    let found = found.map_err(Error::input)?;
+    let summary = summary_of_target(spec, target, &found.catalog, started);
+    let path = |name| directory.path().join(&target.dir_name).join(name);
+    write_whole(&path(REPORT), |out| {
+        io::copy(&mut File::open(&found.dry_run)?, out)?;
+        Ok(())
+    })?;
+    let report = ReportFile::of(directory.path(), &summary)?;
+    write_beside(&path(JUNIT), |out| {
+        junit::write(&report, report.dialect, out).map_err(io::Error::other)
+    })
+    .map_err(|error| unwritten(&path(JUNIT), error))?;
+    write_beside(&path(LOG), |out| {
+        console::write(&report, report.dialect, out).map_err(io::Error::other)
+    })
+    .map_err(|error| unwritten(&path(LOG), error))?;
+    Ok(summary)
+}
+
+fn summary_of_target(
+    spec: &RunSpec,
+    target: &TargetSpec,
+    catalog: &Catalog,
+    started: GoTime,
+) -> TargetJson {
+    let [total, selected] = [catalog.specs.len(), catalog.selected_specs()]
+        .map(|count| u32::try_from(count).unwrap_or(u32::MAX));
+    let states =
+        BTreeMap::from([(SpecState::Passed, selected), (SpecState::Skipped, total - selected)]);
+    let cluster_name = |index: &u32| spec.clusters[*index as usize].name.clone();
+    TargetJson {
+        name: target.name.clone(),
+        dir: target.dir_name.clone(),
+        labels: target.labels.clone(),
+        clusters: target.clusters.iter().map(cluster_name).collect(),
+        verdict: Some(Verdict::Passed),
+        cause: None,
+        started: Some(started),
+        ended: Some(now()),
+        planned: None,
+        suite: Some(SuiteJson {
+            digest: catalog.suite_digest.clone(),
+            catalog_digest: String::new(),
+            version: catalog.suite_version.clone(),
+            ginkgo: catalog.ginkgo.to_string(),
+            arguments: [vec![format!("--{}", DRY_RUN_FLAGS[0])], catalog.arguments.clone()]
+                .concat(),
+            environment: target.suite.env.keys().cloned().collect(),
+        }),
+        specs: Some(SpecsJson { total, selected, states, ..SpecsJson::default() }),
+        failures: Vec::new(),
+        sessions: Vec::new(),
+        lost_attempts: Vec::new(),
+        failed_processes: Vec::new(),
+        refused_workers: Vec::new(),
+        cut_output: Vec::new(),
+    }
+}
+
+fn now() -> GoTime {
+    GoTime::from_unix_nanos(crate::clock::now().0)
+}

@@ -1,0 +1,112 @@
+//! `sonobuoy gen plugin`
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use multibeam_kubernetes::plugins::{Definition, default_pod_spec};
+use multibeam_runner::error::OrFail as _;
+use multibeam_runner::{Error, ErrorKind};
+use serde_json::{Value, json};
+
+use super::flags::{Flags, expected};
+
+/// The long name of one of its letters.
+pub(super) fn long_name(letter: char) -> Option<&'static str> {
+    let names = ["arg", "cmd", "env", "format", "image", "name", "type", "url"];
+    let found = names.into_iter().find(|name| name.starts_with(letter));
+    found.or((letter == 'D').then_some("description"))
+}
+
+/// The definition of a plugin in YAML. `read` gives the text of a file for its ConfigMap.
+pub(super) fn definition(
+    flags: &mut Flags,
+    read: impl Fn(&Path) -> Result<String, Error>,
+) -> Result<String, Error> {
+    let (Some(name), Some(image)) = (flags.value("name"), flags.value("image")) else {
+        return Err(Error::input("expected --name and --image for `sonobuoy gen plugin`"));
+    };
+    let driver = match flags.value("type") {
+        None => "Job",
+        Some(given) => ["Job", "DaemonSet"]
+            .into_iter()
+            .find(|driver| driver.eq_ignore_ascii_case(&given))
+            .ok_or_else(|| expected("job or daemonset", "type", &given))?,
+    };
+    let mut command = flags.values("cmd");
+    if command.is_empty() {
+        command.push("./run.sh".to_owned());
+    }
+    let mut plugin = json!({
+        "config-map": config_map(flags, read)?,
+        "podSpec": pod_spec(flags, driver == "DaemonSet")?,
+        "sonobuoy-config": {
+            "description": flags.value("description"),
+            "driver": driver,
+            "plugin-name": name,
+            "result-format": flags.value("format").as_deref().unwrap_or("raw"),
+            "source-url": flags.value("url"),
+        },
+        "spec": {
+            "args": flags.values("arg"),
+            "command": command,
+            "env": variables(flags),
+            "image": image,
+            "name": "plugin",
+        },
+    });
+    drop_empty(&mut plugin["sonobuoy-config"]);
+    drop_empty(&mut plugin["spec"]);
+    drop_empty(&mut plugin);
+    let text = serde_saphyr::to_string(&plugin).or_fail(ErrorKind::Input)?;
+    Definition::parse(&text).or_fail(ErrorKind::Input)?;
+    Ok(text)
+}
+
+/// A name without a value removes the variable.
+fn variables(flags: &mut Flags) -> Vec<Value> {
+    let mut all = BTreeMap::new();
+    for setting in flags.values("env") {
+        match setting.split_once('=') {
+            Some((name, value)) => all.insert(name.to_owned(), value.to_owned()),
+            None => all.remove(&setting),
+        };
+    }
+    all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
+}
+
+fn config_map(
+    flags: &mut Flags,
+    read: impl Fn(&Path) -> Result<String, Error>,
+) -> Result<BTreeMap<String, String>, Error> {
+    let entry = |file: String| {
+        let path = Path::new(&file);
+        Ok((path.file_name().unwrap_or_default().to_string_lossy().into_owned(), read(path)?))
+    };
+    flags.values("configmap").into_iter().map(entry).collect()
+}
+
+/// As in Sonobuoy, a node selector alone replaces the whole default.
+fn pod_spec(flags: &mut Flags, is_daemon_set: bool) -> Result<Value, Error> {
+    let mut spec = Value::Null;
+    if flags.is_on("show-default-podspec")? {
+        spec = default_pod_spec(is_daemon_set);
+    }
+    let selectors = flags.values("node-selector");
+    let pairs = selectors.iter().flat_map(|selector| selector.split(',')).map(|pair| {
+        pair.split_once('=').ok_or_else(|| expected("KEY=VALUE", "node-selector", pair))
+    });
+    let labels = pairs.collect::<Result<BTreeMap<_, _>, _>>()?;
+    if !labels.is_empty() {
+        spec["nodeSelector"] = json!(labels);
+    }
+    if !spec.is_null() {
+        spec["containers"] = json!([]);
+    }
+    Ok(spec)
+}
+
+fn drop_empty(object: &mut Value) {
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| ![Value::Null, json!([]), json!({})].contains(value));
+    }
+}

@@ -1,0 +1,185 @@
+//! Which run a cluster has, and what `delete` waits for.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+
+use multibeam_e2e::{Ended, Scratch, program_path};
+use serde_json::json;
+
+use super::{prepared, sh};
+use crate::support::lab::{Cluster, Lab};
+
+const RUN: &str = "sonobuoy run -p e2e --mode quick --wait";
+
+/// Makes it another cluster at the same address.
+fn replace(cluster: &Cluster<'_>, uid: &str) {
+    let system = json!({"metadata": {"uid": uid}});
+    cluster.server.objects(|objects| objects.put("/api/v1/namespaces/kube-system", system));
+}
+
+fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
+    let Ended { stdout, stderr, .. } = sh(scratch, cluster, command).expect(1);
+    assert!(stdout.is_empty() && stderr.contains("there is no run"), "{command}: {stdout}{stderr}");
+}
+
+#[test]
+fn a_new_cluster_does_not_get_the_run_of_the_old_one() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let _ = sh(&scratch, &east, &format!("{RUN}; cp -a state/multibeam/current links")).expect(0);
+    replace(&east, "another");
+    let restore = "cp -a links/* state/multibeam/current";
+    for command in ["status", "status --json", "wait", "logs", "retrieve"] {
+        assert_no_run(&scratch, &east, &format!("{restore}; sonobuoy {command}"));
+    }
+    // Runs of earlier releases have only their snapshot.
+    let _ = sh(&scratch, &east, "rm state/multibeam/results/*/.*/cluster-uid").expect(0);
+    assert_no_run(&scratch, &east, &format!("{restore}; sonobuoy status"));
+    replace(&east, "uid-of-east");
+    let stderr = sh(&scratch, &east, &format!("{restore}; sonobuoy status")).expect(0).stderr;
+    assert_eq!(stderr, "");
+}
+
+#[test]
+fn the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_the_user() {
+    let lab = Lab::new();
+    let mut east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let _ = sh(&scratch, &east, RUN).expect(0);
+    east.refuse_all();
+    assert_eq!(sh(&scratch, &east, "sonobuoy status").expect(1).stdout, "");
+    east.die();
+    let Ended { stdout, stderr, .. } = sh(&scratch, &east, "sonobuoy status").expect(0);
+    assert!(stdout.contains("Sonobuoy has completed"), "{stdout}");
+    assert!(stderr.contains("this is the last run at the cluster's address"), "{stderr}");
+}
+
+#[test]
+fn a_refused_run_does_not_get_the_results_of_the_last_one() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = format!(
+        "{RUN}; cp -a state/multibeam/current links
+        sonobuoy run -n other --new-switch || sonobuoy status --new-switch || sonobuoy status"
+    );
+    let _ = sh(&scratch, &east, &script).expect(0);
+    for line in
+        ["run --new-switch", "--new-switch run", "run -Z", "run --config c", "run -p no.yaml"]
+    {
+        let script = format!("cp -a links/* state/multibeam/current; sonobuoy {line}");
+        assert_eq!(sh(&scratch, &east, &script).expect(1).stdout, "", "{line}");
+        assert_no_run(&scratch, &east, "sonobuoy retrieve");
+    }
+}
+
+#[test]
+fn a_dry_run_leaves_results_that_prove_and_teach_nothing() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = r#"
+        export MULTIBEAM_TRACE=$PWD/trace MULTIBEAM_RESULTS=$PWD/results
+        hydrophone --conformance --dry-run -o one >&2
+        hydrophone --focus 'Kubectl diff' --extra-args=--ginkgo.dry-run -o two >&2
+        sonobuoy run --mode certified-conformance --plugin-env e2e.E2E_DRYRUN=true >&2
+        sonobuoy status
+        sonobuoy logs | grep 'Ran 402 of'
+        sonobuoy retrieve -f dry.tar.gz
+        sonobuoy results dry.tar.gz"#;
+    let stdout = sh(&scratch, &east, script).expect(0).stdout;
+    for expected in ["Sonobuoy has completed", "Passed: 402\n", "Plugin: systemd-logs\n"] {
+        assert!(stdout.contains(expected), "{expected}: {stdout}");
+    }
+    let text = |name: &str| fs::read_to_string(scratch.path().join(name)).unwrap_or_default();
+    assert!(text("two/e2e.log").contains("Ran 1 of 402"), "{}", text("two/e2e.log"));
+    assert!(!text("trace").contains(r#""start""#), "a spec has run");
+    assert!(!scratch.path().join("results").exists());
+
+    let multibeam =
+        |line: &str| sh(&scratch, &east, &format!("{} {line}", program_path().display()));
+    for results in ["one", "dry.tar.gz"] {
+        let stdout = multibeam(&format!("verify {results}")).expect(1).stdout;
+        assert!(stdout.contains("DryRun is"), "{stdout}");
+    }
+    let product = multibeam("init --example product").expect(0).stdout;
+    scratch.write("product.yaml", &product);
+    let run = "$(readlink state/multibeam/current/*)";
+    let stdout =
+        multibeam(&format!("bundle {run} --product product.yaml --to out")).expect(1).stdout;
+    assert!(stdout.contains("DryRun is") && !scratch.path().join("out").exists(), "{stdout}");
+    let _ = multibeam(&format!("history import --results results one dry.tar.gz {run} || true"))
+        .expect(0);
+    assert!(!text("results/history.csv").contains("[sig-"), "{}", text("results/history.csv"));
+}
+
+#[test]
+fn a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    east.server.run_pods();
+    scratch.write("word", "data\n");
+    let generate = "sonobuoy gen plugin -n mine -i i -c sh -a=-c --configmap word \
+                    -a 'cp $SONOBUOY_CONFIG_DIR/word $SONOBUOY_RESULTS_DIR/out'";
+    let plugin = sh(&scratch, &east, generate).expect(0).stdout;
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let server = listener.local_addr().unwrap();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+            let (status, body) = match head[0].split(' ').nth(1) {
+                Some("/old?token=sesame") => ("302 Found\r\nLocation: /mine.yaml", ""),
+                Some("/mine.yaml") => ("200 OK", plugin.as_str()),
+                _ => ("404 Not Found", plugin.as_str()),
+            };
+            let length = body.len();
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+            );
+        }
+    });
+    let script = format!(
+        "sonobuoy run -p 'http://me:sesame@{server}/absent' && exit 1
+        sonobuoy run --wait -p e2e -p 'http://{server}/old?token=sesame' -m quick --plugin-env e2e.E2E_DRYRUN=1
+        sonobuoy retrieve -x out
+        sonobuoy results out"
+    );
+    let Ended { stdout, stderr, .. } = sh(&scratch, &east, &script).expect(0);
+    assert!(stderr.contains("/absent: status 404") && !stderr.contains("sesame"), "{stderr}");
+    for plugin in ["e2e", "mine"] {
+        assert!(stdout.contains(&format!("Plugin: {plugin}\nStatus: passed")), "{stdout}");
+    }
+    let out = fs::read_to_string(scratch.path().join("out/plugins/mine/results/global/out"));
+    assert_eq!(out.unwrap(), "data\n");
+}
+
+#[test]
+fn delete_waits_until_the_namespaces_of_its_runs_are_gone() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let script = format!("{RUN} >&2; basename $(readlink state/multibeam/current/*)");
+    let run = sh(&scratch, &east, &script).expect(0).stdout;
+    // As if the run had been killed. The run of somebody else is stuck.
+    east.server.objects(|objects| {
+        objects.linger = 6;
+        for (name, run, phase) in
+            [("ours", run.trim(), "Active"), ("theirs", "other", "Terminating")]
+        {
+            let labels =
+                json!({"app.kubernetes.io/managed-by": "multibeam", "multibeam.dev/run": run});
+            let namespace = json!({"metadata": {"labels": labels}, "status": {"phase": phase}});
+            objects.put(&format!("/api/v1/namespaces/{name}"), namespace);
+        }
+    });
+    let exists = || east.server.objects(|objects| objects.has("/api/v1/namespaces/ours"));
+    let _ = sh(&scratch, &east, "sonobuoy delete").expect(0);
+    assert!(exists() && !east.has("ours"), "it should be terminating");
+    let _ = sh(&scratch, &east, "sonobuoy delete --wait").expect(0);
+    assert!(!exists());
+}
