@@ -23,6 +23,12 @@ pub mod text;
 mod verify;
 mod yaml;
 
+/// For the other crates of Multibeam.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::input::gzip::Gzip;
+}
+
 pub use evidence::{Evidence, FileKind, Kind, ListedFile, Readme};
 pub use multibeam_text::release::{Minor, Release};
 pub use rules::qualifying_with;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -10,9 +11,9 @@ use serde_json::json;
 
 use crate::error::ImageError;
 use crate::files::{Files, Piece, open_archive};
-use crate::limits::{ALL_JSON, IMAGES, JSON, LAYERS};
+use crate::limits::{ALL_JSON, ARCHIVE, IMAGES, JSON, LAYERS};
 use crate::manifest::{Content, Descriptor, Digest, IMAGE, Manifest};
-use crate::unpack::too_much;
+use crate::unpack::{Budget, too_much};
 
 /// The file that lists the images of an OCI layout.
 pub(crate) const INDEX_FILE: &str = "index.json";
@@ -99,6 +100,12 @@ impl Layout {
                 expected: digest.to_string(),
                 found: found.to_string(),
             });
+        }
+        // `docker save` lists no digest of a compressed layer. Ours was made of the file as it is, and proves nothing.
+        if self.elsewhere.contains_key(digest) && piece.compression().map_err(failed)?.is_some() {
+            Budget::new(ARCHIVE)
+                .unpack(piece.reader(), |content, _| io::copy(content, &mut io::sink()))
+                .map_err(failed)?;
         }
         Ok(piece)
     }

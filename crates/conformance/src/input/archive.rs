@@ -2,13 +2,13 @@
 
 mod guard;
 
-use std::io::{self, Read};
+use std::io::{self, BufReader, Read};
 use std::path::{Component, Path};
 
-use flate2::read::MultiGzDecoder;
 use tar::{Archive, Entry, EntryType};
 
 use super::collector::{Collector, Reading};
+use super::gzip::{Gzip, skip_padding};
 use super::{EntryFault, InputError};
 use crate::Evidence;
 use crate::evidence::FileKind;
@@ -77,9 +77,14 @@ pub(super) fn visit(
     let compressed = Metered::new(io::Cursor::new(head).chain(input), passed.clone());
     match compression {
         // A plain archive is not decompressed, so the ratio is always 1.
-        Compression::None => walk(Guard::new(compressed, passed), shown, visitor)?,
+        Compression::None => {
+            // It has no checksum, so only its end mark shows that it was not cut between two files.
+            if walk(Guard::new(compressed, passed), shown, visitor)? == 0 {
+                return Err(explain(io::Error::other("it is cut off"), shown));
+            }
+        }
         Compression::Gzip => {
-            walk(Guard::new(MultiGzDecoder::new(compressed), passed), shown, visitor)?
+            walk(Guard::new(Gzip::new(BufReader::new(compressed)), passed), shown, visitor)?;
         }
         Compression::Zstd => {
             let broken = |source| InputError::Archive { path: shown.to_owned(), source };
@@ -91,7 +96,8 @@ pub(super) fn visit(
     Ok(true)
 }
 
-fn walk<R: Read>(guard: Guard<R>, shown: &str, visitor: Visitor<'_>) -> Result<(), InputError> {
+/// Gives the number of zeros behind the first block of the end mark.
+fn walk<R: Read>(guard: Guard<R>, shown: &str, visitor: Visitor<'_>) -> Result<usize, InputError> {
     let budget = guard.budget();
     let mut archive = Archive::new(guard);
     let broken = |source| explain(source, shown);
@@ -106,7 +112,9 @@ fn walk<R: Read>(guard: Guard<R>, shown: &str, visitor: Visitor<'_>) -> Result<(
         // Read the entry to its end, or else the rest would count as a header.
         io::copy(&mut entry, &mut io::sink()).map_err(broken)?;
     }
-    Ok(())
+    budget.end_header();
+    // The checksum of a compressed archive is only compared at the end of the stream.
+    skip_padding(archive.into_inner()).map_err(broken)
 }
 
 fn member<R: Read>(

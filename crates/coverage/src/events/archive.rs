@@ -74,14 +74,20 @@ fn has_events(begin: &[u8]) -> bool {
 }
 
 fn tar_files(input: Input, give: &mut Give<'_>) -> io::Result<()> {
-    for entry in tar::Archive::new(input).entries()? {
+    let mut archive = tar::Archive::new(input);
+    for entry in archive.entries()? {
         let mut entry = entry?;
         if entry.header().entry_type().is_file() && entry.size() > 0 {
             let path = entry.path()?.into_owned();
             give(&path, &mut entry)?;
         }
     }
-    Ok(())
+    to_checksum(&mut archive.into_inner())
+}
+
+/// Reads the rest of a stream, because its checksum is only compared at its end.
+fn to_checksum(rest: &mut dyn Read) -> io::Result<()> {
+    io::copy(rest, &mut io::sink()).map(drop)
 }
 
 fn zip_files(file: File, give: &mut Give<'_>) -> io::Result<()> {
@@ -91,6 +97,8 @@ fn zip_files(file: File, give: &mut Give<'_>) -> io::Result<()> {
         let mut entry = archive.by_index(index).map_err(invalid)?;
         if entry.is_file() && entry.size() > 0 {
             give(&PathBuf::from(entry.name()), &mut entry)?;
+            // Damage can make a log look like something else.
+            to_checksum(&mut entry)?;
         }
     }
     Ok(())

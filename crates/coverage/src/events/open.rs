@@ -3,6 +3,7 @@
 use std::io::{self, BufReader, Read};
 
 use encoding_rs_io::DecodeReaderBytes;
+use multibeam_conformance::internal::Gzip;
 
 /// How much of the beginning of a log decides its form.
 pub(super) const BEGIN: usize = 64 << 10;
@@ -33,7 +34,7 @@ pub(super) fn unpack(mut input: Input) -> io::Result<Input> {
         Err(io::Error::new(io::ErrorKind::InvalidData, why))
     };
     match kind {
-        [0x1f, 0x8b, ..] => Ok(Box::new(flate2::bufread::MultiGzDecoder::new(whole))),
+        [0x1f, 0x8b, ..] => Ok(Box::new(Gzip::new(whole))),
         // The second is a frame that can be skipped. pzstd begins with one.
         [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
             Ok(Box::new(zstd::Decoder::with_buffer(whole)?))

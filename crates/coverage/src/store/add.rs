@@ -181,6 +181,13 @@ impl Store {
     }
 }
 
+/// Whether what came before an error may be wrong, unlike with a file that is only cut. The decoders of gzip, zstd,
+/// zip, and tar have no kind of error for that.
+fn is_altered(error: &io::Error) -> bool {
+    let text = error.to_string().to_lowercase();
+    text.contains("checksum") || text.contains("corrupt")
+}
+
 impl Adding<'_> {
     fn file(
         &mut self,
@@ -207,7 +214,14 @@ impl Adding<'_> {
             }
             Found::Broken(error) => Some(error),
         };
-        self.added.cut.extend(error.map(|error| Trouble { path: path.to_owned(), error }));
+        let path = path.to_owned();
+        match error {
+            Some(error) if is_altered(&error) => {
+                let source = io::Error::new(io::ErrorKind::InvalidData, error);
+                return Err(StoreError::Read { path, source });
+            }
+            error => self.added.cut.extend(error.map(|error| Trouble { path, error })),
+        }
         Ok(())
     }
 

@@ -211,6 +211,16 @@ fn the_logs_in_an_archive_are_read() {
         }
     }
 
+    let mut damaged = gzip(&tar(&files));
+    assert_eq!(add_bytes(&[&damaged[..], &[0; 512]].concat()).0.cut.len(), 0, "padding");
+    let checksum = damaged.len() - 8;
+    damaged[checksum] ^= 1;
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("logs.tgz");
+    fs::write(&path, damaged).unwrap();
+    let error = Store::empty().unwrap().add(&log(&path, "x")).map(drop).unwrap_err();
+    assert!(format!("{error:?}").contains("checksum"), "{error:?}");
+
     let (cut, _) = add_bytes(&tar(&[files[1], files[0]])[..100_000]);
     assert_eq!((cut.events, cut.cut.len()), (3, 1));
     let deep = (0..3).fold(inner.clone(), |inner, _| tar(&[("a.tar", &inner), files[1]]));

@@ -226,6 +226,28 @@ async fn archives_and_folders_need_no_registry() {
 }
 
 #[tokio::test]
+async fn an_archive_and_its_compressed_layers_are_read_to_their_checksums() {
+    let damaged = |plain: &[u8]| {
+        let mut packed = pack(Packing::Gzip, plain);
+        let checksum = packed.len() - 8;
+        packed[checksum] ^= 1;
+        packed
+    };
+    let (name, (architecture, _)) = ("registry.k8s.io/conformance:v1.36.2", architectures());
+    let layer = archive(&[("usr/local/bin/e2e.test", b"#!/bin/sh\n")]);
+    // `saved` takes a layer as it is, so this one is compressed there.
+    let with_damaged_layer = Image::new(architecture, &[(Packing::Plain, damaged(&layer))]);
+    let whole = Image::conformance(architecture, RELEASE);
+    for bytes in [with_damaged_layer.saved(name), damaged(&whole.saved(name))] {
+        let here = tempdir().unwrap();
+        let path = here.path().join("saved.tar");
+        fs::write(&path, bytes).unwrap();
+        let error = get(&SuiteSource::Archive(path), here.path()).await.unwrap_err();
+        assert!(format!("{error:?}").contains("checksum"), "{error:?}");
+    }
+}
+
+#[tokio::test]
 async fn programs_in_a_folder_are_used_where_they_are() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     server.add(RELEASE, &published());

@@ -165,3 +165,31 @@ fn json_reports_that_are_not_read_are_named() {
     }
     assert_eq!(warnings(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), [0, 0]);
 }
+
+#[test]
+fn a_zip_file_is_checked_also_where_nobody_reads_it() {
+    let home = tree(&[]);
+    let path = home.path().join("a.zip");
+    let mut zip = zip::ZipWriter::new(File::create(&path).unwrap());
+    for name in ["first.txt", "second.txt"] {
+        let plain = zip::CompressionMethod::Stored;
+        zip.start_file(name, zip::write::SimpleFileOptions::default().compression_method(plain))
+            .unwrap();
+        zip.write_all(b"content").unwrap();
+    }
+    zip.finish().unwrap();
+    let whole = std::fs::read(&path).unwrap();
+    let is_read = |bytes: &[u8]| {
+        std::fs::write(&path, bytes).unwrap();
+        archive_files(File::open(&path).unwrap(), "it", &mut |_, _| {}).is_ok()
+    };
+    assert!(is_read(&whole));
+    let last = |text: &[u8]| whole.windows(text.len()).rposition(|found| found == text).unwrap();
+    // The content, a name in the index, and both numbers of files.
+    let end = last(b"PK\x05\x06");
+    for places in [vec![last(b"content")], vec![last(b"second")], vec![end + 8, end + 10]] {
+        let mut damaged = whole.clone();
+        places.iter().for_each(|at| damaged[*at] -= 1);
+        assert!(!is_read(&damaged), "{places:?}");
+    }
+}

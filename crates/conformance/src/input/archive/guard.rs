@@ -66,13 +66,15 @@ pub(super) struct Guard<R> {
     went_in: CompressedBytes,
     came_out: u64,
     budget: Budget,
+    /// The first error. A decoder reports a wrong checksum only once, maybe to the reader of an entry, who goes on.
+    failure: Option<String>,
 }
 
 // === impl Guard ===
 
 impl<R: Read> Guard<R> {
     pub(super) fn new(inner: R, went_in: CompressedBytes) -> Self {
-        Self { inner, went_in, came_out: 0, budget: Budget::default() }
+        Self { inner, went_in, came_out: 0, budget: Budget::default(), failure: None }
     }
 
     pub(super) fn budget(&self) -> Budget {
@@ -95,8 +97,12 @@ impl<R: Read> Read for Guard<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         if let Some(limit) = self.reached() {
             return Err(io::Error::other(limit));
+        } else if let Some(failure) = &self.failure {
+            return Err(io::Error::other(failure.clone()));
         }
-        let count = self.inner.read(out)?;
+        let count = self.inner.read(out).inspect_err(|error| {
+            self.failure = (error.kind() != io::ErrorKind::Interrupted).then(|| error.to_string());
+        })?;
         self.came_out += count as u64;
         if let Some(left) = self.budget.0.get() {
             self.budget.0.set(Some(left.saturating_sub(count as u64)));

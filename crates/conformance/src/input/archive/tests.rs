@@ -165,3 +165,40 @@ fn damaged_archives_are_errors() {
     assert!(matches!(read(&empty), Err(InputError::Nothing { .. })));
     assert_eq!(Compression::of(b"<testsuites/>"), None);
 }
+
+#[test]
+fn an_archive_is_read_to_its_end_and_its_checksum() {
+    let plain = archive(|builder| {
+        add(builder, EntryType::Regular, "junit_01.xml", "", JUNIT.as_bytes());
+        add(builder, EntryType::Regular, "e2e.log", "", b"Ran\n");
+    });
+    let mut zstd = zstd::Encoder::new(Vec::new(), 3).unwrap();
+    zstd.include_checksum(true).unwrap();
+    zstd.write_all(&plain).unwrap();
+    let zstd = zstd.finish().unwrap();
+    let flipped = |mut bytes: Vec<u8>, from_end: usize| {
+        let at = bytes.len() - from_end;
+        bytes[at] ^= 1;
+        bytes
+    };
+    // The first of two members ends within a file, whose reader gets the error and drops it.
+    let (first, second) = (gzip(&plain[..520]), gzip(&plain[520..]));
+    let whole = gzip(&plain);
+    let is_read = |bytes: &[u8]| {
+        let mut ignore = |_: &str, content: &mut dyn Read| drop(io::copy(content, &mut io::sink()));
+        crate::input::archive_files(bytes, "a", &mut ignore).is_ok()
+    };
+    assert!(is_read(&zstd) && is_read(&[&first[..], &second].concat()));
+    assert!(is_read(&[&whole[..], &[0; 10_240]].concat()), "as BSD's tar writes to a pipe");
+    for (what, damaged) in [
+        ("checksum of gzip", flipped(whole.clone(), 8)),
+        ("no checksum", whole[..whole.len() - 8].to_vec()),
+        ("checksum of zstd", flipped(zstd, 1)),
+        ("checksum of a member", [flipped(first, 8), second].concat()),
+        ("two archives", whole.repeat(2)),
+        ("cut between files", plain[..1024].to_vec()),
+        ("a header of zeros", [&plain[..1024], &[0; 512], &plain[1536..]].concat()),
+    ] {
+        assert!(!is_read(&damaged), "{what}");
+    }
+}
