@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
-use multibeam_runner::files::{create_with_parents, each_in_archive, read_start, unwritten};
+use multibeam_runner::files::{each_in_archive, read_start, write_whole};
 use serde_json::Value;
 
 /// The size of all files that sum up the results of an archive.
@@ -126,9 +126,9 @@ pub(super) fn with_file(
 
 pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     each_file(archive, &mut |name, content| {
-        let path = directory.join(name);
-        let copied = create_with_parents(&path).and_then(|mut file| io::copy(content, &mut file));
-        copied.map(drop).map_err(|error| io::Error::other(unwritten(&path, error).to_string()))
+        let copied =
+            write_whole(&directory.join(name), |out| Ok(io::copy(content, out).map(drop)?));
+        copied.map_err(|error| io::Error::other(error.to_string()))
     })
 }
 

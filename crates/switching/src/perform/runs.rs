@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write};
+use std::io::{self, BufRead as _, BufReader, Write};
 use std::path::Path;
 use std::process::Stdio;
 
@@ -11,7 +11,7 @@ use multibeam_reader::{Outcome, Role, RunResults};
 use multibeam_results::layout::{JUNIT, LOG, RunDirectory};
 use multibeam_results::plugins::LOGS;
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{read_text, unwritten, write_file};
+use multibeam_runner::files::{read_text, unwritten, write_file, write_whole};
 use multibeam_runner::{Error, ErrorKind, Notices, dry_runs};
 use multibeam_text::{clean, clean_lines};
 
@@ -189,6 +189,6 @@ pub(super) async fn retrieve(
         return unpack(&archive, directory).map(|()| true);
     }
     let copy = directory.join(filename.unwrap_or(name));
-    fs::copy(&archive, &copy).map_err(|error| unwritten(&copy, error))?;
+    write_whole(&copy, |out| Ok(io::copy(&mut fs::File::open(&archive)?, out).map(drop)?))?;
     say(out, &format!("{}\n", copy.display()))
 }

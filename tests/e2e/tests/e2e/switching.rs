@@ -197,3 +197,24 @@ fn a_script_follows_a_run_of_its_own_plugin() {
     );
     assert_eq!(text("out/plugins/mine/results/global/out"), "data\n");
 }
+
+#[test]
+fn a_full_disk_does_not_cut_what_was_retrieved_before() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    fs::create_dir(scratch.path().join("small")).unwrap();
+    let Some(_disk) = multibeam_host::SmallDisk::mount(&scratch.path().join("small"), "8m") else {
+        return;
+    };
+    let script = "
+        sonobuoy run --mode=quick --wait
+        sonobuoy retrieve small -f a.tar.gz; sonobuoy retrieve small -x
+        echo earlier | tee small/a.tar.gz > small/plugins/e2e/results/global/junit_01.xml
+        cp -r small before
+        head -c 8M /dev/zero > small/rest && exit 1
+        sonobuoy retrieve small -f a.tar.gz && exit 1
+        sonobuoy retrieve small -x && exit 1
+        rm small/rest; diff -r before small";
+    let _ = sh(&scratch, &east, script).expect(0);
+}
