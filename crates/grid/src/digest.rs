@@ -6,6 +6,7 @@ use multibeam_compare::compare;
 use multibeam_compare::input::{Outcome, Run, Target};
 use multibeam_compare::show::words::explanation;
 use multibeam_model::SpecState;
+use multibeam_reader::Reason;
 use serde::Serialize;
 
 use crate::grid::Grid;
@@ -71,7 +72,7 @@ pub struct TargetNews {
     pub stale: bool,
     /// Its newest run that has ended.
     pub run: Option<String>,
-    /// Why that run is inconclusive, if it is.
+    /// Why that run is inconclusive, if it is, or why its failures cannot be judged.
     pub unclear: Option<String>,
     /// The newest run in which nothing failed, except for known failures.
     pub last_good: Option<String>,
@@ -180,6 +181,11 @@ fn news(series: &Series<'_>) -> TargetNews {
         None => Some("no run has ended"),
         Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
     };
+    let is_decided = tests.iter().any(|test| test.kind == Kind::Failing);
+    let unclear = unclear.map(str::to_owned).or_else(|| {
+        let at = unreadable_among_failures(series).filter(|_| !is_decided)?;
+        Some(format!("tests fail, and run {}, which may decide how, cannot be read", run(at)))
+    });
     let before_failures = || {
         let before = series.tests.iter().filter_map(|row| match row.state {
             State::Steady { before, is_new: true, .. } if row.known.is_none() => before,
@@ -193,12 +199,25 @@ fn news(series: &Series<'_>) -> TargetNews {
         status: series.status,
         stale: series.is_stale,
         run: newest.map(run),
-        unclear: unclear.map(str::to_owned),
+        unclear,
         last_good: series.last_good.map(run),
         compared_with: base.map(run),
         changes: newest.zip(base).map_or_else(Vec::new, |(now, old)| changes(series, old, now)),
         tests,
     }
+}
+
+/// A recent run that cannot be read, if a test has only failed since then. With its results, the test might have
+/// begun to fail steadily.
+fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
+    let unreadable = Reason::Unreadable.to_string();
+    let is_unreadable = |at: &usize| series.runs[*at].state.reason() == Some(unreadable.as_str());
+    let first = (0..series.recent).find(is_unreadable)?;
+    let fails_since = |row: &Row<'_>| {
+        let since = || row.signs().take(first);
+        since().any(|sign| sign == Sign::Failed) && since().all(|sign| sign != Sign::Passed)
+    };
+    series.tests.iter().any(|row| row.known.is_none() && fails_since(row)).then_some(first)
 }
 
 fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {

@@ -113,3 +113,21 @@ fn failures_from_before_a_fix_do_not_make_a_target_flaky() {
         assert_eq!((grid.series[0].status, digest.targets[0].tests.len()), (Status::Passing, 0));
     });
 }
+
+#[test]
+fn a_run_that_cannot_be_read_hides_no_steady_failure() {
+    // It is the third run.
+    for (letters, verdict, failures, errors) in [
+        ("PF-F", Verdict::Unknown, 0, 1),
+        ("---FFF", Verdict::Unknown, 0, 1),
+        ("PP-FFF", Verdict::Failed, 1, 0),
+        ("PF-PF", Verdict::Passed, 0, 0),
+        ("PF-FP", Verdict::Passed, 0, 0),
+    ] {
+        let mut results = of(&[("a", letters)]);
+        let end = End::Incomplete(multibeam_reader::Reason::Unreadable.to_string());
+        let column = Column { target: "t".to_owned(), end, started: 3 * DAY, ..Column::default() };
+        results.add(column, &Target::default());
+        check(&results, verdict, failures, errors);
+    }
+}
