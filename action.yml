@@ -3,7 +3,9 @@ description: Runs a Ginkgo suite or one shard of it, or merges the results of al
 
 inputs:
   command:
-    description: "`run`, `merge`, or `install`, which only puts the program on the PATH."
+    description: >-
+      `run`; `merge`; `durations`, which hands the durations of earlier runs to the shards; or `install`, which only
+      puts the program on the PATH.
     default: run
   arguments:
     description: Arguments of the command, one on each line. No shell reads them.
@@ -38,14 +40,15 @@ runs:
       env:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
+        SHARD: ${{ inputs.shard }}
         VERSION: ${{ inputs.version }}
         SHA256: ${{ inputs.sha256 }}
         RELEASES: ${{ inputs.releases }}
         REPOSITORY: ${{ github.action_repository }}
       run: |
         case $COMMAND in
-          run | merge | install) ;;
-          *) echo "expected the command run, merge, or install" >&2; exit 1 ;;
+          run | merge | durations | install) ;;
+          *) echo "expected the command run, merge, durations, or install" >&2; exit 1 ;;
         esac
         case $RUNNER_OS-$RUNNER_ARCH in
           Linux-X64) arch=amd64 ;;
@@ -64,33 +67,46 @@ runs:
         install -D "$home/$file" "$home/bin/multibeam"
         echo "$home/bin" >>"$GITHUB_PATH"
         digest() { printf '%s\n' "$@" | sha256sum | cut -c 1-16; }
+        source=cache durations=$RUNNER_TEMP/multibeam-durations.csv
+        if [ "$COMMAND" = install ]; then
+          source=none
+        elif [[ $COMMAND == run && ($SHARD || $MULTIBEAM_SHARD || $ARGUMENTS == *--shard*) ]]; then
+          source=artifact durations=$home/multibeam-durations.csv
+        fi
+        if [ $source != none ]; then touch "$durations"; fi
         {
           echo "home=$home"
+          echo "durations=$durations"
+          echo "durations-source=$source"
           echo "artifact=multibeam-$COMMAND-${home##*-}"
           echo "suite-key=multibeam-suite-$(digest "$file" "$ARGUMENTS")-"
           echo "durations-key=multibeam-durations-$(digest "$GITHUB_WORKFLOW")-"
         } >>"$GITHUB_OUTPUT"
 
-    # All shards must divide by the same durations, also one that is repeated after the merge has saved newer ones.
-    # So the first job keeps what it finds under the id of this workflow run.
+    # All shards must divide by the same durations, but a cache can answer one job and not the next, without an error.
+    # So shards never ask it. They take the artifact of an earlier job, or all use the built-in durations.
     - name: Restore the durations
-      id: durations
-      if: inputs.command != 'install'
+      if: steps.setup.outputs.durations-source == 'cache'
       uses: actions/cache/restore@v6
       with:
-        path: ${{ runner.temp }}/multibeam-durations.csv
-        key: ${{ steps.setup.outputs.durations-key }}used-${{ github.run_id }}.
+        path: ${{ steps.setup.outputs.durations }}
+        key: ${{ steps.setup.outputs.durations-key }}merged-
         restore-keys: ${{ steps.setup.outputs.durations-key }}merged-
-    - name: Begin without durations if there are none
-      if: inputs.command != 'install'
-      shell: bash
-      run: touch "$RUNNER_TEMP/multibeam-durations.csv"
-    - name: Keep the durations for the other shards
-      if: inputs.command == 'run' && steps.durations.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v6
+    - name: Hand the durations to the shards
+      if: inputs.command == 'durations'
+      uses: actions/upload-artifact@v7
       with:
-        path: ${{ runner.temp }}/multibeam-durations.csv
-        key: ${{ steps.setup.outputs.durations-key }}used-${{ github.run_id }}.
+        name: multibeam-durations
+        path: ${{ steps.setup.outputs.durations }}
+        overwrite: true
+    # A pattern may match nothing, but a download that goes wrong fails the job.
+    - name: Take the durations of this workflow run
+      if: steps.setup.outputs.durations-source == 'artifact'
+      uses: actions/download-artifact@v8
+      with:
+        pattern: multibeam-durations
+        merge-multiple: true
+        path: ${{ steps.setup.outputs.home }}
 
     - name: Restore the suite
       id: suite
@@ -109,15 +125,16 @@ runs:
         path: ${{ steps.setup.outputs.home }}/jobs
 
     - name: Run Multibeam
-      if: inputs.command != 'install'
+      if: inputs.command != 'install' && inputs.command != 'durations'
       shell: bash
       env:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
         SHARD: ${{ inputs.shard }}
         WORK: ${{ steps.setup.outputs.home }}
+        DURATIONS: ${{ steps.setup.outputs.durations }}
       run: |
-        arguments=(--results "$WORK/results" --durations "$RUNNER_TEMP/multibeam-durations.csv")
+        arguments=(--results "$WORK/results" --durations "$DURATIONS")
         if [ "$COMMAND" = merge ]; then arguments+=("$WORK/jobs"); fi
         if [ -n "$SHARD" ]; then arguments+=(--shard "$SHARD"); fi
         while IFS= read -r line; do
@@ -141,13 +158,30 @@ runs:
           fi
         done
 
+    # One name with such a character makes GitHub refuse the whole artifact. The run itself keeps its names.
+    - name: Give the files names that an artifact can have
+      if: always() && steps.results.outputs.run != ''
+      shell: bash
+      env:
+        RUN: ${{ steps.results.outputs.run }}
+        WORK: ${{ steps.setup.outputs.home }}
+      run: |
+        cp --archive --link "$RUN" "$WORK/upload"
+        cd "$WORK/upload"
+        refused=$'[":<>|*?\r\n]'
+        find . -depth -name "*$refused*" -print0 >../renamed
+        while IFS= read -r -d '' path; do
+          name=${path##*/}
+          mv --no-target-directory --backup=numbered "$path" "${path%/*}/${name//$refused/_}"
+        done <../renamed
+
     # Hidden files stay here: the ledger, and what suite processes print outside of specs.
     - name: Upload the results
       if: always() && steps.results.outputs.run != ''
       uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.setup.outputs.artifact }}
-        path: ${{ steps.results.outputs.run }}
+        path: ${{ steps.setup.outputs.home }}/upload
         include-hidden-files: false
 
     - name: Save the suite
@@ -162,5 +196,5 @@ runs:
       if: always() && inputs.command == 'merge' && steps.results.outputs.verdict != ''
       uses: actions/cache/save@v6
       with:
-        path: ${{ runner.temp }}/multibeam-durations.csv
+        path: ${{ steps.setup.outputs.durations }}
         key: ${{ steps.setup.outputs.durations-key }}merged-${{ github.run_id }}-${{ github.run_attempt }}

@@ -16,7 +16,17 @@ env:
   TARGETS: 8
 
 jobs:
+  # One job asks the cache for the durations of earlier nights, so that all shards get the same answer.
+  durations:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: OWNER/multibeam@v0.3.0
+        with:
+          command: durations
+
   test:
+    needs: durations
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:

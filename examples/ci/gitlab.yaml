@@ -7,7 +7,8 @@ variables:
 default:
   before_script:
     - curl --fail --silent --show-error --location --remote-name-all "$RELEASE/$PROGRAM" "$RELEASE/SHA256SUMS"
-    - sha256sum --check --ignore-missing SHA256SUMS
+    # The list also has files such as LICENSE, which are not those of this project.
+    - awk -v file="$PROGRAM" '$2 == file' SHA256SUMS | sha256sum --check --strict
     - install "$PROGRAM" multibeam
 
 # Jobs get the durations as an artifact, so that all have the same, also one that is repeated later.

@@ -22,7 +22,7 @@ periodics:
             - |
               get() { curl --fail --silent --show-error --location --remote-name-all "$@"; }
               get "$RELEASE/$PROGRAM" "$RELEASE/SHA256SUMS" "$KUBERNETES_RELEASES/$KUBERNETES/kubernetes-test-linux-amd64.tar.gz"
-              sha256sum --check --ignore-missing SHA256SUMS
+              awk -v file="$PROGRAM" '$2 == file' SHA256SUMS | sha256sum --check --strict
               install -D "$PROGRAM" bin/ginkgo
               tar -xzf kubernetes-test-linux-amd64.tar.gz -C bin --strip-components 3 kubernetes/test/bin/e2e.test
               export PATH=$PWD/bin:$PATH MULTIBEAM_RESULTS=$PWD/results

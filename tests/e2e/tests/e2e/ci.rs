@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use multibeam_e2e::{Scratch, program_path, suites};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::github::{GitHub, Names, names, prepare, yaml};
 use crate::support::lab::{Cluster, Lab};
@@ -41,7 +41,7 @@ fn set_up<'a>(scratch: &'a Scratch, cluster: &Cluster<'_>) -> GitHub<'a> {
     }
     prepare(
         &scratch.path().join(format!("releases/v{VERSION}")),
-        "sha256sum multibeam-* >SHA256SUMS",
+        "echo ours >LICENSE; sha256sum LICENSE multibeam-* >SHA256SUMS",
     );
     let env = names([
         ("PATH", &format!("{home}/bin:{}", std::env::var("PATH").unwrap())),
@@ -117,6 +117,8 @@ fn a_night_passes_the_gate_only_with_all_its_targets() {
     assert_eq!(workflow["env"]["TARGETS"], cells.product::<usize>());
     let arguments = &mut workflow["jobs"]["test"]["steps"][3]["with"]["arguments"];
     *arguments = format!("{}--focus=sig-auth", arguments.as_str().unwrap()).into();
+    assert_eq!(workflow["jobs"]["test"]["needs"], "durations");
+    assert!(github.job(&workflow["jobs"]["durations"], Names::new()), "{}", github.log);
     for (cni, passes) in [("kindnet", false), ("cilium", true)] {
         for shard in ["1", "2"] {
             let cell = [
@@ -147,6 +149,7 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     let program = pipeline["variables"]["PROGRAM"].as_str().unwrap();
     // Later jobs get the artifacts of earlier ones, so they can share a directory here.
     runner.begin_job();
+    prepare(&runner.workspace(), "echo theirs >LICENSE");
     for (job, index) in [("durations", ""), ("test", "1"), ("test", "2"), ("merge", "")] {
         let lines = [&pipeline["default"]["before_script"], &pipeline[job]["script"]];
         let lines = Vec::from_iter(
@@ -159,6 +162,57 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     assert!(runner.log.contains("not verified"), "{}", runner.log);
     let check = "grep FlowSchema durations.csv; jq -e '.verdict == \"passed\"' results/*/run.json";
     assert!(runner.shell(check, &Names::new()), "{}", runner.log);
+
+    let install = pipeline["default"]["before_script"].as_array().unwrap().iter();
+    let install = Vec::from_iter(install.filter_map(Value::as_str)).join("\n");
+    for change in [format!("echo >>{program}"), "sha256sum LICENSE >SHA256SUMS".to_owned()] {
+        prepare(&scratch.path().join(format!("releases/v{VERSION}")), &change);
+        runner.begin_job();
+        assert!(!runner.shell(&install, &names([("PROGRAM", program)])), "{change}");
+        assert!(!runner.workspace().join("multibeam").exists());
+    }
+}
+
+#[test]
+fn shards_agree_whatever_the_cache_answers_and_no_file_name_loses_an_artifact() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let mut github = set_up(&scratch, &cluster);
+    // As `e2e.test` does with its --gather flags.
+    let suite = format!(
+        r#"#!/bin/sh
+for arg; do case $arg in --report-dir=*) mkdir -p "${{arg#*=}}/a:b"; echo 1 >"${{arg#*=}}/a:b/23:00?.json" ;; esac; done
+exec {} "$@""#,
+        suites::shaped(suites::KUBERNETES).display()
+    );
+    let suite = scratch.write("bin/suite.test", &suite);
+    fs::set_permissions(&suite, fs::Permissions::from_mode(0o755)).unwrap();
+    let (suite, kubeconfig) = (suite.display(), cluster.kubeconfig.display());
+    let arguments = format!(
+        "--suite={suite}\n--kubeconfig={kubeconfig}\n--focus=sig-auth\n--report-dir=reports"
+    );
+    let job = |github: &mut GitHub<'_>, with: Value| {
+        let job = json!({"steps": [{"uses": "OWNER/multibeam@v", "with": with}]});
+        assert!(github.job(&job, Names::new()), "{}", github.log);
+    };
+    // Only the last night has the job that hands on the durations.
+    for (night, is_handed_on) in [("1", false), ("2", false), ("3", true)] {
+        prepare(scratch.path(), "rm -rf artifacts");
+        github.env.insert("GITHUB_RUN_ID".to_owned(), night.to_owned());
+        if is_handed_on {
+            job(&mut github, json!({"command": "durations"}));
+        }
+        job(&mut github, json!({"shard": "1/2", "arguments": arguments}));
+        let caches = std::mem::take(&mut github.caches);
+        job(&mut github, json!({"arguments": format!("{arguments}\n--shard=2/2")}));
+        github.caches = caches;
+        job(&mut github, json!({"command": "merge"}));
+        let check = format!(
+            "jq -es 'length == 2 and all((.durations != null) == {is_handed_on})' ../artifacts/multibeam-run-*/shard.json
+            find temp/multibeam-*/results | grep a_b/23_00_.json"
+        );
+        assert!(github.shell(&check, &Names::new()), "{}", github.log);
+    }
 }
 
 #[test]
@@ -182,6 +236,7 @@ fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
         &format!("mkdir -p {release} {suite}; cp bin/helm {suite}/e2e.test; {pack}"),
     );
     runner.begin_job();
+    prepare(&runner.workspace(), "echo theirs >LICENSE");
     assert!(runner.shell(container["args"][0].as_str().unwrap(), &env), "{}", runner.log);
     assert!(
         runner.log.contains("job/bin/ginkgo\n") && runner.log.contains("job/bin/e2e.test\n"),

@@ -203,14 +203,20 @@ impl GitHub<'_> {
             }
             "actions/upload-artifact" => {
                 let hidden = with.get("include-hidden-files").is_some_and(|it| it == "true");
-                copy(&path, &artifacts.join(&with["name"]), hidden);
+                let to = artifacts.join(&with["name"]);
+                let to = if path.is_file() { to.join(path.file_name().unwrap()) } else { to };
+                copy(&path, &to, hidden);
+                let refused =
+                    Command::new("find").arg(&to).args(["-name", "*[\":<>|*?\r\n]*"]).output();
+                assert_eq!(String::from_utf8_lossy(&refused.unwrap().stdout), "", "refused names");
             }
             "actions/download-artifact" => {
-                for name in
-                    fs::read_dir(&artifacts).unwrap().map(|entry| entry.unwrap().file_name())
-                {
+                let all = fs::read_dir(&artifacts).into_iter().flatten();
+                for name in all.map(|entry| entry.unwrap().file_name()) {
                     if name.to_string_lossy().starts_with(with["pattern"].trim_end_matches('*')) {
-                        copy(&artifacts.join(&name), &path.join(&name), true);
+                        let is_merged = with.contains_key("merge-multiple");
+                        let to = if is_merged { path.clone() } else { path.join(&name) };
+                        copy(&artifacts.join(&name), &to, true);
                     }
                 }
             }
