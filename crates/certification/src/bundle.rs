@@ -32,6 +32,7 @@ pub fn bundle(
         [] => vec![open(None)?],
         runs => runs.iter().map(|run| open(Some(run))).collect::<Result<_, _>>()?,
     };
+    results.iter().try_for_each(|found| found.check(|name| name.split('/').count() == 2))?;
     let (directories, runs): (Vec<_>, Vec<RunJson>) = results
         .into_iter()
         .map(|results| (results.directory, results.summary.for_certificate()))

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::{Evidence, Online, urls};
 use multibeam_results::RunJson;
+use multibeam_results::layout::RUN_JSON;
 use multibeam_results::plugins::PLUGIN_JSON;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
-use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::read::{Checksums, RunResults};
 use multibeam_runner::shards::Shard;
 use multibeam_text::clean;
 
@@ -49,6 +50,22 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
         }
     }
     (places, whole)
+}
+
+/// Compares results that lie in a run of Multibeam with the checksums of that run.
+///
+/// # Errors
+/// Names the first file that is damaged.
+#[doc(hidden)]
+pub fn check_undamaged(evidence: &[Evidence]) -> Result<(), Error> {
+    for place in
+        evidence.iter().filter_map(|evidence| Path::new(&evidence.place).canonicalize().ok())
+    {
+        let Some(run) = place.parent() else { continue };
+        let is_read = |name: &str| name == RUN_JSON || run.join(name).parent() == Some(&place);
+        Checksums::read(run)?.check(is_read)?;
+    }
+    Ok(())
 }
 
 /// Says that a run is a shard, if it is one. Even if all required tests fell to it, the run is not over.

@@ -7,12 +7,14 @@
 //! | `describe` | turns the arguments of a suite into a run |
 //! | `suite` | runs it, and shows Ginkgo's console |
 //! | `reports` | puts reports and coverage profiles where Ginkgo does |
+//! | `record` | tells `merge` how the command has ended |
 //!
 //! This file takes the suites in turn. Its lines on the console are Ginkgo's, because scripts look for them.
 
 mod describe;
 mod flags;
 mod packages;
+mod record;
 mod reports;
 mod suite;
 
@@ -34,6 +36,7 @@ use multibeam_text::count;
 use self::describe::{NO_LIMIT, describe, is_shard};
 use self::flags::{CommandLine, Purpose};
 use self::packages::{Built, Package};
+use self::record::Record;
 use self::reports::{Files, coverage, read_profile};
 pub use self::suite::Surroundings;
 use self::suite::{Ended, FOCUSED};
@@ -70,15 +73,18 @@ pub async fn run(args: &[String], mut around: Surroundings<'_>) -> Result<u8, Er
             around.say(USAGE)
         }
         _ => {
-            let (line, here) = (
-                CommandLine::parse(args)?,
-                std::env::current_dir().or_fail(ErrorKind::Environment)?,
-            );
-            // Binaries are built there, and the system's temporary directory may not allow programs.
-            let scratch = tempfile::tempdir_in(cache::directory(&around.notices))
-                .or_fail(ErrorKind::Environment)?;
-            let files = Files { line: &line, here: &here, scratch: scratch.path() };
-            return Command::new(files, around)?.run().await;
+            let here = std::env::current_dir().or_fail(ErrorKind::Environment)?;
+            let mut record = Record::begin(args, &here)?;
+            let status = async {
+                let line = CommandLine::parse(args)?;
+                // Binaries are built there, and the system's temporary directory may not allow programs.
+                let scratch = tempfile::tempdir_in(cache::directory(&around.notices))
+                    .or_fail(ErrorKind::Environment)?;
+                let files = Files { line: &line, here: &here, scratch: scratch.path() };
+                Command::new(files, around, &mut record)?.run().await
+            };
+            let status = status.await;
+            return record.end(status);
         }
     }
     Ok(0)
@@ -88,6 +94,7 @@ struct Command<'a, 'b> {
     line: &'a CommandLine,
     files: Files<'a>,
     around: Surroundings<'b>,
+    record: &'a mut Record,
     processes: u32,
     deadline: Instant,
     /// The suites that have failed, each with a remark.
@@ -96,7 +103,11 @@ struct Command<'a, 'b> {
 }
 
 impl<'a, 'b> Command<'a, 'b> {
-    fn new(files: Files<'a>, around: Surroundings<'b>) -> Result<Self, Error> {
+    fn new(
+        files: Files<'a>,
+        around: Surroundings<'b>,
+        record: &'a mut Record,
+    ) -> Result<Self, Error> {
         let line = files.line;
         let processes =
             line.count("procs").unwrap_or_else(|| if line.has("p") { processors() } else { 1 });
@@ -112,7 +123,16 @@ impl<'a, 'b> Command<'a, 'b> {
         }
         let timeout = line.get("timeout").and_then(duration).unwrap_or(DEFAULT_TIMEOUT);
         let deadline = Instant::now() + if timeout.is_zero() { NO_LIMIT } else { timeout };
-        Ok(Self { line, files, around, processes, deadline, failed: Vec::new(), has_focus: false })
+        Ok(Self {
+            line,
+            files,
+            around,
+            record,
+            processes,
+            deadline,
+            failed: Vec::new(),
+            has_focus: false,
+        })
     }
 
     async fn run(mut self) -> Result<u8, Error> {
@@ -190,7 +210,6 @@ impl<'a, 'b> Command<'a, 'b> {
                 "Suite did not run because prior suites failed and --keep-going is not set";
             return files.write_empty(package, reason, false);
         }
-        self.around.unmark(package, self.line);
         let scratch = tempfile::tempdir_in(files.scratch).or_fail(ErrorKind::Environment)?;
         let mut interrupts = self.around.interrupts.clone();
         let built = tokio::select! {
@@ -225,7 +244,7 @@ impl<'a, 'b> Command<'a, 'b> {
                 }
             }
         };
-        self.around.mark_failed(package, self.line)?;
+        self.record.add_failure(package);
         self.failed.push((package.clone(), format!(" [{remark}]")));
         files.write_empty(package, &reason, false)
     }
@@ -256,7 +275,7 @@ impl<'a, 'b> Command<'a, 'b> {
                 take_switch(&mut args, &["ginkgo.dry-run", "ginkgo.dryRun"]);
                 ended = self
                     .around
-                    .run(describe(package, binary, &args, self.processes).await?)
+                    .run(describe(package, binary, &args, self.processes).await?, self.record)
                     .await?;
             }
         } else {
@@ -268,7 +287,7 @@ impl<'a, 'b> Command<'a, 'b> {
             None => self.around.run_alone(package, binary, &args, needs_tests).await?,
         };
         if is_alone && !ended.has_passed {
-            self.around.mark_failed(package, self.line)?;
+            self.record.add_failure(package);
         }
         if let Some(path) = self.files.profile(package).filter(|_| profile.is_file()) {
             let profile = read_profile(&profile)?;

@@ -1,7 +1,6 @@
 //! Runs one suite: with the runner, or by itself if it has no specs to share among processes.
 
 use std::fs;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -13,19 +12,16 @@ use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{RenderError, ReportSource as _};
 use multibeam_model::event::What;
 use multibeam_results::layout::{PAGE, RunDirectory};
-use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{create_with_parents, unwritten};
-use multibeam_runner::shards::{FAILED_MARK, Sharding};
 use multibeam_runner::suites::{cache, discovery};
 use multibeam_runner::{Error, ErrorKind, Event, Feed, Location, Notices, Piece, Run};
 use multibeam_text::ci::as_text;
 use tokio::process::Command;
 use tokio::sync::watch;
 
-use crate::describe::{Described, is_shard};
-use crate::flags::CommandLine;
+use crate::describe::Described;
 use crate::packages::Package;
+use crate::record::{Record, kept_results};
 
 /// The exit status of a suite that passed with specs focused in its source.
 pub(crate) const FOCUSED: u8 = 197;
@@ -69,7 +65,11 @@ impl Surroundings<'_> {
     }
 
     /// Runs a suite with the runner. `None` if it has no specs to run.
-    pub(crate) async fn run(&mut self, described: Described) -> Result<Option<Ended>, Error> {
+    pub(crate) async fn run(
+        &mut self,
+        described: Described,
+        record: &mut Record,
+    ) -> Result<Option<Ended>, Error> {
         let Described { spec, console: settings, report_dir, reports } = described;
         let (suite, processes) = (spec.targets[0].suite.clone(), spec.clusters[0].processes);
         let location = Location { results: Some(self.results(&spec.name)), ..Location::default() };
@@ -142,6 +142,7 @@ impl Surroundings<'_> {
             outcome.directory.path().join(PAGE).display()
         ));
         let has_passed = outcome.status.verdict == Some(multibeam_model::outcome::Verdict::Passed);
+        record.add_run(&outcome, has_passed)?;
         ended.map(|ended| Some(Ended { has_passed: ended.has_passed && has_passed, ..ended }))
     }
 
@@ -160,33 +161,10 @@ impl Surroundings<'_> {
         }
     }
 
-    /// Leaves a mark for `merge` among the results of a shard: a failed package may have no run that says so.
-    pub(crate) fn mark_failed(&self, package: &Package, line: &CommandLine) -> Result<(), Error> {
-        let Some(mark) = self.mark(package, line) else { return Ok(()) };
-        create_with_parents(&mark).map(drop).map_err(|error| unwritten(&mark, error))
-    }
-
-    /// Removes the mark of an earlier try of this job.
-    pub(crate) fn unmark(&self, package: &Package, line: &CommandLine) {
-        // If it stays, `merge` names it.
-        let _ = self.mark(package, line).map(fs::remove_file);
-    }
-
-    /// Only the same command for the same package, cell, and shard has the same mark.
-    fn mark(&self, package: &Package, line: &CommandLine) -> Option<PathBuf> {
-        let (shard, cell) = (Sharding::default().shard()?, std::env::var_os("MULTIBEAM_NAME"));
-        let job = format!("{shard:?} {cell:?} {package:?} {line:?}");
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job);
-        Some(self.results("").join(format!("{}-{hash:x}{FAILED_MARK}", package.flat_name())))
-    }
-
     /// Where the results go. Those of a shard are needed afterwards. Others must not litter the user's directory.
     fn results(&self, name: &str) -> PathBuf {
-        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-        if let Some(results) = variable("MULTIBEAM_RESULTS") {
-            return results.into();
-        } else if is_shard() {
-            return DEFAULT_RESULTS_DIR.into();
+        if let Some(results) = kept_results() {
+            return results;
         }
         let results = cache::directory(&self.notices).join("ginkgo").join(name);
         let entries = fs::read_dir(&results).into_iter().flatten().flatten();

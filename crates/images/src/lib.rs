@@ -23,6 +23,12 @@ mod store;
 mod suite;
 mod unpack;
 
+/// For the other crates of Multibeam.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::scratch::Scratch;
+}
+
 pub use cache::SuiteFiles;
 pub use error::ImageError;
 pub use extract::Progress;

@@ -16,14 +16,17 @@ const PREFIX: &str = ".unfinished-";
 
 /// A folder that is removed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Scratch {
+pub struct Scratch {
     folder: PathBuf,
     _lock: File,
 }
 
 impl Scratch {
     /// Makes a folder within another one, and removes those of dead processes there.
-    pub(crate) fn new(within: &Path) -> Result<Self, ImageError> {
+    ///
+    /// # Errors
+    /// When it cannot be made.
+    pub fn new(within: &Path) -> Result<Self, ImageError> {
         fs::create_dir_all(within)
             .and_then(|()| sweep(within))
             .map_err(ImageError::write(within))?;
@@ -54,7 +57,9 @@ impl Scratch {
         Ok(is_there.then_some(Self { folder, _lock: lock }))
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// Where it is.
+    #[must_use]
+    pub fn path(&self) -> &Path {
         &self.folder
     }
 }

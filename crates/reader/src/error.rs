@@ -8,6 +8,8 @@ use multibeam_conformance::junit::JunitError;
 use multibeam_ginkgo::report::ReportError;
 use multibeam_results::run_json::RunJsonError;
 
+use crate::checksums::CHECKSUMS;
+
 /// Why results cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -77,6 +79,14 @@ pub enum FileError {
     /// One of the [`limits`](crate::limits) is exceeded.
     #[error("expected at most {most} {what}")]
     Limit { most: u64, what: &'static str },
+    /// It was changed after its run had ended.
+    #[error(
+        "it is damaged, by the checksums of its run (hint: if you have changed it yourself, delete {CHECKSUMS})"
+    )]
+    Checksum,
+    /// It was removed after its run had ended.
+    #[error("it is missing (hint: if you have removed it yourself, delete {CHECKSUMS})")]
+    Missing,
 }
 
 /// Something that was left out, or is not understood.

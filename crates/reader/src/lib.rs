@@ -37,6 +37,8 @@
 
 mod archive;
 mod cases;
+#[doc(hidden)]
+pub mod checksums;
 mod collect;
 mod end;
 mod error;

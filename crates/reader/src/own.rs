@@ -14,6 +14,7 @@ use multibeam_results::run_json::timestamp;
 use multibeam_results::{RunJson, TargetJson};
 
 use crate::cases::{Content, join};
+use crate::checksums::{Checksums, had_summary, is_needed};
 use crate::end::{End, Reason, Stated};
 use crate::error::ReadError;
 use crate::files::read_small;
@@ -49,13 +50,14 @@ pub fn is_foreign(results: &Path, path: &Path) -> bool {
 
 /// Whether it looks like the directory of a run, which may not have written its files yet.
 fn exists(run: &RunDirectory) -> bool {
-    run.hidden().is_dir() || run.summary().is_file()
+    run.hidden().is_dir() || run.summary().is_file() || had_summary(run.path())
 }
 
 /// Whether this is only what a failed start has left: there is nothing to show or to resume.
 fn is_failed_start(directory: &RunDirectory) -> bool {
     let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
     is_missing(&directory.summary())
+        && !had_summary(directory.path())
         && is_missing(&directory.prepared())
         && (is_missing(&directory.ledger()) || directory.starting().exists())
         && !File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
@@ -136,12 +138,17 @@ impl RunResults {
     /// When there is none, or its summary cannot be read.
     pub fn in_directory(directory: PathBuf) -> Result<Self, ReadError> {
         let path = directory.join(RUN_JSON);
+        // They are written after the summary, so they are read before it.
+        let checksums = Checksums::read(&directory)?;
         let bytes = read_small(&path, SUMMARY).map_err(|error| match error {
             ReadError::Io { path, source } => ReadError::NoSummary { path, source },
             other => other,
         })?;
-        let summary = RunJson::read(decode(&bytes).as_deref().map_or(&bytes, str::as_bytes));
-        Ok(Self { directory, summary: summary.map_err(|error| ReadError::file(&path, error))? })
+        let text = decode(&bytes);
+        let json = text.as_deref().map_or(&bytes[..], str::as_bytes);
+        let summary = RunJson::read(json).map_err(|error| ReadError::file(&path, error))?;
+        checksums.compare(RUN_JSON, json)?;
+        Ok(Self { directory, summary })
     }
 
     /// The run in a directory, if it has a valid run.json.
@@ -153,12 +160,26 @@ impl RunResults {
     /// A target's file and its length. A target that was never discovered has none.
     ///
     /// # Errors
-    /// When it cannot be opened.
+    /// When it cannot be opened, or does not match its checksum.
     pub fn file(&self, target: &TargetJson, name: &str) -> Result<(File, u64), ReadError> {
         let path = self.directory.join(&target.dir).join(name);
         let file = File::open(&path).map_err(ReadError::io(&path))?;
         let bytes = file.metadata().map_err(ReadError::io(&path))?.len();
+        self.check(|listed| listed.split_once('/') == Some((&target.dir, name)))?;
         Ok((file, bytes))
+    }
+
+    /// Compares the wanted files with the checksums of the run.
+    ///
+    /// # Errors
+    /// Names the first file that is damaged.
+    #[doc(hidden)]
+    pub fn check(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), ReadError> {
+        Checksums::read(&self.directory)?.check(is_wanted)
+    }
+
+    fn check_plugins(&self, target: &TargetJson) -> Result<(), ReadError> {
+        self.check(|name| Path::new(name).starts_with(&target.dir) && is_needed(name))
     }
 
     /// Reads the tests of all targets.
@@ -170,6 +191,7 @@ impl RunResults {
             stated.push(more.as_ref().map(|(_, stated)| stated.clone()).unwrap_or_default());
             let mut tests = self.tests(target)?;
             tests.extend(more?.0);
+            self.check_plugins(target)?;
             tests.sort_by(|a, b| a.name.cmp(&b.name));
             Ok(tests)
         });
@@ -188,10 +210,23 @@ impl RunResults {
     /// for showing it: a certificate depends on the suite alone.
     #[must_use]
     pub fn with_plugins(mut self) -> Self {
+        let mut is_damaged = false;
         let add = |target: &TargetJson| {
-            plugins::added_to(&self.summary, target.clone(), &self.directory.join(&target.dir))
+            let directory = self.directory.join(&target.dir);
+            let mut target = plugins::added_to(&self.summary, target.clone(), &directory);
+            if self.check_plugins(&target).is_err() {
+                is_damaged = true;
+                target.verdict = target.verdict.max(Some(Verdict::Incomplete));
+                target
+                    .cause
+                    .get_or_insert_with(|| "the results of a plugin are damaged".to_owned());
+            }
+            target
         };
         self.summary.targets = self.summary.targets.iter().map(add).collect();
+        if is_damaged {
+            self.summary.verdict = self.summary.verdict.max(Some(Verdict::Incomplete));
+        }
         self
     }
 
@@ -207,8 +242,9 @@ impl RunResults {
             return Err(missing);
         }
         let mut content = Content::default();
-        if let Ok((file, _)) = self.file(target, JUNIT) {
-            let path = directory.join(JUNIT);
+        let path = directory.join(JUNIT);
+        if path.exists() {
+            let (file, _) = self.file(target, JUNIT)?;
             junit::read(file, &path, &mut content)
                 .map_err(|error| ReadError::file(&path, error))?;
         }
@@ -226,16 +262,13 @@ impl RunResults {
         let others =
             before.filter_map(|it| Self::of(it.path())).filter(|it| it.summary.rerun_of.is_none());
         let sized = others.map(|other| {
-            let reports = other
-                .summary
-                .targets
-                .iter()
-                .filter(is_own)
-                .filter_map(|it| other.file(it, REPORT).ok());
+            let reports = other.summary.targets.iter().filter(is_own).filter_map(|target| {
+                other.directory.join(&target.dir).join(REPORT).metadata().ok()
+            });
             let has_plugins =
                 |it: &TargetJson| other.directory.join(&it.dir).join(PLUGINS).is_dir();
             let plugins = other.summary.targets.iter().filter(is_own).any(has_plugins);
-            (reports.map(|(_, bytes)| bytes).sum::<u64>() + u64::from(plugins), other)
+            (reports.map(|report| report.len()).sum::<u64>() + u64::from(plugins), other)
         });
         let mut bytes = 0;
         let within = sized.filter(|(size, _)| *size > 0).take_while(|(size, _)| {

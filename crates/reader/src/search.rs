@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use multibeam_results::layout::{REPORT, RUN_JSON};
 
 use crate::archive::archive_files;
+use crate::checksums::had_summary;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, name};
 use crate::formats::{self, Format, is_usual_name};
@@ -62,7 +63,7 @@ impl Search<'_> {
     /// Searches a directory, and says whether it has results. Within a run, archives are only its logs.
     fn directory(&mut self, path: &Path, depth: usize, in_run: bool) -> Result<bool, ReadError> {
         let listing = files::list(path, depth, &mut self.warnings)?;
-        if let Some(kind) = kind(&listing) {
+        if let Some(kind) = kind(path, &listing) {
             let names = Names { path: path.to_owned(), ..names(path, self.root) };
             self.places.insert(names, (kind, files::below(listing, &mut self.warnings)?));
             return Ok(true);
@@ -191,9 +192,9 @@ impl Search<'_> {
 }
 
 /// What a directory is, if a file in it says that it is a run.
-fn kind(listing: &Listing) -> Option<PlaceKind> {
+fn kind(path: &Path, listing: &Listing) -> Option<PlaceKind> {
     let has = |name: &str| listing.files.iter().any(|file| file.ends_with(name));
-    if has(RUN_JSON) {
+    if has(RUN_JSON) || had_summary(path) {
         Some(PlaceKind::Own)
     } else if has("started.json") || has("finished.json") {
         Some(PlaceKind::Build)

@@ -7,6 +7,8 @@
 //! The crate opens no file and reads no clock. The same jobs, in any order, give the same run.
 
 pub mod balance;
+#[doc(hidden)]
+pub mod command;
 mod division;
 pub mod merge;
 mod record;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_certification::evidence::{ask, of_conformance, places};
+use multibeam_certification::evidence::{ask, check_undamaged, of_conformance, places};
 use multibeam_certification::lists::{lists_for, named_list, of_one_release};
 use multibeam_certification::releases::latest;
 use multibeam_conformance::input;
@@ -49,7 +49,13 @@ fn checked(args: &VerifyArgs) -> Result<(Vec<Checked>, bool), CliError> {
         request.online = Some(ask(&evidence)?);
     }
     let lists = lists_for(&evidence, &request, args.online, &notices());
-    Ok((evidence.iter().map(|evidence| verify_with(evidence, &request, &lists)).collect(), whole))
+    let all =
+        Vec::from_iter(evidence.iter().map(|evidence| verify_with(evidence, &request, &lists)));
+    // What the rules have found says more than a checksum does.
+    if report::verdict(&all) == Verdict::Verified {
+        check_undamaged(&evidence)?;
+    }
+    Ok((all, whole))
 }
 
 fn request(args: &VerifyArgs) -> Result<Request, CliError> {

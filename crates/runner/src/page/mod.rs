@@ -17,6 +17,7 @@ pub use written::{KnownCause, Written};
 use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::files::{read, write_file};
 use crate::notice::Notices;
+use crate::runs::checksums::{is_sealed, seal};
 use crate::runs::paste::RunAt;
 use crate::runs::read::RunResults;
 
@@ -46,18 +47,20 @@ pub fn write(
     Ok(path)
 }
 
-/// Writes the page of a run that has just ended. The run is not worse without it, so the user only gets a note if
-/// that fails. `place` is where commands find the run, and `results` has earlier runs.
+/// Writes the page of a run that has just ended, and the checksums of its files. The run is not worse without them,
+/// so the user only gets a note if that fails. `place` is where commands find the run, and `results` has earlier
+/// runs.
 pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices) -> Written {
     let path = directory.join(PAGE);
     let Some(found) = RunResults::of(directory) else { return Written::default() };
     let input = own::input(found.clone(), results, place).and_then(|input| {
         write_file(&path, own::page(&input, directory).as_bytes()).map(|()| input)
     });
-    match input {
+    let is_sealed = is_sealed(directory);
+    let written = match input {
         Ok(input) => {
             let written = Written::of(input, path);
-            if let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
+            if !is_sealed && let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
             written
@@ -65,9 +68,16 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
         Err(error) => {
             let _ = notices.announce(error);
             notices.note("the run has no page (hint: `multibeam report` writes it)");
-            Written::read(&found.with_plugins(), None)
+            Written::read(&found.clone().with_plugins(), None)
         }
+    };
+    if !is_sealed
+        && found.summary.ended.is_some()
+        && let Err(error) = seal(&found)
+    {
+        notices.note(format_args!("the files of the run have no checksums: {error}"));
     }
+    written
 }
 
 /// Only the files of a run show its causes, so the aggregator cannot put them into the summary itself.

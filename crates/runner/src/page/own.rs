@@ -20,12 +20,14 @@ use crate::error::{Error, ErrorKind};
 use crate::runs::paste::{RunAt, command};
 use crate::runs::read::RunResults;
 use crate::runs::timeline;
+use crate::snapshot::SNAPSHOTS;
 
 /// Reads the results of a run. `results` has earlier runs, which show since when something fails.
 ///
 /// # Errors
 /// When the report of a target cannot be read.
 pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Result<Run, Error> {
+    found.check(|name| !name.starts_with(SNAPSHOTS))?;
     let (found, mut targets) = (found.with_plugins(), Vec::new());
     for target in &found.summary.targets {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());

@@ -11,6 +11,7 @@ use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, PluginJson, conclude};
 use serde::Serialize;
 
 use crate::files::{WriteError, write_beside};
+use crate::runs::checksums::check_plugins;
 
 pub(super) fn now() -> GoTime {
     GoTime::from_unix_nanos(crate::clock::now().0)
@@ -33,10 +34,11 @@ pub(super) fn write_json(
     written.map_err(|source| WriteError { path, source })
 }
 
-/// The plugins of all targets of the run in a directory. A summary that cannot be read is one that has not ended.
+/// The plugins of all targets of the run in a directory. One that is damaged or lost has not ended.
 pub(super) fn all(summary: &RunJson, directory: &Path) -> Vec<PluginJson> {
     let of_targets = summary.targets.iter().map(|target| records(&directory.join(&target.dir)));
-    of_targets.flat_map(|found| found.unwrap_or_else(|_| vec![PluginJson::default()])).collect()
+    let found = of_targets.flat_map(|found| found.unwrap_or_else(|_| vec![PluginJson::default()]));
+    found.chain(check_plugins(directory).err().map(|_| PluginJson::default())).collect()
 }
 
 /// The summary of a suite as that of its whole run, whose directory this is.

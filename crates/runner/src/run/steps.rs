@@ -11,14 +11,17 @@
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
 //! 9. [`add_page`] makes the page of the run from its files.
 //!
-//! [`execute`] calls steps 2 to 9. What happens to a test during step 5 is in docs/architecture.md.
+//! [`execute`] calls steps 2 and 3, and [`perform`] the others.
+//! What happens to a test during step 5 is in docs/architecture.md.
 
 use std::future::pending;
 use std::path::Path;
 
+use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
+use multibeam_reader::checksums::ERROR_MARK;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 
@@ -38,6 +41,7 @@ use crate::plugins::plan::Plan;
 use crate::plugins::stage::{self, Stage};
 use crate::report_dir::ReportDir;
 use crate::run_file::origin::Origin;
+use crate::runs::checksums::{reopen, write_listed};
 use crate::runs::fetch::unmark_stopped;
 use crate::runs::find;
 use crate::runs::paste::{RunAt, command};
@@ -126,6 +130,26 @@ async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     }
     check(&mut run).await?;
     let prepared = prepare(&run).await?;
+    let directory = match &prepared {
+        Prepared::InThisProcess(_, directory, _) => Some(directory.clone()),
+        Prepared::OnService(..) => None,
+    };
+    let resumes_passed_run = directory.as_ref().is_some_and(has_passed);
+    let outcome = perform(run, prepared, front).await;
+    // The summary says "passed", and the job fails all the same. `merge` has to know that.
+    if let Some(directory) = directory.filter(|_| outcome.is_err() && !resumes_passed_run)
+        && has_passed(&directory)
+    {
+        let _ = write_listed(directory.path(), ERROR_MARK, b"");
+    }
+    outcome
+}
+
+fn has_passed(directory: &RunDirectory) -> bool {
+    find::summary(directory).is_some_and(|summary| summary.verdict == Some(Verdict::Passed))
+}
+
+async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Result<Outcome, Error> {
     let mut plugins = prepared.plugins(run.plugins.take())?;
     let ended = match earlier_results(&run, plugins.as_ref(), &front).await? {
         // There is no suite, or it had ended before this run was resumed.
@@ -275,6 +299,7 @@ async fn earlier_results(
     let Some((directory, summary)) = plugins.map(Stage::after_suite).transpose()?.flatten() else {
         return Ok(None);
     };
+    reopen(directory.path());
     front.send(Event::Starting { resume: resume_command(run, &directory) }).await;
     front.send(Event::Ended).await;
     Ok(Some(Ended { directory, status: status_of(&summary), summary, report_dir_filled: Ok(()) }))

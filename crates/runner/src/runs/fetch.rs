@@ -16,6 +16,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
+use super::checksums::{reopen, unseal};
 use crate::error::{Error, ErrorKind};
 use crate::files::WriteError;
 use crate::plugins::records::{amend, concluded};
@@ -73,6 +74,7 @@ pub async fn fetch_all(
     directory: &Path,
 ) -> Result<RunJson, FetchError> {
     let summary = summary(results, run).await?;
+    unseal(directory, run).map_err(|source| WriteError { path: directory.to_owned(), source })?;
     let mut first_error = None;
     let mut keep = |result: Result<(), FetchError>| {
         if let Err(error) = result {
@@ -120,6 +122,7 @@ pub(crate) fn mark_stopped(summary: &RunJson, directory: &Path) -> Result<RunJso
 
 /// Replaces the summary of a stopped run that goes on again. If that fails, the end of the run does it.
 pub(crate) async fn unmark_stopped(results: &ResultsClient<Endpoints>, directory: &RunDirectory) {
+    reopen(directory.path());
     let path = directory.summary();
     if path.exists() {
         let _ = fetch(results, &directory.name(), None, RUN_JSON, &path).await;

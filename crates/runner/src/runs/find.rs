@@ -21,7 +21,7 @@ const CLAIM_TRIES: u32 = 4;
 const CLAIM_PAUSE: Duration = Duration::from_millis(200);
 
 /// The summary of a run, if this version can read it.
-pub(super) fn summary(run: &RunDirectory) -> Option<RunJson> {
+pub(crate) fn summary(run: &RunDirectory) -> Option<RunJson> {
     RunResults::of(run.path()).map(|found| found.summary)
 }
 

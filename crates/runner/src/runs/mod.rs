@@ -1,5 +1,6 @@
 //! Runs and their results: finding who serves a run, fetching, and exporting. The crate `reader` reads the files.
 
+pub(crate) mod checksums;
 pub mod export;
 pub mod fetch;
 pub mod files;

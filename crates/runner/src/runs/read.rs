@@ -3,6 +3,8 @@
 use std::path::Path;
 
 pub use multibeam_reader::RunResults;
+#[doc(hidden)]
+pub use multibeam_reader::checksums::Checksums;
 use multibeam_reader::own::is_foreign;
 use multibeam_reader::{End, Run, Warning};
 

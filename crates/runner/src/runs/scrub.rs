@@ -4,10 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::secrets::redact_arguments;
+use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::own::{is_run, runs_in};
-use multibeam_results::layout::{PAGE, RunDirectory};
+use multibeam_results::RunJson;
+use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory};
 
+use super::checksums::write_listed;
 use super::find::summary;
+use crate::error::Error;
 use crate::files::{read, write_file};
 use crate::notice::Notices;
 use crate::services::directory::make_private;
@@ -85,7 +89,11 @@ fn scrub_run(run: &RunDirectory) -> Found {
 
 /// Takes secret arguments out of the summary, and out of the page, which shows them as one line.
 fn redact_summary(run: &RunDirectory, found: &mut Found) {
-    let Some(mut summary) = summary(run) else { return };
+    // Secrets also go from a summary that does not match its checksum, but it gets no new one.
+    let checked = summary(run);
+    let write = if checked.is_some() { write_listed } else { write_unlisted };
+    let unchecked = || RunJson::read(&read(&run.summary(), SUMMARY as usize).ok()?).ok();
+    let Some(mut summary) = checked.or_else(unchecked) else { return };
     let mut lines = Vec::new();
     for suite in summary.targets.iter_mut().filter_map(|target| target.suite.as_mut()) {
         let redacted = redact_arguments(&suite.arguments);
@@ -110,9 +118,14 @@ fn redact_summary(run: &RunDirectory, found: &mut Found) {
         _ => {}
     }
     let (file, mut json) = (run.summary(), Vec::new());
-    let written =
-        !file.is_symlink() && summary.write(&mut json).is_ok() && write_file(&file, &json).is_ok();
+    let written = !file.is_symlink()
+        && summary.write(&mut json).is_ok()
+        && write(run.path(), RUN_JSON, &json).is_ok();
     found.note(written, file);
+}
+
+fn write_unlisted(run: &Path, name: &str, bytes: &[u8]) -> Result<(), Error> {
+    write_file(&run.join(name), bytes)
 }
 
 impl Found {

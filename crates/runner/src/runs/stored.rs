@@ -21,6 +21,7 @@ use multibeam_rt::tasks::TaskGroup;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
+use super::checksums::check_plugins;
 use super::fetch::{self, FetchError, fetch_all, mark_stopped};
 use super::find::{require_ledger, summary};
 use crate::error::{Error, ErrorKind, OrFail as _};
@@ -135,6 +136,8 @@ fn copy_plugins(run: &Path, to: &Path) -> io::Result<()> {
     if to.canonicalize().ok() == run.canonicalize().ok() {
         return Ok(());
     }
+    // The copies get new checksums.
+    check_plugins(run).map_err(io::Error::other)?;
     for target in fs::read_dir(run)?.flatten().filter(|it| it.path().join(PLUGINS).is_dir()) {
         let to = to.join(target.file_name()).join(PLUGINS);
         fs::create_dir_all(&to)?;

@@ -4,14 +4,18 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_reader::RunResults;
+use multibeam_model::outcome::Verdict;
+use multibeam_reader::checksums::{COMMAND, Checksums, ERROR_MARK, had_summary};
 use multibeam_reader::limits::{DEPTH, SUMMARY};
 use multibeam_reader::plugins::records;
+use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
+use multibeam_shards::command::{FoundCommand, judge};
 use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
 
 use super::archive::Unpacker;
+use super::command::{is_record, read_record};
 use crate::error::with_causes;
 use crate::files::read;
 use crate::notice::Notices;
@@ -21,6 +25,7 @@ use crate::runs::timeline;
 const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];
 
 /// The end of the name of a file which says that a package has failed in a shard, and has no run that says so.
+/// Earlier versions wrote such files. They do not say of which try they are, so they always count.
 pub const FAILED_MARK: &str = ".failed";
 
 /// How many archives may be inside one another.
@@ -32,8 +37,11 @@ pub(super) struct Found {
     pub(super) jobs: Vec<Job>,
     /// The directory of each job.
     pub(super) directories: Vec<PathBuf>,
-    /// What cannot be read. It may have had the newest result of any shard.
+    /// What cannot be read. It may have had the newest result of any shard. And why jobs have failed, apart from their
+    /// runs.
     pub(super) problems: Vec<String>,
+    /// Such failures that a later try replaces.
+    pub(super) repeats: Vec<String>,
 }
 
 /// A file or directory, and its name for the user: for a part of an archive, that begins with the archive's.
@@ -51,25 +59,28 @@ struct Search<'a> {
     archives: usize,
     /// Each with its directory and, if it is merged itself, the ids of its runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
+    commands: Vec<FoundCommand>,
     problems: Vec<String>,
 }
 
 /// Looks through paths. Archives are unpacked below `scratch`.
 pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Found {
-    let (unpacker, runs, problems) = Default::default();
-    let mut search = Search { scratch, unpacker, archives: 0, runs, problems };
+    let (unpacker, runs, commands, problems) = Default::default();
+    let mut search = Search { scratch, unpacker, archives: 0, runs, commands, problems };
     for path in paths {
-        let before = search.runs.len() + search.problems.len();
+        let before = search.count();
         search.visit(&Place { path: path.clone(), shown: path.clone(), depth: 0, nested: 0 });
-        if search.runs.len() + search.problems.len() == before {
+        if search.count() == before {
             notices.warn(format_args!("there is no run in {}", path.display()));
         }
     }
-    let Search { runs, mut problems, .. } = search;
+    let Search { runs, commands, mut problems, .. } = search;
+    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| id(job).to_owned()));
+    let judged = judge(commands, &ids);
+    problems.extend(judged.problems);
     problems.sort();
     problems.dedup();
-    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| id(job).to_owned()));
-    let mut found = Found { problems, ..Found::default() };
+    let mut found = Found { problems, repeats: judged.repeats, ..Found::default() };
     for (job, directory, made_of) in runs {
         let left_out = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
             Some(first) => Some(format!("it only repeats the failures of run {first}")),
@@ -94,6 +105,10 @@ fn id(job: &Job) -> &str {
 }
 
 impl Search<'_> {
+    fn count(&self) -> usize {
+        self.runs.len() + self.commands.len() + self.problems.len()
+    }
+
     fn visit(&mut self, place: &Place) {
         if let Err(error) = self.look(place) {
             self.problems.push(format!("cannot read {}: {error}", place.shown.display()));
@@ -105,6 +120,11 @@ impl Search<'_> {
         if *depth > DEPTH || *nested > MOST_NESTED {
             return Err(io::Error::other("it lies too deep in directories or archives"));
         }
+        if path.is_file() && is_record(&path.file_name().unwrap_or_default().to_string_lossy()) {
+            let (record, is_copy) = (read_record(path)?, path.ends_with(COMMAND));
+            self.commands.push(FoundCommand::new(record, shown.display().to_string(), is_copy));
+            return Ok(());
+        }
         if !fs::metadata(path)?.is_dir() {
             self.archives += 1;
             let to = self.scratch.join(self.archives.to_string());
@@ -113,7 +133,11 @@ impl Search<'_> {
             return self.look(&Place { path: to, nested: nested + 1, ..place.clone() });
         }
         let is_run = [RUN_JSON, SHARD_JSON].iter().any(|name| path.join(name).exists());
-        if is_run || RunDirectory::at(path).ledger().exists() {
+        if is_run || had_summary(path) || RunDirectory::at(path).ledger().exists() {
+            let (copy, shown) = (path.join(COMMAND), shown.join(COMMAND));
+            if copy.is_file() {
+                self.visit(&Place { path: copy, shown, ..place.clone() });
+            }
             return self.read(path);
         }
         for entry in fs::read_dir(path)? {
@@ -126,7 +150,8 @@ impl Search<'_> {
                 ));
             }
             let is_archive = ARCHIVES.iter().any(|end| name.to_lowercase().ends_with(end));
-            if !name.starts_with('.') && (path.is_dir() || is_archive && path.is_file()) {
+            let is_read = is_archive || is_record(&name);
+            if !name.starts_with('.') && (path.is_dir() || is_read && path.is_file()) {
                 self.visit(&Place {
                     path,
                     shown: shown.join(name),
@@ -149,8 +174,19 @@ impl Search<'_> {
         let record = record.transpose().map_err(|error| damaged(SHARD_JSON, error))?;
         let merged = file(MERGED_JSON)?.map(|bytes| Merged::read(&bytes));
         let merged = merged.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
-        let summary = match RunResults::in_directory(directory.to_owned()) {
-            Ok(found) => Ok(found.summary),
+        let unreadable =
+            |error: ReadError| io::Error::other(without(directory, &with_causes(&error)));
+        // With a wrong record, the results could be taken for those of another shard, or of an earlier try.
+        let checksums = Checksums::read(directory).map_err(unreadable)?;
+        checksums.check(|name| [SHARD_JSON, MERGED_JSON].contains(&name)).map_err(unreadable)?;
+        let found = RunResults::in_directory(directory.to_owned());
+        let summary = match found.and_then(|found| checksums.check(|_| true).map(|()| found)) {
+            Ok(RunResults { mut summary, .. }) => {
+                if directory.join(ERROR_MARK).exists() {
+                    summary.verdict = summary.verdict.max(Some(Verdict::Environment));
+                }
+                Ok(summary)
+            }
             Err(_) if !directory.join(RUN_JSON).exists() => {
                 Err(format!("it has no {RUN_JSON} (hint: was its job killed?)"))
             }

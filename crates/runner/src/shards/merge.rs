@@ -1,19 +1,22 @@
 //! Makes one run of the results of several jobs.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_history::{History, Labels, file};
 use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
-use multibeam_results::layout::{RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
 use multibeam_shards::merge::{Summary, sort};
 use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
 use serde::Serialize;
 
 use super::find::{Found, find};
+use super::scratch::Scratch;
 use super::settings::{Settings, read_durations};
 use super::write::{self, DURATIONS};
 use crate::error::{Error, ErrorKind, OrFail as _};
@@ -48,12 +51,13 @@ pub fn is_merged(directory: &Path) -> bool {
 /// When there is no run at all, or the files cannot be written.
 pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
     let Merge { paths, results, targets, durations } = merge;
-    let earlier = durations.as_deref().filter(|path| path.exists());
-    let earlier = earlier.map(|path| read_durations(path, notices)).transpose()?;
+    // A file that cannot be used stops the merge before it has made anything.
+    if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
+        read_durations(path, notices)?;
+    }
     let failed = |error| unwritten(results, error);
-    fs::create_dir_all(results).map_err(failed)?;
     // The run gets its place when it is whole.
-    let scratch = tempfile::Builder::new().prefix(".merge-").tempdir_in(results).map_err(failed)?;
+    let scratch = Scratch::new(results)?;
     let staged = scratch.path().join("run");
     fs::create_dir(&staged).map_err(failed)?;
     let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
@@ -61,12 +65,12 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
     let (summary, warnings) = write_run(&found, &directory.name(), *targets, &staged)?;
     let measured = import(std::slice::from_ref(&staged), &Labels::new()).history();
     write_durations(&staged.join(DURATIONS), &measured)?;
+    let mut page = page::add(&staged, results, RunAt::Here(results), notices);
+    page.page = page.page.map(|_| directory.path().join(PAGE));
     fs::rename(&staged, directory.path()).map_err(failed)?;
     if let Some(path) = durations {
-        let measured = Settings { shard: None, durations: measured };
-        write_durations(path, &measured.add_to(earlier.unwrap_or_default()))?;
+        add_durations(path, measured)?;
     }
-    let page = page::add(directory.path(), results, RunAt::Here(results), notices);
     let summary =
         RunResults { directory: directory.path().to_owned(), summary }.with_plugins().summary;
     let mut status = status_of(&summary);
@@ -96,6 +100,8 @@ fn write_run(
     }
     let repeats =
         targets.iter().flat_map(|it| it.repeats.iter().map(|note| format!("{}: {note}", it.name)));
+    summary.run.notes.extend(found.repeats.iter().cloned());
+    let repeats = repeats.chain(found.repeats.iter().cloned());
     let warnings =
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
     for (_, job) in &used {
@@ -117,6 +123,25 @@ fn write_run(
 
 fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Error> {
     write_file(path, &serde_json::to_vec(value).or_fail(ErrorKind::Environment)?)
+}
+
+/// Adds durations to a file. Merges that end at the same time wait for each other.
+fn add_durations(path: &Path, durations: History) -> Result<(), Error> {
+    let _lock = lock(path).map_err(|error| unwritten(path, error))?;
+    let earlier = read_durations(path, &Notices::default())?;
+    write_durations(path, &Settings { shard: None, durations }.add_to(earlier))
+}
+
+/// Locks a file that is replaced by whoever has the lock. It is created empty if there is none.
+fn lock(path: &Path) -> io::Result<File> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    loop {
+        let file = File::options().create(true).append(true).open(path)?;
+        // Some network drives have no locks.
+        if file.lock().is_err() || file.metadata()?.ino() == fs::metadata(path)?.ino() {
+            return Ok(file);
+        }
+    }
 }
 
 fn write_durations(path: &Path, history: &History) -> Result<(), Error> {

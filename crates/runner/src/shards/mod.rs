@@ -2,13 +2,17 @@
 //! The crate `multibeam-shards` makes the decisions.
 
 mod archive;
+mod command;
 mod find;
 mod job;
 mod merge;
 pub(crate) mod names;
+mod scratch;
 mod settings;
 mod write;
 
+#[doc(hidden)]
+pub use command::Recorder;
 pub use find::FAILED_MARK;
 pub(crate) use job::{Job, shared_durations};
 pub use merge::{Merge, is_merged, merge};

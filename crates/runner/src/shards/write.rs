@@ -8,6 +8,7 @@ use multibeam_ginkgo::render::{
     Dialect, MatrixTarget, ReportSource, console, json, junit, matrix_junit,
 };
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
+use multibeam_reader::checksums::{CHECKSUMS, COMMAND};
 use multibeam_results::RunJson;
 use multibeam_results::layout::{
     JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
@@ -80,8 +81,11 @@ pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Erro
     }
     let merged =
         [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS, SNAPSHOTS];
-    let is_other =
-        |name: &str| !merged.contains(&name) && summary.targets.iter().all(|it| it.dir != name);
+    let is_other = |name: &str| {
+        !merged.contains(&name)
+            && ![CHECKSUMS, COMMAND].contains(&name)
+            && summary.targets.iter().all(|it| it.dir != name)
+    };
     let to = run.join(JOBS).join(&summary.run);
     copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
 }

@@ -25,6 +25,7 @@ mod history;
 mod host;
 mod in_cluster;
 mod input;
+mod jobs;
 mod large_reports;
 mod library;
 mod network;

@@ -43,6 +43,7 @@ pub fn sonobuoy_archive_with(
     journals_as_plugin: bool,
     to: &Path,
 ) -> Result<PathBuf, Error> {
+    found.check(|_| true)?;
     let open = |name| found.file(target, name);
     let suite = match target.suite {
         Some(_) => Some((open(REPORT)?, open(LOG)?, open(JUNIT)?)),

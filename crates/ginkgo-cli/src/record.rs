@@ -1,0 +1,100 @@
+//! Tells `merge` how a command has ended, if its results are kept.
+
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::argv::given::take;
+use multibeam_runfile::DEFAULT_RESULTS_DIR;
+use multibeam_runner::files::read_text;
+use multibeam_runner::shards::{Recorder, Sharding};
+use multibeam_runner::{Error, Outcome};
+
+use crate::describe::is_shard;
+use crate::flags::{CommandLine, Purpose};
+use crate::packages::Package;
+use crate::suite::FOCUSED;
+
+/// Flags of the command and of the suite that may differ between two tries of a job: they do not choose what is tested.
+const OF_ONE_TRY: [&str; 10] = [
+    "output-dir",
+    "json-report",
+    "junit-report",
+    "coverprofile",
+    "seed",
+    "ginkgo.json-report",
+    "ginkgo.junit-report",
+    "ginkgo.seed",
+    "report-dir",
+    "kubeconfig",
+];
+
+/// The record of this command, if it has one.
+pub(crate) struct Record(Option<Recorder>);
+
+/// The results directory, if the user wants the results afterwards.
+pub(crate) fn kept_results() -> Option<PathBuf> {
+    let named = std::env::var_os("MULTIBEAM_RESULTS").filter(|value| !value.is_empty());
+    named.map(PathBuf::from).or_else(|| is_shard().then(|| DEFAULT_RESULTS_DIR.into()))
+}
+
+impl Record {
+    pub(crate) fn begin(args: &[String], here: &Path) -> Result<Self, Error> {
+        let begin =
+            |results| Recorder::begin(results, &key(args, here), Sharding::default().shard());
+        kept_results().map(begin).transpose().map(Self)
+    }
+
+    pub(crate) fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
+        self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_run(outcome, has_passed))
+    }
+
+    /// Adds a package that has failed, and has no run that says so.
+    pub(crate) fn add_failure(&mut self, package: &Package) {
+        if let Some(recorder) = &mut self.0 {
+            let name = package.flat_name();
+            recorder.add_failure(format!("{name}: this package failed without a run"));
+        }
+    }
+
+    /// Ends the record with the exit status of the command, and gives that back.
+    pub(crate) fn end(self, status: Result<u8, Error>) -> Result<u8, Error> {
+        let Some(mut recorder) = self.0 else { return status };
+        let failure = match status {
+            Ok(0) => None,
+            Ok(FOCUSED) => Some(
+                "the source has focused specs, so the others did not run (hint: remove FIt, FDescribe, and Focus)",
+            ),
+            Ok(_) if recorder.has_failure() => None,
+            _ => Some("its command has failed outside of its suites"),
+        };
+        if let Some(failure) = failure {
+            recorder.add_failure(failure.to_owned());
+        }
+        let written = recorder.end();
+        status.and_then(|status| written.map(|()| status))
+    }
+}
+
+/// What all tries of this command have in common, and no other command of the pipeline.
+fn key(args: &[String], here: &Path) -> String {
+    let args = CommandLine::parse(args).map_or_else(
+        |_| vec![args.to_vec()],
+        |line| {
+            let purposes = [Purpose::Own, Purpose::Suite, Purpose::Build];
+            let own = purposes.iter().flat_map(|purpose| line.arguments(*purpose, "--"));
+            let mut flags = [own.collect(), line.passed_on.clone()];
+            for flags in &mut flags {
+                take(flags, &OF_ONE_TRY);
+            }
+            flags.into_iter().chain([line.packages]).collect()
+        },
+    );
+    let shard = Sharding::default().shard().map(|shard| shard.to_string());
+    let cell = std::env::var("MULTIBEAM_NAME").ok();
+    let key = format!("{shard:?} {cell:?} {} {args:?}", here.display());
+    // Another runner has the source in another directory.
+    let module = here.ancestors().find_map(|root| {
+        let text = read_text(&root.join("go.mod")).ok()?;
+        Some((root.to_str()?, text.lines().find(|line| line.starts_with("module"))?.to_owned()))
+    });
+    module.map_or_else(|| key.clone(), |(root, name)| key.replace(root, &name))
+}

@@ -1,0 +1,120 @@
+//! The checksums of a run's files. A run gets them when it has ended, because a plain folder shows no damage by
+//! itself. Runs of earlier versions have none, and then every check passes.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, Read};
+use std::path::{Path, PathBuf};
+
+use multibeam_results::layout::{RUN_JSON, is_plain_name};
+use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, RESULTS};
+use sha2::{Digest as _, Sha256};
+
+use crate::error::{FileError, ReadError};
+use crate::files::read_small;
+use crate::limits::SUMMARY;
+
+/// The file with the checksums, in the format of `sha256sum --check`.
+pub const CHECKSUMS: &str = "checksums.sha256";
+
+/// The copy of the record of the `ginkgo` command that has made a run.
+pub const COMMAND: &str = "command.job";
+
+/// Says that a run has ended with an error after its results were written.
+pub const ERROR_MARK: &str = "job.failed";
+
+/// The checksums of a run.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Checksums {
+    run: PathBuf,
+    /// The SHA-256 of each file in hex, by its path in the run.
+    pub files: BTreeMap<String, String>,
+}
+
+impl Checksums {
+    /// Reads those of the run in a directory.
+    ///
+    /// # Errors
+    /// When the list is damaged.
+    pub fn read(run: &Path) -> Result<Self, ReadError> {
+        let path = run.join(CHECKSUMS);
+        let bytes = match path.is_file().then(|| read_small(&path, SUMMARY)) {
+            // The run has just been resumed.
+            Some(Err(_)) if !path.exists() => Vec::new(),
+            bytes => bytes.transpose()?.unwrap_or_default(),
+        };
+        let entry = |line: &str| {
+            let (sum, name) = line.split_once("  ")?;
+            name.split('/').all(is_plain_name).then(|| (name.to_owned(), sum.to_owned()))
+        };
+        let files = String::from_utf8_lossy(&bytes).lines().map(entry).collect::<Option<_>>();
+        let files = files.ok_or_else(|| ReadError::file(&path, FileError::Checksum))?;
+        Ok(Self { run: run.to_owned(), files })
+    }
+
+    /// Compares the wanted files with their checksums. People leave out logs and snapshots to save space, so a file
+    /// may be missing, unless it [is needed](is_needed).
+    ///
+    /// # Errors
+    /// Names the first file that is damaged or missing.
+    pub fn check(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), ReadError> {
+        for name in self.files.keys().filter(|name| is_wanted(name)) {
+            let path = self.run.join(name);
+            match fs::metadata(&path) {
+                Ok(file) if file.is_file() => {
+                    let content = File::open(&path).map_err(ReadError::io(&path))?;
+                    self.compare(name, content.take(file.len()))?;
+                }
+                _ if is_needed(name) => return Err(ReadError::file(&path, FileError::Missing)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the content of a file with its checksum, if it has one.
+    pub(crate) fn compare(&self, name: &str, content: impl Read) -> Result<(), ReadError> {
+        let Some(expected) = self.files.get(name) else { return Ok(()) };
+        let path = self.run.join(name);
+        if sha256(content).map_err(ReadError::io(&path))? != *expected {
+            return Err(ReadError::file(&path, FileError::Checksum));
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Checksums {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.files.iter().try_for_each(|(name, sum)| writeln!(f, "{sum}  {name}"))
+    }
+}
+
+/// Whether a directory is a run by its checksums. Without its summary, it would be taken for another tool's results.
+#[must_use]
+pub fn had_summary(directory: &Path) -> bool {
+    Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
+}
+
+/// Whether a run could pass without this file, or seem to have other tests, and nothing else would show it.
+#[must_use]
+pub fn is_needed(name: &str) -> bool {
+    let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);
+    [RUN_JSON, COMMAND, ERROR_MARK].contains(&name)
+        || in_plugin.next().is_some_and(|part| [PLUGIN_JSON, RESULTS].contains(&part))
+}
+
+/// The SHA-256 of a stream in hex.
+///
+/// # Errors
+/// When it cannot be read.
+pub fn sha256(content: impl Read) -> io::Result<String> {
+    let (mut content, mut digest) = (BufReader::with_capacity(1 << 16, content), Sha256::new());
+    while let bytes @ [_, ..] = content.fill_buf()? {
+        digest.update(bytes);
+        let count = bytes.len();
+        content.consume(count);
+    }
+    Ok(hex::encode(digest.finalize()))
+}

@@ -1,0 +1,43 @@
+//! The folder in which `merge` works. It does not outlive the process, however that ends.
+
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use multibeam_images::internal::Scratch as Folder;
+
+use crate::error::{Error, ErrorKind, OrFail as _};
+
+/// Waits for the end of its input, which comes when this process ends, and removes the folder.
+const SWEEPER: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""#;
+
+/// A hidden folder. If it stays all the same, because there is no shell or the machine went down, the next one that is
+/// made beside it removes it.
+pub(super) struct Scratch {
+    folder: Folder,
+    /// It is dropped after the folder, which removes itself.
+    _sweeper: Option<Sweeper>,
+}
+
+struct Sweeper(Child);
+
+impl Scratch {
+    pub(super) fn new(within: &Path) -> Result<Self, Error> {
+        let folder = Folder::new(within).or_fail(ErrorKind::Environment)?;
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", SWEEPER, "sh"]).arg(folder.path()).process_group(0);
+        // It shares the output, so whoever reads that to its end also waits for it.
+        let sweeper = shell.stdin(Stdio::piped()).stderr(Stdio::null()).spawn().ok();
+        Ok(Self { folder, _sweeper: sweeper.map(Sweeper) })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        self.folder.path()
+    }
+}
+
+impl Drop for Sweeper {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
