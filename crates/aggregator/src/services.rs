@@ -32,7 +32,18 @@ const CHUNKS_AHEAD: usize = 4;
 /// the group, if there are any.
 #[must_use]
 pub fn ledger_server(ledger: Handle, forward: Option<Forward>) -> LedgerServer<LedgerService> {
-    LedgerServer::new(LedgerService::new(ledger, forward))
+    server(LedgerService::new(ledger, forward))
+}
+
+/// The same for the ledger of a single run, which lies among its results.
+#[doc(hidden)]
+#[must_use]
+pub fn embedded_ledger_server(ledger: Handle) -> LedgerServer<LedgerService> {
+    server(LedgerService::embedded(ledger))
+}
+
+fn server(service: LedgerService) -> LedgerServer<LedgerService> {
+    LedgerServer::new(service)
         .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
         .max_encoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use multibeam_model::command::{Change, Command, Reply};
+use multibeam_model::link::SessionFact;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
@@ -25,6 +26,9 @@ pub struct LedgerService {
     ledger: Handle,
     forward: Option<Forward>,
     clusters: Clusters,
+    /// Whether it stores what `SynchronizedBeforeSuite` returns, which often has credentials. Only a takeover reads
+    /// that from the ledger: a resume begins new sessions.
+    keeps_suite_data: bool,
 }
 
 // === impl LedgerService ===
@@ -33,7 +37,25 @@ impl LedgerService {
     /// Serves this ledger; `forward` leads to the other members.
     #[must_use]
     pub fn new(ledger: Handle, forward: Option<Forward>) -> Self {
-        Self { ledger, forward, clusters: Clusters::default() }
+        Self { ledger, forward, clusters: Clusters::default(), keeps_suite_data: true }
+    }
+
+    /// Serves a ledger whose coordinator ends with it, so that nobody takes over.
+    pub(super) fn embedded(ledger: Handle) -> Self {
+        Self { keeps_suite_data: false, ..Self::new(ledger, None) }
+    }
+
+    /// A command and its encoding, as they are stored.
+    fn entry(&self, mut command: Command, bytes: Bytes) -> (Command, Bytes) {
+        if !self.keeps_suite_data
+            && let Command::Run { change: Change::Fact { fact, .. }, .. } = &mut command
+            && let SessionFact::BeforeSuite { data, .. } = fact
+            && data.take().is_some()
+        {
+            let bytes = command.encode().into();
+            return (command, bytes);
+        }
+        (command, bytes)
     }
 
     fn way(&self) -> (&Handle, Option<&Forward>) {
@@ -46,7 +68,7 @@ impl LedgerService {
         allowed: impl Fn(&Command) -> Result<(), LedgerError>,
     ) -> Result<Vec<Bytes>, LedgerError> {
         let decode = |bytes: Bytes| match Command::decode(&bytes) {
-            Ok(command) => allowed(&command).map(|()| (command, bytes)),
+            Ok(command) => allowed(&command).map(|()| self.entry(command, bytes)),
             Err(error) => Err(LedgerError::Command(error)),
         };
         let entries = commands.into_iter().map(decode).collect::<Result<_, _>>()?;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use multibeam_aggregator::render::Feed;
-use multibeam_aggregator::services::{ledger_server, results_server};
+use multibeam_aggregator::services::{embedded_ledger_server, results_server};
 use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub};
@@ -192,7 +192,7 @@ async fn begin(
     let ledger_router = memory::server()
         .layer(roles::aggregator())
         .layer(ExtractLayer)
-        .add_service(ledger_server(ledger.clone(), None))
+        .add_service(embedded_ledger_server(ledger.clone()))
         .add_service(results_server(ledger.clone()));
     let served =
         ledger_router.serve_with_incoming_shutdown(ledger_incoming, spawner.drain().requested());
@@ -256,7 +256,7 @@ async fn begin(
         .layer(ExtractLayer)
         .add_service(service)
         .add_service(files)
-        .add_service(ledger_server(ledger.clone(), None));
+        .add_service(embedded_ledger_server(ledger.clone()));
     let answers = router.serve_with_incoming_shutdown(opened, spawner.drain().requested());
     spawn_server(spawner, "worker pods", (), answers);
     // They connect before the run is resumed: it waits until their earlier suite processes have ended.
