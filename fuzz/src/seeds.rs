@@ -56,12 +56,20 @@ fn main() -> io::Result<()> {
     write("log", vec![LOG.into()])?;
     write("audit", AUDIT.map(Vec::from).into())?;
     write("archive", archives()?)?;
+    write("redact", [archives()?, WITH_SECRETS.map(Vec::from).into()].concat())?;
     write("image", image_seeds::images()?)?;
     write("admission", admissions()?)?;
     write("submit", submissions())?;
     write("run_record", run_records())?;
     write("backup", vec![backup()?])
 }
+
+/// JSON, YAML, and XML with the secrets of the target `redact`.
+const WITH_SECRETS: [&str; 3] = [
+    r#"{"postgres":["hunter2\u0032"],"CapturedGinkgoWriterOutput":"hunter22","Offset":8}"#,
+    "ä: 'hunter22' # postgres\nb: >\n  hunter%322\nc: [&d aHVudGVyMjI=, \"hunter22\"]\n",
+    "<a b='hunter22'><!-- postgres -->hunter&#50;2<![CDATA[hunter22]]></a>",
+];
 
 /// An event, a list of events, requests, and an OpenAPI description.
 const AUDIT: [&str; 4] = [

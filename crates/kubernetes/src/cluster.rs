@@ -150,6 +150,13 @@ impl Cluster {
         self.connection.sessions.share(dir).await
     }
 
+    /// The tokens, passwords, and keys of its kubeconfig, with those that were renewed lately.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn secrets(&self) -> Vec<String> {
+        self.connection.sessions.secrets()
+    }
+
     /// Asks `/readyz`, and waits at most `deadline` for the answer. Renewing the credentials first may take
     /// longer: a plugin that is stopped halfway never returns any.
     pub async fn ready(&self, deadline: Duration) -> Readiness {

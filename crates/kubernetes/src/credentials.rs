@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
 use jiff::{SignedDuration, Timestamp};
 use kube::config::{AuthInfo, Cluster};
+use multibeam_model::secrets::is_secret;
 use secrecy::ExposeSecret;
 
 pub(crate) use oidc::Renewed;
@@ -38,6 +39,27 @@ impl Credentials {
     /// Whether the server would see a difference.
     pub(crate) fn differ(&self, other: &Self) -> bool {
         (&self.authorization, &self.identity) != (&other.authorization, &other.identity)
+    }
+
+    /// What is secret in them, and in the kubeconfig that they are from.
+    pub(crate) fn secrets(&self, selected: &Selected) -> Vec<String> {
+        let (user, cluster) = (selected.user(), selected.cluster());
+        let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
+        let sent = header.filter_map(|header| Some(header.split_once(' ')?.1));
+        let key = self.identity.iter().filter_map(|identity| str::from_utf8(&identity.key).ok());
+        let written = [&user.token, &user.password].into_iter().flatten();
+        let written = written.map(|secret| secret.expose_secret());
+
+        let provider = user.auth_provider.iter().flat_map(|provider| &provider.config);
+        let variables = user.exec.iter().flat_map(|exec| exec.env.iter().flatten());
+        let variables =
+            variables.filter_map(|variable| variable.get("name").zip(variable.get("value")));
+        let named = provider.chain(variables).map(|(name, value)| (name.as_str(), value));
+        let urls = [&cluster.server, &cluster.proxy_url].into_iter().flatten();
+        let others = named.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
+        let others = others.filter(|(name, value)| is_secret(name, value));
+        let others = others.map(|(_, value)| value.as_str());
+        sent.chain(key).chain(written).chain(others).map(str::to_owned).collect()
     }
 }
 

@@ -1,13 +1,11 @@
 //! Reads objects and logs of a cluster for files that people pass on. Everything is limited in size, and has no
 //! secrets.
 
-mod mask;
-
 use std::time::Duration;
 
 use http_body_util::BodyExt as _;
 use jiff::Timestamp;
-pub use mask::{mask_object, mask_text};
+use multibeam_model::secrets::internal;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
@@ -29,6 +27,18 @@ pub struct LogOptions {
     pub lines: u32,
     /// The most bytes, counted from its end.
     pub bytes: usize,
+}
+
+/// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
+/// name or its form. Also removes `managedFields`, which only adds noise.
+pub fn mask_object(object: &mut Value) {
+    internal::mask_object(object);
+}
+
+/// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
+#[must_use]
+pub fn mask_text(text: &str) -> String {
+    internal::mask_text(text)
 }
 
 /// The first `most` objects of a collection such as `/api/v1/namespaces/x/pods`, without secrets.

@@ -30,6 +30,9 @@ use crate::transport::{self, ConnectOptions, Http};
 /// browser.
 const FRUITLESS: Duration = Duration::from_secs(10);
 
+/// How many secrets of earlier sessions are remembered.
+const MAX_SECRETS: usize = 32;
+
 /// Only one renewal at a time, because a refresh token may work only once.
 static TURN: Mutex<()> = Mutex::const_new(());
 
@@ -48,6 +51,8 @@ pub(crate) struct Sessions {
     renewed: Renewed,
     /// Where the suite's processes have their copy of the kubeconfig.
     shared: Sync<Option<PathBuf>>,
+    /// The secrets of all sessions, those of the newest one last.
+    secrets: Sync<Vec<String>>,
 }
 
 /// Connections with the same credentials.
@@ -74,6 +79,7 @@ impl Sessions {
             access,
             facts,
             timeouts,
+            secrets: Sync::new(first.credentials.secrets(&first.selected)),
             current: Mutex::new(Arc::new(first)),
             fruitless: Sync::default(),
             renewed,
@@ -165,6 +171,7 @@ impl Sessions {
         let selected = reread(&self.access, &last.selected);
         let next =
             in_turn(&self.access, selected, &self.facts, self.timeouts, &self.renewed).await?;
+        self.remember(next.credentials.secrets(&next.selected));
         let shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some(dir) = shared
             && let Err(error) = next.write_copy(&self.facts.cluster, &dir)
@@ -172,6 +179,18 @@ impl Sessions {
             warn!(%error, "cannot pass the new credentials to the suite's processes");
         }
         Ok(next)
+    }
+
+    fn remember(&self, newest: Vec<String>) {
+        let mut secrets = self.secrets.lock().unwrap_or_else(PoisonError::into_inner);
+        secrets.retain(|secret| !newest.contains(secret));
+        let surplus = secrets.len().saturating_sub(MAX_SECRETS);
+        secrets.drain(..surplus);
+        secrets.extend(newest);
+    }
+
+    pub(crate) fn secrets(&self) -> Vec<String> {
+        self.secrets.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn fruitless(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {

@@ -41,7 +41,7 @@ pub struct Settings {
     pub since: Timestamp,
     /// The image of a privileged pod that reads the journal where the kubelet does not offer it. It needs `chroot`.
     pub journal_image: Option<String>,
-    /// Secrets that are taken out wherever they are.
+    /// Secrets that are taken out wherever they are, beside the credentials of the cluster.
     pub redactor: Redactor,
 }
 
@@ -55,7 +55,8 @@ pub async fn take(
     settings: &Settings,
     stop: impl Future<Output = ()>,
 ) -> io::Result<Vec<Gap>> {
-    let (folder, taken) = (Folder::new(directory, settings.redactor.clone()), Timestamp::now());
+    let redactor = settings.redactor.with(&cluster.secrets());
+    let (folder, taken) = (Folder::new(directory, redactor), Timestamp::now());
     let pods = settings.journal_image.as_deref().map(|image| JournalPods::new(cluster, image));
     let work = async {
         let Some(found) = resources::save(cluster, &folder).await? else { return Ok(()) };

@@ -1,14 +1,29 @@
-//! Which values of a suite's arguments and environment look like secrets, and how they are kept out of texts.
+//! The rules for secrets in all that Multibeam writes: which values look like secrets, and how they are found in
+//! texts. The crate `multibeam-redact` applies them to reports and files.
 //!
 //! A value is a secret because of its name (`--api-token`, `DB_PASSWORD`) or its form (a URL with a password, a
 //! private key, a token of a known service). In doubt it is one: hiding a harmless value costs little.
 
+mod escapes;
+mod forms;
+mod mask;
+mod object;
 mod redactor;
 
 use std::borrow::Cow;
 
-pub use self::redactor::{Redactor, json_forms};
+pub use self::forms::json_forms;
+pub use self::redactor::Redactor;
 use crate::run::SuiteSpec;
+
+/// For the other crates of Multibeam. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::forms::is_time;
+    pub use super::mask::{mask_error, mask_text};
+    pub use super::object::mask_object;
+    pub use super::redactor::Place;
+}
 
 /// What stands in the place of a secret.
 pub const REDACTED: &str = "[redacted]";

@@ -2,5 +2,5 @@
 
 pub(crate) mod last_words;
 pub mod process;
-pub(crate) mod redact;
+pub(crate) mod secrets;
 pub mod server;

@@ -1,6 +1,5 @@
 //! The files of a snapshot.
 
-use std::borrow::Cow;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
@@ -9,6 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use multibeam_model::secrets::Redactor;
+use multibeam_redact::Cleaner;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -58,15 +58,14 @@ impl Folder {
     }
 
     pub(super) fn json(&self, path: &str, content: &Value) -> io::Result<()> {
-        let mut content = content.clone();
-        self.redact(&mut content);
-        self.place(path)?.map_or(Ok(()), |place| fs::write(place, format!("{content:#}\n")))
+        let Some(json) = self.clean(path, &format!("{content:#}\n")) else { return Ok(()) };
+        self.place(path)?.map_or(Ok(()), |place| fs::write(place, json))
     }
 
     /// Adds an object to a list. The file is valid JSON after each call, so nothing has to be remembered of it.
-    pub(super) fn append(&self, path: &str, mut object: Value) -> io::Result<()> {
+    pub(super) fn append(&self, path: &str, object: Value) -> io::Result<()> {
         let Some(place) = self.place(path)? else { return Ok(()) };
-        self.redact(&mut object);
+        let Some(json) = self.clean(path, &object.to_string()) else { return Ok(()) };
         let file = File::options().create(true).write(true).truncate(false).open(place)?;
         let end = file.metadata()?.len().checked_sub(LIST_END.len() as u64);
         let before = match end {
@@ -76,21 +75,13 @@ impl Folder {
                 format!(r#"{{"apiVersion":{},"kind":{kind},"items":["#, object["apiVersion"])
             }
         };
-        file.write_all_at(format!("{before}\n{object}{LIST_END}").as_bytes(), end.unwrap_or(0))
+        file.write_all_at(format!("{before}\n{json}{LIST_END}").as_bytes(), end.unwrap_or(0))
     }
 
-    /// Only texts are searched, so that the file stays JSON.
-    fn redact(&self, value: &mut Value) {
-        match value {
-            Value::String(text) => {
-                if let Cow::Owned(redacted) = self.redactor.redact(text) {
-                    *text = redacted;
-                }
-            }
-            Value::Array(items) => items.iter_mut().for_each(|item| self.redact(item)),
-            Value::Object(fields) => fields.values_mut().for_each(|field| self.redact(field)),
-            _ => {}
-        }
+    fn clean(&self, path: &str, json: &str) -> Option<String> {
+        let cleaned = Cleaner::new(&self.redactor).json(json.as_bytes());
+        let cleaned = cleaned.inspect_err(|why| self.lacks(format!("an object of {path}"), why));
+        Some(String::from_utf8_lossy(&cleaned.ok()?).into_owned())
     }
 
     /// Makes the directory of a file. The names in its path are from the server, so they may lead anywhere.

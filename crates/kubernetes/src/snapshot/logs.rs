@@ -61,10 +61,11 @@ impl Node {
 }
 
 impl Container {
-    /// The logs that a pod has, if it is in a namespace such as kube-system, kube-flannel, or calico-system.
+    /// The logs that a pod has, if it is in a namespace such as kube-system, openshift-dns, or calico-system.
     pub(super) fn of_system_pod(pod: &Value) -> Vec<Self> {
         let namespace = text(&pod["metadata"]["namespace"]);
-        if !namespace.starts_with("kube-") && !namespace.ends_with("-system") {
+        let has_prefix = ["kube-", "openshift-"].iter().any(|start| namespace.starts_with(start));
+        if !has_prefix && !namespace.ends_with("-system") {
             return Vec::new();
         }
         let lists = ["initContainerStatuses", "containerStatuses"].map(|it| &pod["status"][it]);

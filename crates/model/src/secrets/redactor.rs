@@ -1,20 +1,45 @@
-//! Takes known secrets out of texts.
+//! Finds known secrets in texts, however they are written there.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
 use super::REDACTED;
+use super::escapes::{Decoded, ESCAPES};
+use super::forms::{forms, is_ordinary, parts};
 use crate::run::SuiteSpec;
 
 /// Shorter secrets are not searched for in other texts, where they would be found by chance.
 const SHORTEST_SEARCHED: usize = 8;
 
+/// How many kinds of escapes within one another are undone, as for a URL in JSON in a quoted string.
+const MAX_ESCAPES: u8 = 3;
+
 /// Takes the secrets of a suite out of what the suite prints.
 #[derive(Clone, Default)]
 pub struct Redactor {
     secrets: Vec<String>,
-    /// What is searched for. The longest first, because one may contain another.
-    forms: Vec<String>,
+    patterns: Option<Arc<Patterns>>,
+}
+
+/// All forms of all parts of some secrets.
+struct Patterns {
+    automaton: AhoCorasick,
+    /// For each pattern, whether it can be in a name by chance.
+    is_ordinary: Vec<bool>,
+}
+
+/// What kind of text is searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// Free text. Every secret is found.
+    Text,
+    /// A key, name, state, or time. A secret that is an ordinary word, a date, or a path is there by chance.
+    Name,
 }
 
 // === impl Redactor ===
@@ -33,13 +58,29 @@ impl Redactor {
 
     /// For these secrets.
     #[must_use]
-    pub fn of_values(mut secrets: Vec<String>) -> Self {
-        secrets.retain(|secret| secret.len() >= SHORTEST_SEARCHED);
+    pub fn of_values(secrets: Vec<String>) -> Self {
+        Self::with_shortest(secrets, SHORTEST_SEARCHED)
+    }
+
+    pub(super) fn with_shortest(mut secrets: Vec<String>, shortest: usize) -> Self {
+        secrets.retain(|secret| secret.len() >= shortest);
         secrets.sort_by_key(|secret| Reverse(secret.len()));
-        let mut forms = Vec::from_iter(secrets.iter().flat_map(|secret| forms(secret)));
-        forms.sort_by_key(|form| Reverse(form.len()));
-        forms.dedup();
-        Self { secrets, forms }
+        let mut all = BTreeMap::new();
+        let parts = secrets.iter().flat_map(|secret| parts(secret));
+        for part in parts.filter(|part| part.len() >= shortest && !REDACTED.contains(part)) {
+            for form in forms(&part) {
+                all.entry(form).or_insert(false);
+            }
+            all.insert(part.clone(), is_ordinary(&part));
+        }
+        let patterns = (!all.is_empty()).then(|| {
+            // The fastest kind would take megabytes for a single private key.
+            let kind = Some(AhoCorasickKind::ContiguousNFA);
+            let automaton = AhoCorasick::builder().kind(kind).build(all.keys());
+            let automaton = automaton.expect("secrets are far smaller than the automaton's limit");
+            Arc::new(Patterns { automaton, is_ordinary: all.into_values().collect() })
+        });
+        Self { secrets, patterns }
     }
 
     /// The same without the secrets that `is_public` holds for.
@@ -47,6 +88,13 @@ impl Redactor {
     pub fn except(mut self, is_public: impl Fn(&str) -> bool) -> Self {
         self.secrets.retain(|secret| !is_public(secret));
         Self::of_values(self.secrets)
+    }
+
+    /// The same with more secrets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(&self, more: &[String]) -> Self {
+        Self::of_values([&self.secrets, more].concat())
     }
 
     /// The secrets that it looks for.
@@ -58,9 +106,32 @@ impl Redactor {
     /// The text with [`REDACTED`] in the place of each secret.
     #[must_use]
     pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        self.forms.iter().fold(Cow::Borrowed(text), |text, secret| {
-            if text.contains(secret) { Cow::Owned(text.replace(secret, REDACTED)) } else { text }
-        })
+        let (mut out, mut copied) = (String::new(), 0);
+        for secret in self.find(text.as_bytes(), Place::Text) {
+            out.extend([&text[copied..secret.start], REDACTED]);
+            copied = secret.end;
+        }
+        if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[copied..]) }
+    }
+
+    /// Where the secrets are, in order and without overlaps. In UTF-8 they begin and end between characters.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn find(&self, text: &[u8], place: Place) -> Vec<Range<usize>> {
+        let Some(patterns) = &self.patterns else { return Vec::new() };
+        let mut found = Vec::new();
+        patterns.search(text, place, MAX_ESCAPES, &mut |secret| add(&mut found, secret));
+        found.sort_by_key(|secret| secret.start);
+        let mut merged = Vec::new();
+        found.into_iter().for_each(|secret| add(&mut merged, secret));
+        merged
+    }
+
+    /// The length of the longest form of a secret, without escapes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn longest(&self) -> usize {
+        self.patterns.as_ref().map_or(0, |patterns| patterns.automaton.max_pattern_len())
     }
 }
 
@@ -70,44 +141,44 @@ impl std::fmt::Debug for Redactor {
     }
 }
 
-/// A secret as it is within a JSON string: as most programs write it, and as Go does.
-#[must_use]
-pub fn json_forms(secret: &str) -> [String; 2] {
-    let quoted = serde_json::Value::from(secret).to_string();
-    let json = quoted[1..quoted.len() - 1].to_owned();
-    let of_go = json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");
-    [json, of_go]
+/// Adds a range, or extends the last one if they overlap.
+fn add(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
+    match ranges.last_mut().filter(|last| new.start < last.end && last.start < new.end) {
+        Some(last) => *last = last.start.min(new.start)..last.end.max(new.end),
+        None => ranges.push(new),
+    }
 }
 
-/// How a secret may stand in a text.
-fn forms(secret: &str) -> Vec<String> {
-    let mut forms = vec![secret.to_owned()];
-    forms.extend(json_forms(secret));
-    // After `password=`, the text may be masked already, but only up to a space or a quote.
-    let ends = [|it: char| it.is_whitespace() || it == '"', |it: char| it == '\''];
-    let rests = forms.iter().flat_map(|form| ends.map(|end| Some(&form[form.find(end)?..])));
-    let rests = Vec::from_iter(rests.flatten().map(|rest| format!("{REDACTED}{rest}")));
-    [forms, rests].concat()
+// === impl Patterns ===
+
+impl Patterns {
+    /// Programs differ in which characters they escape, so the text is decoded instead of the secrets encoded.
+    fn search(&self, text: &[u8], place: Place, escapes: u8, found: &mut dyn FnMut(Range<usize>)) {
+        self.search_plain(text, place, found);
+        if let Some(joined) = Decoded::from_wrapped(text) {
+            self.search_plain(&joined.text, place, &mut |secret| found(joined.origin(secret)));
+        }
+        let Some(inner) = escapes.checked_sub(1) else { return };
+        let mut start = 0;
+        for line in text.split_inclusive(|byte| *byte == b'\n') {
+            for decoded in ESCAPES.iter().filter_map(|escape| Decoded::new(line, escape)) {
+                self.search(&decoded.text, place, inner, &mut |secret| {
+                    let secret = decoded.origin(secret);
+                    found(start + secret.start..start + secret.end);
+                });
+            }
+            start += line.len();
+        }
+    }
+
+    fn search_plain(&self, text: &[u8], place: Place, found: &mut dyn FnMut(Range<usize>)) {
+        for hit in self.automaton.find_overlapping_iter(text) {
+            if place == Place::Text || !self.is_ordinary[hit.pattern().as_usize()] {
+                found(hit.range());
+            }
+        }
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_secret_is_found_when_it_is_escaped_or_half_masked() {
-        let secrets = ["correct horse battery", "p&ss\"word'1"].map(str::to_owned);
-        let redactor = Redactor::of_values(secrets.into());
-        for text in [
-            "[redacted] horse battery",
-            "[redacted]\"word'1",
-            "[redacted]'1",
-            r#"p&ss\"word'1"#,
-            r#"p\u0026ss\"word'1"#,
-        ] {
-            assert_eq!(redactor.redact(&format!("a={text} b")), "a=[redacted] b");
-        }
-        let fewer = redactor.except(|secret| secret.contains("horse"));
-        assert_eq!(fewer.redact("correct horse battery"), "correct horse battery");
-    }
-}
+mod tests;

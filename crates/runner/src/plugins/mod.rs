@@ -1,7 +1,6 @@
 //! Plugins in Sonobuoy's format. They run on each target after the suite has ended, so never beside its serial specs,
 //! and the scheduler and the ledger know nothing of them. Their state is in the run's directory.
 
-mod mask;
 mod one;
 pub(crate) mod plan;
 pub(crate) mod records;

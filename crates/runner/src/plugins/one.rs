@@ -17,7 +17,6 @@ use multibeam_text::count;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use super::mask::Mask;
 use super::plan::{Plan, Plugin};
 use super::unpack::unpack;
 use crate::error::with_causes;
@@ -192,10 +191,12 @@ impl One<'_> {
     async fn fetch(&self, pod: &PluginPod<'_>, wanted: Wanted, to: PathBuf) -> Result<(), Trouble> {
         let mut packed = tempfile::tempfile_in(&self.target)?;
         pod.fetch(wanted, &mut packed).await?;
-        let mask = Mask::of(self.plugin.redactor().secrets().iter().map(String::as_str))?;
-        Ok(tokio::task::spawn_blocking(move || unpack(packed, &to, &mask))
-            .await
-            .map_err(io::Error::other)??)
+        let redactor = self.plugin.redactor();
+        let unpacked = tokio::task::spawn_blocking(move || unpack(packed, &to, &redactor));
+        for (name, why) in unpacked.await.map_err(io::Error::other)?? {
+            self.notices.warn(format_args!("{}: {name} is left out: {why}", self.title));
+        }
+        Ok(())
     }
 
     /// A plugin is not worse without its logs.

@@ -5,12 +5,18 @@ use std::io::{self, BufReader, Read, Seek as _};
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::{Cleaner, LeftOut};
 
-use super::mask::Mask;
 use crate::files::{create_with_parents, each_in_archive};
 
-/// Unpacks a tar archive with gzip into the directory `to`, with secrets masked. It exists only when it is whole.
-pub(super) fn unpack(mut packed: File, to: &Path, mask: &Mask) -> io::Result<()> {
+/// Unpacks a tar archive with gzip into the directory `to`, without secrets. It exists only when it is whole.
+/// Returns the binary files that are left out.
+pub(super) fn unpack(
+    mut packed: File,
+    to: &Path,
+    redactor: &Redactor,
+) -> io::Result<Vec<(String, LeftOut)>> {
     let parent = to.parent().unwrap_or(Path::new("."));
     let unfinished = parent.join(format!(".{}.part", to.file_name().unwrap_or_default().display()));
     for earlier in [&unfinished, to].into_iter().filter(|it| it.exists()) {
@@ -18,24 +24,55 @@ pub(super) fn unpack(mut packed: File, to: &Path, mask: &Mask) -> io::Result<()>
     }
     fs::create_dir_all(&unfinished)?;
     packed.rewind()?;
+    let cleaner = Cleaner::new(redactor).overwriting();
     // Logs can shrink more than an archive may whose gzip is read for it. The limit on its size holds.
-    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, mask);
+    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, cleaner);
     unpacked
-        .and_then(|()| fs::rename(&unfinished, to))
+        .and_then(|left_out| fs::rename(&unfinished, to).map(|()| left_out))
         .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
 }
 
-fn write_files(mut archive: impl Read, to: &Path, mask: &Mask) -> io::Result<()> {
-    let write = |name: &str, content: &mut dyn Read| match name {
+fn write_files(
+    mut archive: impl Read,
+    to: &Path,
+    cleaner: Cleaner<'_>,
+) -> io::Result<Vec<(String, LeftOut)>> {
+    let mut left_out = Vec::new();
+    let write = |name: &str, content: &mut dyn Read| {
         // That is no result.
-        "done" => Ok(()),
-        _ => mask.copy(content, create_with_parents(&to.join(name))?),
+        if name == "done" {
+            return Ok(());
+        }
+        let (name, mut copy) = place(to, name, cleaner)?;
+        if cleaner.is_idle() {
+            return io::copy(content, &mut copy).map(drop);
+        }
+        // This file has no name, so no crash leaves it behind.
+        let mut original = tempfile::tempfile_in(to)?;
+        io::copy(content, &mut original)?;
+        original.rewind()?;
+        match cleaner.copy_file(&name, original, copy)? {
+            Ok(()) => Ok(()),
+            // It may be the one with a failure.
+            Err(why @ LeftOut::Structure) => Err(io::Error::other(format!("{name}: {why}"))),
+            Err(why) => fs::remove_file(to.join(&name)).map(|()| left_out.push((name, why))),
+        }
     };
     if !each_in_archive(&mut archive, "its archive", write)? {
         return Err(io::Error::other("expected a tar archive"));
     }
     // The checksum is at the end, behind some padding.
-    io::copy(&mut archive.take(1 << 20), &mut io::sink()).map(drop)
+    io::copy(&mut archive.take(1 << 20), &mut io::sink())?;
+    Ok(left_out)
+}
+
+/// Creates a file under a name without secrets. It never replaces one whose name differed only in a secret.
+fn place(to: &Path, original: &str, cleaner: Cleaner<'_>) -> io::Result<(String, File)> {
+    let name = cleaner.name(original);
+    if name != original && to.join(&name).exists() {
+        return Err(io::Error::other(format!("two files are named {name} without their secrets")));
+    }
+    create_with_parents(&to.join(&name)).map(|file| (name, file))
 }
 
 #[cfg(test)]
@@ -64,9 +101,9 @@ mod tests {
 
     #[test]
     fn results_are_whole_and_in_their_folder_or_not_there() {
-        let (home, mask) = (tempfile::tempdir().unwrap(), Mask::of([].into_iter()).unwrap());
+        let (home, redactor) = (tempfile::tempdir().unwrap(), Redactor::default());
         let (to, file) = (home.path().join("results/node"), tar::EntryType::Regular);
-        unpack(packed("./a/b", file, 0), &to, &mask).unwrap();
+        unpack(packed("./a/b", file, 0), &to, &redactor).unwrap();
         assert_eq!(fs::read(to.join("a/b")).unwrap(), b"hi");
         let absolute = home.path().join("results/out");
         for refused in [
@@ -75,7 +112,7 @@ mod tests {
             packed("link", tar::EntryType::Symlink, 0),
             packed("cut", file, 3),
         ] {
-            unpack(refused, &to, &mask).unwrap_err();
+            unpack(refused, &to, &redactor).unwrap_err();
             assert_eq!(fs::read_dir(home.path().join("results")).unwrap().count(), 0);
         }
     }

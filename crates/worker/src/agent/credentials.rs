@@ -1,4 +1,4 @@
-//! The directory with the kubeconfig and the token that suite processes get.
+//! A directory for files with secrets: the kubeconfig and the token that suite processes get, or what a process writes.
 //!
 //! It is among the temporary files, and never beside the output of the processes, which people pass on. It is
 //! removed when the worker ends, also after `kill -9`. What a power failure leaves, the next worker removes.

@@ -9,9 +9,10 @@ use multibeam_model::outcome::ProcessEnd;
 use multibeam_rt::clock::wall_ns;
 
 use super::cover;
+use super::files::both;
+use super::originals::{Originals, REPORTS};
 use super::process::{Shell, tell};
 use super::start::Context;
-use super::start::REPORTS;
 use super::starts::Inbox;
 use super::starts::ToProcess;
 use crate::driver::{Driver, Ended, Input, Output};
@@ -73,7 +74,7 @@ impl Shell {
     }
 
     /// Collects what the process has written: its coverage profile, and the files in its report directory.
-    pub(super) async fn collect_files(&self) {
+    pub(super) async fn collect_files(&self, originals: &Originals) {
         let Context { target, run, process, directory, files, start, .. } = &self.context;
         cover::collect(target, run, *process).await;
         let (reports, args) = (directory.join(REPORTS), &target.suite.args);
@@ -81,10 +82,11 @@ impl Shell {
         let junit = given::junit_name(&given::value_of(args, "report-prefix").unwrap_or_default());
         let complete = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
         for name in complete.filter(|_| given::wants_complete_reports(args)).chain([&*junit]) {
-            let _ = std::fs::remove_file(reports.join(name));
+            let _ = std::fs::remove_file(originals.reports.join(name));
         }
-        let sent = files.send_folder(run, start.target, &reports, "files", &target.redactor).await;
-        if let Err(left_out) = sent {
+        let cleaned = originals.clean(target.redactor.current()).await;
+        let sent = files.send_folder(run, start.target, &reports, "files").await;
+        if let Some(left_out) = cleaned.err().into_iter().chain(sent.err()).reduce(both) {
             tell(&self.context, ProcessNews::OutputCut(left_out)).await;
         }
     }

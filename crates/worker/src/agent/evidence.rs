@@ -13,6 +13,7 @@ use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::link::ProcessNews;
 use multibeam_model::{AttemptId, ProcessId, RunId, TargetId, Timestamp};
+use multibeam_redact::Cleaner;
 use multibeam_rt::clock::wall_ns;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -25,7 +26,6 @@ use super::holds::mark_of;
 use super::shared::Shared;
 use super::target::Target;
 use super::tell::Teller;
-use crate::suite::redact::redact_json;
 
 /// How long the end of a process waits for its evidence.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -177,13 +177,18 @@ impl Scene {
 
     /// Sends a file whose text is masked already, but for the suite's own secrets. Returns whether it has arrived.
     async fn send(&self, folder: &str, file: &str, text: &str) -> bool {
-        let data = match file.ends_with(".json") {
-            true => redact_json(text.to_owned().into(), &self.target.redactor),
-            false => self.target.redactor.redact(text).into_owned().into(),
+        let redactor = self.target.redactor.current();
+        let data = if file == FILE {
+            Cleaner::new(&redactor).record(text.as_bytes()).into_owned()
+        } else if file.ends_with(".json") {
+            let Ok(json) = Cleaner::new(&redactor).json(text.as_bytes()) else { return false };
+            json.into_owned()
+        } else {
+            redactor.redact(text).into_owned().into_bytes()
         };
         let sent = self
             .files
-            .send(&self.run, self.target_id, &format!("{FOLDER}/{folder}/{file}"), data)
+            .send(&self.run, self.target_id, &format!("{FOLDER}/{folder}/{file}"), data.into())
             .await;
         sent.inspect_err(|status| {
             tracing::info!(folder, file, "evidence is not kept: {}", status.message())

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_model::incident::OutputCut;
-use multibeam_model::secrets::Redactor;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{PutFileRequest, TargetFile};
@@ -29,6 +28,11 @@ pub(super) struct Uploader {
 
 /// Files that were not sent: their size, and why the first one was not.
 pub(super) type LeftOut = OutputCut;
+
+/// Two such losses as one, because a run keeps only one for each process.
+pub(super) fn both(one: LeftOut, other: LeftOut) -> LeftOut {
+    LeftOut { bytes: one.bytes + other.bytes, error: format!("{}; {}", one.error, other.error) }
+}
 
 impl Uploader {
     pub(super) fn new(coordinator: Endpoints) -> Self {
@@ -58,14 +62,13 @@ impl Uploader {
         }
     }
 
-    /// Sends the regular files below `from` to a folder of the target, without the suite's secrets.
+    /// Sends the regular files below `from` to a folder of the target.
     pub(super) async fn send_folder(
         &self,
         run: &RunId,
         target: TargetId,
         from: &Path,
         folder: &str,
-        redactor: &Redactor,
     ) -> Result<(), LeftOut> {
         let (mut left, mut is_given_up) = (None::<LeftOut>, false);
         for name in files_below(from) {
@@ -74,7 +77,7 @@ impl Uploader {
                 if is_given_up {
                     return Err(Status::unavailable(""));
                 }
-                self.send(run, target, &path, read(&file, redactor).await?).await
+                self.send(run, target, &path, read(&file).await?).await
             };
             let Err(status) = sent.await else { continue };
             // Other failures would be the same for each file.
@@ -92,7 +95,7 @@ impl Uploader {
     }
 }
 
-async fn read(file: &Path, redactor: &Redactor) -> Result<Bytes, Status> {
+async fn read(file: &Path) -> Result<Bytes, Status> {
     let mut bytes = Vec::new();
     let read = async {
         let file = tokio::fs::File::open(file).await?;
@@ -102,15 +105,5 @@ async fn read(file: &Path, redactor: &Redactor) -> Result<Bytes, Status> {
         let why = format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20);
         return Err(Status::invalid_argument(why));
     }
-    Ok(redacted(&bytes, redactor).into())
-}
-
-/// Logs are not always valid UTF-8, and secrets are.
-fn redacted(bytes: &[u8], redactor: &Redactor) -> Vec<u8> {
-    let mut out = Vec::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        out.extend_from_slice(redactor.redact(chunk.valid()).as_bytes());
-        out.extend_from_slice(chunk.invalid());
-    }
-    out
+    Ok(bytes.into())
 }

@@ -20,6 +20,7 @@ pub mod host;
 mod lease;
 mod leave;
 mod link;
+mod originals;
 mod prepare;
 mod probe;
 mod process;

@@ -21,7 +21,7 @@ use crate::discover::{
     share_with_workers,
 };
 use crate::suite::process::GuardProgram;
-use crate::suite::redact;
+use crate::suite::secrets::Secrets;
 
 /// Where discovery runs, and where it stores its results.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub(super) async fn prepare(
         }
         None => None,
     };
-    let target = target(workshop, order).await?;
+    let target = target(workshop, order, cluster).await?;
     if cluster.is_some() {
         for missing in missing_programs(&target.suite, &target.binary, &target.catalog) {
             tracing::warn!("{missing}");
@@ -123,7 +123,11 @@ pub fn check_binary(path: &Path) -> Result<(), String> {
     look_at(path).map_err(|error| with_causes(&error))
 }
 
-async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareError> {
+async fn target(
+    workshop: &Workshop,
+    order: &Prepare,
+    cluster: Option<&ClusterLink>,
+) -> Result<Target, PrepareError> {
     let Prepare { suite, seed, certified, .. } = order;
     let binary = workshop.suite.as_deref();
     let wanted = discovery_of(suite, binary, &workshop.cache, *seed, *certified);
@@ -149,7 +153,7 @@ async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareE
         suite: order.suite.clone(),
         options: options(suite),
         digest: digest(&found.catalog, options(suite).effective(*seed)),
-        redactor: redactor(suite, &report),
+        redactor: Secrets::new(Redactor::of(suite), cluster.map(|link| link.cluster().clone())),
         map: Arc::new(suite_map(&found.catalog)),
         catalog: found.catalog,
         limits: order.limits.clone(),
@@ -160,13 +164,6 @@ async fn target(workshop: &Workshop, order: &Prepare) -> Result<Target, PrepareE
         last_probe: Default::default(),
         probed: Default::default(),
     })
-}
-
-/// Takes secrets out of reports. A value that is also in the dry run is a part of the specs' names or places, which
-/// have to stay as they are.
-fn redactor(suite: &SuiteSpec, dry_run: &[u8]) -> Redactor {
-    Redactor::of(suite)
-        .except(|secret| redact::strings(dry_run).any(|(_, text)| text.contains(secret)))
 }
 
 /// The digest that must be equal on all workers of a target. It leaves out paths, which may differ between

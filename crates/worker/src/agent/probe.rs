@@ -218,8 +218,9 @@ impl Job {
     async fn settings(&self) -> Option<ProbeSettings> {
         let Target { binary, directory, suite, .. } = &*self.target;
         let lease = lease::deadline(lease::now(), LISTING);
+        let output = self.directory.join("images.log");
         // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
-        let mut launch = Launch::new(binary, directory, &self.directory.join("images.log"), lease)
+        let mut launch = Launch::new(binary, directory, &output, lease)
             .args(["--ginkgo.parallel.total=0", "--list-images"]);
         if let Some(list) = &suite.images.repo_list {
             let path = std::path::absolute(self.directory.join("probe-repo-list.yaml")).ok()?;
@@ -228,7 +229,10 @@ impl Job {
         }
         let launch = suite.env.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
         let mut listing = spawn(&self.guard, launch).await.ok()?;
-        let images = listing.wait().await.is_success().then(|| listing.output_tail(READ))?;
+        let images = listing.wait().await.is_success().then(|| listing.output_tail(READ));
+        // The suite may print its secrets whenever it starts.
+        let _ = std::fs::remove_file(output);
+        let images = images?;
         let image = agnhost(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
         let secret = suite.images.docker_config.as_ref().and_then(|path| {
             PullSecret::parse(

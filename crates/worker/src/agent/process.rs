@@ -227,7 +227,7 @@ impl Shell {
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
                     self.end_probes(inbox).await;
-                    self.collect_files().await;
+                    self.collect_files(&started.originals).await;
                     self.end_observer().await;
                     let ended = self.ended(exit, &started.handle);
                     return self.end(driver, ended, inbox).await;

@@ -21,12 +21,12 @@ use super::end_reports::EndReports;
 use super::evidence::Observer;
 use super::files::Uploader;
 use super::host::{is_kubernetes, needs_kuberc_off};
+use super::originals::Originals;
 use super::probe::Probes;
 use super::ship::Shipper;
 use super::target::{REPO_LIST_VARIABLE, Target};
 use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
-use crate::metrics::SPOOL;
 use crate::suite::last_words;
 use crate::suite::process::{self, GuardProgram, Handle, Launch};
 use crate::suite::server::{Incoming, Server};
@@ -39,9 +39,6 @@ const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
 
 /// The settings of Go's runtime.
 const GODEBUG: &str = "GODEBUG";
-
-/// The report directory of a process, in its own directory.
-pub(super) const REPORTS: &str = "reports";
 
 /// Everything a process needs from its worker.
 #[derive(Debug)]
@@ -76,6 +73,7 @@ pub(super) struct Started {
     pub(super) requests: mpsc::Receiver<Incoming>,
     /// Its messages that cannot be used.
     pub(super) refusals: mpsc::Receiver<MessageError>,
+    pub(super) originals: Originals,
     /// Dropping this ends the server.
     _server: TaskGroup,
 }
@@ -83,13 +81,17 @@ pub(super) struct Started {
 /// Binds the process's server and starts the process. The error is a message for users.
 pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let directory = &context.directory;
-    let reports = directory.join(REPORTS);
-    std::fs::create_dir_all(&reports)
-        .map_err(|error| format!("cannot create {}: {error}", reports.display()))?;
+    let has_secrets = !context.target.redactor.current().secrets().is_empty();
+    // Only the workers within `multibeam run` have that file.
+    let originals = Originals::create(directory, has_secrets, context.alive.is_some());
+    let originals = originals.map_err(|error| {
+        format!("cannot create {}, or a temporary directory: {error}", directory.display())
+    })?;
+    let reports = &originals.reports;
     let mut server = Server::bind()
         .await
         .map_err(|error| format!("cannot open a port on the loopback interface: {error}"))?
-        .redacting(context.target.redactor.clone());
+        .with_secrets(context.target.redactor.clone());
     let refusals = server.refusals();
     let number = context.process.number.0;
     let mut args = arguments(context, &server.urls().of(number), &reports.to_string_lossy())?;
@@ -100,7 +102,7 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let is_kuberc_off = is_kubernetes(&target.catalog) && needs_kuberc_off(target).await;
     let lease = *context.lease.borrow();
     let mut launch =
-        Launch::new(&target.binary, &target.directory, &directory.join(SPOOL), lease).args(args);
+        Launch::new(&target.binary, &target.directory, &originals.output, lease).args(args);
     launch.spool_limit = target.limits.spool;
     launch.name = context.mark.as_ref().map(|mark| mark.argv0(&target.binary).into());
     launch.alive = context.alive.clone();
@@ -133,7 +135,7 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let tasks = TaskGroup::new();
     let name = format!("server of {}", context.process);
     tasks.spawner().spawn(name, server.run(requests_tx, std::future::pending()));
-    Ok(Started { handle, requests, refusals, _server: tasks })
+    Ok(Started { handle, requests, refusals, originals, _server: tasks })
 }
 
 /// Whether this process would wait ten minutes for the pods of nodes that the run is told to do without. Only the

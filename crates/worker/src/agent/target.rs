@@ -11,9 +11,9 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::run::{Limits, SuiteSpec};
-use multibeam_model::secrets::Redactor;
 
 use crate::driver::{Expected, SuiteMap};
+use crate::suite::secrets::Secrets;
 
 /// Names the file that tells Kubernetes' suite where its images are.
 pub(super) const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
@@ -32,7 +32,7 @@ pub(super) struct Target {
     /// The same as options for Ginkgo.
     pub(super) options: SuiteOptions,
     /// Takes the secrets of the suite out of what it prints.
-    pub(super) redactor: Redactor,
+    pub(super) redactor: Secrets,
     /// What discovery found.
     pub(super) catalog: Catalog,
     /// What each group is expected to report.

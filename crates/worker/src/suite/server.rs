@@ -30,7 +30,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::redact::redact_json;
+use super::secrets::Secrets;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
 /// output of its spec. A larger report is cut.
@@ -60,7 +60,7 @@ pub struct Server {
     token: Arc<str>,
     body_limit: usize,
     refusals: Option<mpsc::Sender<MessageError>>,
-    redactor: Redactor,
+    redactor: Secrets,
 }
 
 /// Makes the URLs for processes. It can still be used after the server was started.
@@ -100,6 +100,11 @@ impl Server {
     /// Takes these secrets out of the reports.
     #[must_use]
     pub fn redacting(self, redactor: Redactor) -> Self {
+        self.with_secrets(Secrets::new(redactor, None))
+    }
+
+    /// The same for secrets that may change.
+    pub(crate) fn with_secrets(self, redactor: Secrets) -> Self {
         Self { redactor, ..self }
     }
 
@@ -165,7 +170,7 @@ struct Desk {
     body_limit: usize,
     incoming: mpsc::Sender<Incoming>,
     refusals: Option<mpsc::Sender<MessageError>>,
-    redactor: Redactor,
+    redactor: Secrets,
     /// The protocol of each process that has begun its suite, by its number.
     peers: Mutex<BTreeMap<u32, Peer>>,
     unknown_notice: Once,
@@ -202,7 +207,7 @@ impl Desk {
             Err(error) => return self.refuse(process, error).await,
         };
         let has_reports = matches!(path.as_str(), "/did-run" | "/suite-did-end");
-        let bytes = if has_reports { redact_json(bytes, &self.redactor) } else { bytes };
+        let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
         let mut peer = self.peers().get(&process).copied().unwrap_or_default();
         let request = match peer.read(method.as_str(), &path, bytes) {
             Ok(Message::Request(request)) => request,

@@ -1,98 +1,121 @@
-//! Takes secrets out of objects and logs, and leaves what helps to find a fault.
+//! Masks what looks like a secret in a text, if its value is not known.
 
-use multibeam_model::secrets::{REDACTED, is_secret, redact_arguments};
-use serde_json::{Map, Value};
+use std::ops::Range;
 
-use crate::redact::without_pem;
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use percent_encoding::percent_decode_str;
 
-/// This annotation repeats the whole object, also the data of a Secret.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+use super::{REDACTED, Redactor, is_secret};
 
 /// No shorter word is a secret because of its form.
 const SHORTEST_TOKEN: usize = 16;
 
-/// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
-/// name or its form. Also removes `managedFields`, which only adds noise.
-pub fn mask_object(object: &mut Value) {
-    match object {
-        Value::String(text) => *text = mask_string(text),
-        // Any list of words may be a command line.
-        Value::Array(words) if words.iter().all(Value::is_string) => {
-            let texts = words.iter().filter_map(Value::as_str).map(mask_string);
-            *object = redact_arguments(&texts.collect::<Vec<_>>()).into();
-        }
-        Value::Array(items) => items.iter_mut().for_each(mask_object),
-        Value::Object(fields) => mask_fields(fields),
-        _ => {}
-    }
-}
+/// No shorter word is decoded, or looked at in any other way.
+const SHORTEST_BASE64: usize = 11;
 
-fn mask_fields(fields: &mut Map<String, Value>) {
-    fields.remove("managedFields");
-    fields.remove(LAST_APPLIED);
-    // The items of a list have no kind. Only Secrets have a type beside their data.
-    let has_secrets = fields.get("kind").is_some_and(|kind| kind == "Secret")
-        || fields.contains_key("type") && fields.contains_key("metadata");
-    // Variables, and headers of probes.
-    let named = fields.get("name").and_then(Value::as_str).map(str::to_owned);
-    for (key, value) in fields {
-        match (key.as_str(), &mut *value) {
-            ("data" | "stringData" | "binaryData", Value::Object(data)) => {
-                for (name, value) in data {
-                    let text = value.as_str().unwrap_or_default();
-                    match has_secrets || key == "binaryData" || names_secret(name, text) {
-                        true => *value = REDACTED.into(),
-                        false => mask_object(value),
-                    }
-                }
-            }
-            ("value", Value::String(text))
-                if named.as_ref().is_some_and(|name| is_secret(name, text)) =>
-            {
-                *value = REDACTED.into();
-            }
-            // These select nodes and pods.
-            ("key" | "topologyKey", _) => mask_object(value),
-            (name, Value::String(text)) if names_secret(name, text) => *value = REDACTED.into(),
-            (name, Value::Number(_)) if name.to_lowercase().ends_with("password") => {
-                *value = REDACTED.into();
-            }
-            (name, Value::Object(inner))
-                if inner
-                    .get("value")
-                    .and_then(Value::as_str)
-                    .is_some_and(|it| names_secret(name, it)) =>
-            {
-                inner.insert("value".to_owned(), REDACTED.into());
-                mask_fields(inner);
-            }
-            (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
-                let is_secret =
-                    |item: &&mut Value| item.as_str().is_some_and(|it| names_secret(name, it));
-                items.iter_mut().filter(is_secret).for_each(|item| *item = REDACTED.into());
-                mask_object(value);
-            }
-            _ => mask_object(value),
-        }
-    }
-}
+/// Shorter values that a program got (`1`, `eu`, `true`) are no secrets, and would hide the words of its error.
+const SHORTEST_GIVEN: usize = 6;
 
-/// Annotations and ConfigMaps often hold whole objects as JSON.
-fn mask_string(text: &str) -> String {
-    let inner = text.starts_with(['{', '[']).then(|| serde_json::from_str::<Value>(text).ok());
-    let Some(inner) = inner.flatten() else { return mask_text(text) };
-    let mut masked = inner.clone();
-    mask_object(&mut masked);
-    if masked == inner { text.to_owned() } else { masked.to_string() }
-}
+/// Shorter than any access token, and longer than a UUID.
+const LONG_WORD: usize = 40;
+
+/// How many encodings within one another are undone.
+const MAX_ENCODINGS: u8 = 2;
 
 /// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
 #[must_use]
 pub fn mask_text(text: &str) -> String {
-    let text = without_pem(text);
+    mask_nested(text, MAX_ENCODINGS)
+}
+
+/// Masks the error of a program that handles credentials. There a name such as `token:` begins the reason, and any
+/// long word may be a token. `given` are the values that the program got.
+#[must_use]
+pub fn mask_error<'a>(text: &str, given: impl IntoIterator<Item = &'a str>) -> String {
+    let given = given.into_iter().map(str::to_owned).collect();
+    let text = without_pem(&Redactor::with_shortest(given, SHORTEST_GIVEN).redact(text));
+    let ends_word = |letter: char| !letter.is_ascii_alphanumeric() && !"_-+=.~".contains(letter);
+    // A JSON web token begins with `{"` in Base64, and can be short.
+    let is_token =
+        |word: &str| word.len() >= LONG_WORD || (word.starts_with("eyJ") && word.len() >= 12);
+    mask_words(&replace_words(&text, ends_word, is_token))
+}
+
+fn mask_nested(text: &str, encodings: u8) -> String {
+    let text = without_data_urls(&without_pem(text));
     let mut yaml = Yaml::default();
-    let lines = text.split_inclusive('\n');
-    lines.map(|line| yaml.mask(line).unwrap_or_else(|| mask_words(&mask_settings(line)))).collect()
+    let mask = |line: &str| mask_encoded(&mask_words(&mask_settings(line)), encodings);
+    text.split_inclusive('\n').map(|line| yaml.mask(line).unwrap_or_else(|| mask(line))).collect()
+}
+
+fn without_pem(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(start) = rest.find("-----BEGIN") {
+        out.push_str(&rest[..start]);
+        out.push_str(REDACTED);
+        // A block without an end hides everything after it.
+        let Some(end) = rest[start..].find("-----END") else {
+            return out;
+        };
+        let after = &rest[start + end + "-----END".len()..];
+        rest = match after.find("-----") {
+            Some(close) => &after[close + "-----".len()..],
+            None => "",
+        };
+    }
+    out.push_str(rest);
+    out
+}
+
+/// Leaves out the files in `data:` URLs. OpenShift keeps those of its nodes that way, with keys and logins.
+fn without_data_urls(text: &str) -> String {
+    let (mut out, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some(at) = rest.find("data:") {
+        let begins_word = !rest[..at].ends_with(char::is_alphanumeric);
+        let header = data_url_header(&rest[at..]).filter(|_| begins_word);
+        let (head, tail) = rest.split_at(at + header.unwrap_or("data:").len());
+        let ends = |letter: char| letter.is_whitespace() || "\"\\".contains(letter);
+        let end = header.map_or(0, |_| tail.find(ends).unwrap_or(tail.len()));
+        out.extend([head, if end > 0 { REDACTED } else { "" }]);
+        rest = &tail[end..];
+    }
+    out + rest
+}
+
+/// The beginning of a `data:` URL, up to its content.
+pub(super) fn data_url_header(text: &str) -> Option<&str> {
+    let rest = text.strip_prefix("data:")?;
+    let end =
+        rest.find(|letter: char| !letter.is_ascii_alphanumeric() && !"/+.;=-".contains(letter))?;
+    let is_header = rest[end..].starts_with(',') && (end == 0 || rest[..end].contains(['/', ';']));
+    is_header.then(|| &text[..="data:".len() + end])
+}
+
+/// Masks the words that show a secret when their percent escapes or their Base64 are decoded.
+fn mask_encoded(line: &str, encodings: u8) -> String {
+    let Some(inner) = encodings.checked_sub(1) else { return line.to_owned() };
+    let has_secret = |text: &str| mask_nested(text, inner) != text;
+    let ends_word = |letter: char| letter.is_whitespace() || "\"`<>\\&".contains(letter);
+    let line = replace_words(line, ends_word, |word| {
+        word.contains('%') && has_secret(&percent_decode_str(word).decode_utf8_lossy())
+    });
+    let ends_base64 = |letter: char| !letter.is_ascii_alphanumeric() && !"+/_-".contains(letter);
+    replace_words(&line, ends_base64, |word| {
+        base64_text(word).is_some_and(|text| has_secret(&text))
+    })
+}
+
+/// The text that a word is the Base64 of, in either alphabet.
+pub(super) fn base64_text(word: &str) -> Option<String> {
+    if word.len() < SHORTEST_BASE64 {
+        return None;
+    }
+    let word = word.trim_end_matches('=');
+    let bytes = STANDARD_NO_PAD.decode(word).or_else(|_| URL_SAFE_NO_PAD.decode(word)).ok()?;
+    let is_binary = |letter: char| letter.is_control() && !letter.is_whitespace();
+    String::from_utf8(bytes).ok().filter(|text| !text.contains(is_binary))
 }
 
 /// Masks the secrets in YAML whose name stands on an earlier line.
@@ -128,17 +151,25 @@ impl Yaml {
 }
 
 /// Whether a value is a secret because of its name. In a cluster, a webhook is a Service and not a secret address.
-fn names_secret(name: &str, value: &str) -> bool {
+pub(super) fn names_secret(name: &str, value: &str) -> bool {
     let name = name.replace("webhook", "").replace("Webhook", "");
     is_secret(&name, "any") && is_secret(&name, value)
 }
 
-/// Masks the values in `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE`.
 fn mask_settings(line: &str) -> String {
-    let (mut out, mut rest) = (String::with_capacity(line.len()), line);
+    let (mut out, mut copied) = (String::with_capacity(line.len()), 0);
+    for value in secret_settings(line) {
+        out.extend([&line[copied..value.start], REDACTED]);
+        copied = value.end;
+    }
+    out + &line[copied..]
+}
+
+/// Where the secret values of `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE` are.
+pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
+    let (mut values, mut rest) = (Vec::new(), line);
     while let Some(at) = rest.find(['=', ':', ' ']) {
         let (head, tail) = rest.split_at(at + 1);
-        out.push_str(head);
         rest = tail;
         let name = head[..at].trim_end_matches(['"', '\'', '\\']);
         let name = name.rsplit(|it: char| !it.is_alphanumeric() && !"-_.".contains(it)).next();
@@ -156,13 +187,16 @@ fn mask_settings(line: &str) -> String {
         if !is_setting || name.is_empty() || !names_secret(name, "any") {
             continue;
         }
-        let (before, value, after) = split_value(tail);
-        if !value.starts_with(['{', '[']) && names_secret(name, value) {
-            out.extend([before, REDACTED]);
+        let (value, after) = split_value(tail);
+        let end = line.len() - after.len();
+        let is_quoted = line[..end - value.len()].ends_with(['"', '\'']);
+        // A map or a list has names of its own.
+        if (is_quoted || !value.starts_with(['{', '['])) && names_secret(name, value) {
+            values.push(end - value.len()..end);
             rest = after;
         }
     }
-    out + rest
+    values
 }
 
 /// Whether a text begins with a number of at most five digits.
@@ -171,8 +205,8 @@ fn is_number(text: &str) -> bool {
     word.parse::<u16>().is_ok()
 }
 
-/// What stands before the value at the beginning of a text, the value, and the rest.
-fn split_value(text: &str) -> (&str, &str, &str) {
+/// The value at the beginning of a text, and the rest.
+fn split_value(text: &str) -> (&str, &str) {
     let value = text.trim_start_matches([' ', '\t', '=']);
     let value = ["Bearer ", "Basic "].iter().find_map(|it| value.strip_prefix(it)).unwrap_or(value);
     let quoted = ["\\\"", "\"", "'"].into_iter().find_map(|it| Some((it, value.strip_prefix(it)?)));
@@ -183,8 +217,7 @@ fn split_value(text: &str) -> (&str, &str, &str) {
         }
         None => (value, value.find(|it: char| it.is_whitespace() || it == '"')),
     };
-    let (before, end) = (text.len() - value.len(), end.unwrap_or(value.trim_end().len()));
-    (&text[..before], &value[..end], &value[end..])
+    value.split_at(end.unwrap_or(value.trim_end().len()))
 }
 
 /// Masks the words that are secrets by their form.
@@ -199,7 +232,7 @@ fn mask_words(line: &str) -> String {
     replace_words(&line, ends_token, |word| {
         // Base64 has lost its padding here. With `=`, a name would look like a setting.
         let padded = format!("{word}{}", &word[..word.len().wrapping_neg() % 4]);
-        is_token(&padded) || word.split('/').any(is_token)
+        word.len() >= SHORTEST_TOKEN && (is_token(&padded) || word.split('/').any(is_token))
     })
 }
 
@@ -211,7 +244,7 @@ fn replace_words(
     let mut out = String::with_capacity(line.len());
     for part in line.split_inclusive(ends_word) {
         let word = part.trim_end_matches(ends_word);
-        let is_masked = word.len() >= SHORTEST_TOKEN && is_masked(word);
+        let is_masked = word.len() >= SHORTEST_BASE64 && is_masked(word);
         out.extend([if is_masked { REDACTED } else { word }, &part[word.len()..]]);
     }
     out
@@ -219,24 +252,7 @@ fn replace_words(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
-
-    #[test]
-    fn secrets_leave_the_lists_and_numbers_of_any_resource() {
-        let mut object = json!({
-            "extraArgs": ["--password", "hunter2", "--v", "2"],
-            "apiKey": ["hunter2"],
-            "dbPassword": 271_828,
-            "adminPassword": {"value": "hunter2"},
-            "note": r#"["--token","hunter2"]"#,
-        });
-        mask_object(&mut object);
-        let text = object.to_string();
-        assert!(!text.contains("hunter2") && !text.contains("271828"), "{text}");
-        assert_eq!(object["extraArgs"][3], "2");
-    }
 
     #[test]
     fn secrets_leave_a_log_and_the_rest_of_each_line_stays() {
@@ -250,6 +266,7 @@ mod tests {
                 "password: |\n  a\n\n  b\nuser: me",
                 "password: [redacted]\n  [redacted]\n\n  [redacted]\nuser: me",
             ),
+            ("password: '{hunter2' ok", "password: '[redacted]' ok"),
             ("password = hunter2 ok", "password = [redacted] ok"),
             (r#"msg="login token=abc" ok"#, r#"msg="login token=[redacted]" ok"#),
             (r#"{"apiKey": "a \" b", "n": 1}"#, r#"{"apiKey": "[redacted]", "n": 1}"#),
@@ -261,6 +278,10 @@ mod tests {
             ("got (eyJhbGciOiJub25lIn0.e30.c2ln)", "got ([redacted])"),
             ("dial postgres://me:hunter2@db:5432/x failed", "dial [redacted] failed"),
             ("x q3/ZZhB1cK9+vNw0PLm2RtY8/eXa4GdUjS6oIfHbW5Q=", "x [redacted]="),
+            ("source: data:,bob%3Aswordfish mode: 1", "source: data:,[redacted] mode: 1"),
+            ("to http%3A%2F%2Fbob%3Aswordfish%40proxy ok", "to [redacted] ok"),
+            ("GET /?next=%2F%3Ftoken%3Dabc&page=2", "GET [redacted]&page=2"),
+            ("userData: cGFzc3dvcmQ9aHVudGVy ok", "userData: [redacted] ok"),
             ("a\n-----BEGIN EC KEY-----\nMHc\n-----END EC KEY-----\nb", "a\n[redacted]\nb"),
         ] {
             assert_eq!(mask_text(line), expected);
@@ -274,28 +295,10 @@ mod tests {
             r#"failed calling webhook: Post "https://e2e-test-webhook.webhook-1.svc:8443/a?timeout=10s": EOF"#,
             "E0101 12:00:00.000000 1 secret.go:189] --enable-bootstrap-token-auth=true --tls-key=/etc/k",
             "pod-secrets-0f8fad5b-d9cb-469f-a165-70867728950e registry.k8s.io/a@sha256:0123456789abcdef",
+            "GET /api/v1/pods?labelSelector=app%3Ddns metadata:,a data:1,2 aGVsbG8gd29ybGQ=",
             "Reason: FailedCreatePodSandBox ContainersNotInitialized /var/lib/kubelet/pods/x",
         ] {
             assert_eq!(mask_text(line), line);
-        }
-    }
-
-    #[test]
-    fn objects_lose_their_secrets_wherever_they_are() {
-        let inner = json!({"env": [{"name": "TOKEN", "value": "sesame"}]}).to_string();
-        let mut list = json!({"items": [
-            {"metadata": {"annotations": {LAST_APPLIED: "sesame"}}, "type": "Opaque", "data": {"a": "sesame"}},
-            {"metadata": {}, "data": {"key": "sesame", "app.ini": "port=1\npassword=sesame\n"}},
-            {"metadata": {"managedFields": ["sesame"], "annotations": {"copy": inner}},
-             "spec": {"clientSecret": "sesame", "tolerations": [{"key": "a/b"}], "containers": [{
-                "args": ["--password", "sesame", "-v=2"],
-                "env": [{"name": "API_KEY", "value": "sesame"}, {"name": "ZONE", "value": "east"}]}]}},
-        ]});
-        mask_object(&mut list);
-        let text = list.to_string();
-        assert!(!text.contains("sesame"), "{text}");
-        for kept in ["port=1", "a/b", "-v=2", "east", "API_KEY"] {
-            assert!(text.contains(kept), "{kept}: {text}");
         }
     }
 }

@@ -1,0 +1,197 @@
+//! What is searched for to find a secret: its parts, and the forms in which programs print them.
+
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+use super::escapes::{Decoded, ESCAPES};
+use super::mask::{base64_text, names_secret, secret_settings};
+use super::{REDACTED, is_secret, is_token, words};
+
+/// How often parts are divided again: a login in Base64 in JSON in Base64 takes four steps.
+const MAX_DIVISIONS: usize = 5;
+
+/// The longest part that is also found in Base64 within Base64. The lines of keys are longer.
+const LONGEST_PASSWORD: usize = 63;
+
+/// The longest ordinary word, or two words that are joined.
+const LONGEST_WORD: usize = 24;
+
+/// The longest ordinary number: a time in nanoseconds.
+const LONGEST_NUMBER: usize = 19;
+
+/// A secret as it is within a JSON string: as most programs write it, and as Go does.
+#[must_use]
+pub fn json_forms(secret: &str) -> [String; 2] {
+    let quoted = Value::from(secret).to_string();
+    let json = quoted[1..quoted.len() - 1].to_owned();
+    let of_go = json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");
+    [json, of_go]
+}
+
+/// A secret, and what a program may print of it alone: its lines, and the passwords and tokens in it.
+pub(super) fn parts(secret: &str) -> BTreeSet<String> {
+    // The line break at the end of a secret stays in the text.
+    let mut newest = vec![secret.trim().to_owned()];
+    let mut all = BTreeSet::from_iter(newest.clone());
+    for _ in 0..MAX_DIVISIONS {
+        newest = newest.iter().flat_map(|part| divide(part)).collect();
+        newest.retain(|part| all.insert(part.clone()));
+    }
+    all
+}
+
+fn divide(secret: &str) -> Vec<String> {
+    let mut parts = Vec::new();
+    if let Ok(json) = serde_json::from_str(secret) {
+        json_values(&json, "", &mut parts);
+    }
+    if secret.contains('\n') {
+        let lines = secret.lines().map(str::trim).filter(|line| !is_frame(line));
+        return lines.map(str::to_owned).chain(parts).collect();
+    }
+    parts.extend(base64_text(secret));
+    for login in logins(secret) {
+        let password = login.split_once(':').map_or(login, |(_, password)| password);
+        let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        parts.extend([login.to_owned(), password.to_owned(), decoded(login), decoded(password)]);
+    }
+    for value in secret.split(['&', ';', ',']).chain([secret]).flat_map(settings) {
+        let [backslashes, ..] = &ESCAPES;
+        let plain = Decoded::new(value.as_bytes(), backslashes);
+        parts.extend(plain.and_then(|plain| String::from_utf8(plain.text).ok()));
+        parts
+            .extend([value.to_owned(), percent_decode_str(value).decode_utf8_lossy().into_owned()]);
+    }
+    let tokens = secret.split([' ', '=', ',', '"', '&', '/']).filter(|word| is_token(word));
+    parts.extend(tokens.map(str::to_owned));
+    parts.iter().map(|part| part.trim().to_owned()).collect()
+}
+
+/// Adds the strings in JSON that look like secrets.
+fn json_values(json: &Value, name: &str, parts: &mut Vec<String>) {
+    match json {
+        Value::String(text) if is_secret(name, text) => parts.push(text.trim().to_owned()),
+        Value::Array(items) => items.iter().for_each(|item| json_values(item, name, parts)),
+        Value::Object(fields) => {
+            fields.iter().for_each(|(name, field)| json_values(field, name, parts));
+        }
+        _ => {}
+    }
+}
+
+/// Whether a line has no value of its own, so that many harmless texts have it too.
+fn is_frame(line: &str) -> bool {
+    let is_name = |name: &str| {
+        let is_quoted = name.starts_with('"') && name.ends_with('"');
+        is_quoted
+            || name.chars().all(|letter| letter.is_ascii_alphabetic() || "-_./?".contains(letter))
+    };
+    let key = line.trim_start_matches("- ").trim_end_matches(|letter| " ,{}[]|>-".contains(letter));
+    let tag = line.strip_prefix('<').and_then(|rest| rest.strip_suffix('>'));
+    (line.starts_with("-----") && line.ends_with("-----"))
+        || ["apiVersion: ", "kind: "].iter().any(|start| line.starts_with(start))
+        || key.strip_suffix(':').is_some_and(is_name)
+        || tag.is_some_and(|tag| !tag.contains('>') && tag.split(' ').next().is_some_and(is_name))
+}
+
+/// The `USER:PASSWORD` of URLs, of MySQL's addresses, and of a value that is nothing else.
+fn logins(secret: &str) -> Vec<&str> {
+    let Some((_, urls)) = secret.split_once("://") else {
+        let is_login = secret.contains(':') && !secret.contains([' ', '"']) && !is_time(secret);
+        let login = ["@tcp(", "@unix(", "@/"].iter().find_map(|host| secret.rsplit_once(host));
+        return Vec::from_iter(login.map(|(login, _)| login).or(is_login.then_some(secret)));
+    };
+    // A password can have `@` and `/`, and so can a query.
+    let logins = urls.split("://").flat_map(|url| url.match_indices('@').map(|(at, _)| &url[..at]));
+    logins.filter(|login| login.contains(':') || !login.contains('/')).collect()
+}
+
+/// The values with the name of a secret. In a `.netrc` only a space is between them.
+fn settings(line: &str) -> Vec<&str> {
+    let named = secret_settings(line).into_iter().map(|value| &line[value]);
+    let pairs = line.split_whitespace().zip(line.split_whitespace().skip(1));
+    let spaced = pairs.filter(|(name, value)| {
+        *name == "Basic" || (name.chars().all(char::is_alphabetic) && names_secret(name, value))
+    });
+    let signature = line.rsplit('?').next().and_then(|query| query.strip_prefix("sig="));
+    named.chain(spaced.map(|(_, value)| value)).chain(signature).collect()
+}
+
+/// How a part may stand in a text, apart from escapes.
+pub(super) fn forms(part: &str) -> Vec<String> {
+    let [json, of_go] = json_forms(part);
+    let written = BTreeSet::from([part.to_owned(), json, of_go]);
+    // A query; quotes of YAML, of two kinds of shells' scripts, and of CSV; the line ends of Windows.
+    let changes = [
+        (" ", "+"),
+        ("'", "''"),
+        ("'", r"'\''"),
+        ("'", r#"'"'"'"#),
+        ("\"", "\"\""),
+        ("\n", "\r\n"),
+    ];
+    let mut forms = Vec::from(changes.map(|(old, new)| part.replace(old, new)));
+    let hex = String::from_iter(part.bytes().map(|byte| format!("{byte:02x}")));
+    forms.extend([hex.to_uppercase(), hex]);
+    if part.is_ascii() {
+        // UTF-16, in either order of bytes.
+        forms.push(Vec::from_iter(part.chars().map(String::from)).join("\0"));
+    }
+    for form in &written {
+        // After `password=`, the text may be masked already, but only up to a space or a quote.
+        let ends =
+            [form.find(|letter: char| letter.is_whitespace() || letter == '"'), form.find('\'')];
+        let rests = ends.into_iter().flatten().map(|end| &form[end..]);
+        let rests = rests.filter(|rest| rest.contains(char::is_alphanumeric));
+        forms.extend(rests.map(|rest| format!("{REDACTED}{rest}")));
+        forms.extend(base64_forms(form));
+    }
+    if part.len() <= LONGEST_PASSWORD {
+        // A Secret with the login for a registry.
+        let once = BTreeSet::from_iter(base64_forms(part));
+        forms.extend(once.iter().flat_map(|form| base64_forms(form)));
+    }
+    forms
+}
+
+/// The Base64 of a text alone, and the characters that depend only on it if it is within a longer text.
+fn base64_forms(text: &str) -> Vec<String> {
+    let mut forms = Vec::new();
+    for alphabet in [STANDARD, URL_SAFE] {
+        let alone = alphabet.encode(text);
+        forms.extend([alone.trim_end_matches('=').to_owned(), alone]);
+        for before in 0..3 {
+            let within = alphabet.encode(" ".repeat(before) + text);
+            forms.push(within[(before * 8).div_ceil(6)..(before + text.len()) * 8 / 6].to_owned());
+        }
+    }
+    forms
+}
+
+/// Whether a text has only the characters of a date with a time, or of a part of one.
+#[must_use]
+pub fn is_time(text: &str) -> bool {
+    text.contains(['-', ':'])
+        && text.bytes().all(|byte| byte.is_ascii_digit() || b"-:.+TZ ".contains(&byte))
+}
+
+/// Whether a text can be in a key, name, state, or time by chance: words, a number, a date, or a path.
+pub(super) fn is_ordinary(text: &str) -> bool {
+    let is_word = |word: &str| {
+        let words = words(word);
+        word.len() <= LONGEST_WORD
+            && word.chars().all(|letter| letter.is_ascii_alphabetic() || "-_.".contains(letter))
+            && word.matches(['-', '_', '.']).count() <= 1
+            && (words.len() <= 2 || words.iter().all(|word| word.len() >= 3))
+    };
+    let is_number = text.len() <= LONGEST_NUMBER && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_path = text.starts_with('/')
+        && text
+            .bytes()
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'/' | b'-' | b'_' | b'.'));
+    is_number || is_path || is_time(text) || text.split(' ').all(is_word)
+}

@@ -1,0 +1,143 @@
+//! Masks what looks like a secret in the objects of a cluster, and leaves what helps to find a fault.
+
+use serde_json::{Map, Value};
+
+use super::mask::{data_url_header, mask_text, names_secret};
+use super::{REDACTED, is_secret, redact_arguments};
+
+/// This annotation repeats the whole object, also the data of a Secret.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
+/// name or its form. Also removes `managedFields`, which only adds noise.
+pub fn mask_object(object: &mut Value) {
+    match object {
+        Value::String(text) => *text = mask_string(text),
+        // Any list of words may be a command line.
+        Value::Array(words) if words.iter().all(Value::is_string) => {
+            let texts = words.iter().filter_map(Value::as_str).map(mask_string);
+            *object = redact_arguments(&texts.collect::<Vec<_>>()).into();
+        }
+        Value::Array(items) => items.iter_mut().for_each(mask_object),
+        Value::Object(fields) => mask_fields(fields),
+        _ => {}
+    }
+}
+
+fn mask_fields(fields: &mut Map<String, Value>) {
+    fields.remove("managedFields");
+    fields.remove(LAST_APPLIED);
+    // The items of a list have no kind. Only Secrets have a type beside their data.
+    let has_secrets = fields.get("kind").is_some_and(|kind| kind == "Secret")
+        || fields.contains_key("type") && fields.contains_key("metadata");
+    // Variables, and headers of probes.
+    let named = fields.get("name").and_then(Value::as_str).map(str::to_owned);
+    for (key, value) in fields {
+        match (key.as_str(), &mut *value) {
+            ("data" | "stringData" | "binaryData", Value::Object(data)) => {
+                for (name, value) in data {
+                    let text = value.as_str().unwrap_or_default();
+                    match has_secrets || key == "binaryData" || names_secret(name, text) {
+                        true => *value = REDACTED.into(),
+                        false => mask_object(value),
+                    }
+                }
+            }
+            ("value", Value::String(text))
+                if named.as_ref().is_some_and(|name| is_secret(name, text)) =>
+            {
+                *value = REDACTED.into();
+            }
+            // These select nodes and pods.
+            ("key" | "topologyKey", _) => mask_object(value),
+            (name, Value::String(text)) if names_secret(name, text) => *value = REDACTED.into(),
+            (name, Value::Number(_)) if name.to_lowercase().ends_with("password") => {
+                *value = REDACTED.into();
+            }
+            (name, Value::Object(inner))
+                if inner
+                    .get("value")
+                    .and_then(Value::as_str)
+                    .is_some_and(|it| names_secret(name, it)) =>
+            {
+                inner.insert("value".to_owned(), REDACTED.into());
+                mask_fields(inner);
+            }
+            (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
+                let is_secret =
+                    |item: &&mut Value| item.as_str().is_some_and(|it| names_secret(name, it));
+                items.iter_mut().filter(is_secret).for_each(|item| *item = REDACTED.into());
+                mask_object(value);
+            }
+            _ => mask_object(value),
+        }
+    }
+}
+
+/// Annotations and ConfigMaps often hold whole objects as JSON.
+fn mask_string(text: &str) -> String {
+    if let Some(header) = data_url_header(text) {
+        return format!("{header}{REDACTED}");
+    }
+    let inner = text.starts_with(['{', '[']).then(|| serde_json::from_str::<Value>(text).ok());
+    let Some(inner) = inner.flatten() else { return mask_text(text) };
+    let mut masked = inner.clone();
+    mask_object(&mut masked);
+    if masked == inner { text.to_owned() } else { masked.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn files_in_data_urls_are_left_out_and_their_paths_stay() {
+        let file = |source: &str| json!({"path": "/etc/proxy.env", "contents": {"source": source}});
+        for (source, expected) in [
+            ("data:,PROXY%3Dhttp%3A%2F%2Fbob%3Aswordfish%40proxy%0A", "data:,[redacted]"),
+            ("data:,sword fish", "data:,[redacted]"),
+            ("data:;base64,H4sIAAAA", "data:;base64,[redacted]"),
+            ("data:text/plain;charset=utf-8,a", "data:text/plain;charset=utf-8,[redacted]"),
+        ] {
+            let mut object = file(source);
+            mask_object(&mut object);
+            assert_eq!(object, file(expected));
+        }
+    }
+
+    #[test]
+    fn secrets_leave_the_lists_and_numbers_of_any_resource() {
+        let mut object = json!({
+            "extraArgs": ["--password", "hunter2", "--v", "2"],
+            "apiKey": ["hunter2"],
+            "dbPassword": 271_828,
+            "adminPassword": {"value": "hunter2"},
+            "note": r#"["--token","hunter2"]"#,
+        });
+        mask_object(&mut object);
+        let text = object.to_string();
+        assert!(!text.contains("hunter2") && !text.contains("271828"), "{text}");
+        assert_eq!(object["extraArgs"][3], "2");
+    }
+
+    #[test]
+    fn objects_lose_their_secrets_wherever_they_are() {
+        let inner = json!({"env": [{"name": "TOKEN", "value": "sesame"}]}).to_string();
+        let mut list = json!({"items": [
+            {"metadata": {"annotations": {LAST_APPLIED: "sesame"}}, "type": "Opaque", "data": {"a": "sesame"}},
+            {"metadata": {}, "data": {"key": "sesame", "app.ini": "port=1\npassword=sesame\n"}},
+            {"metadata": {"managedFields": ["sesame"], "annotations": {"copy": inner}},
+             "spec": {"clientSecret": "sesame", "tolerations": [{"key": "a/b"}], "containers": [{
+                "args": ["--password", "sesame", "-v=2"],
+                "env": [{"name": "API_KEY", "value": "sesame"}, {"name": "ZONE", "value": "east"}]}]}},
+        ]});
+        mask_object(&mut list);
+        let text = list.to_string();
+        assert!(!text.contains("sesame"), "{text}");
+        for kept in ["port=1", "a/b", "-v=2", "east", "API_KEY"] {
+            assert!(text.contains(kept), "{kept}: {text}");
+        }
+    }
+}

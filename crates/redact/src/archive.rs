@@ -1,0 +1,140 @@
+//! Searches archives and other binary files for secrets.
+
+use std::cell::Cell;
+use std::io::{self, Cursor, Read, Seek};
+
+use flate2::read::{MultiGzDecoder, ZlibDecoder};
+use multibeam_model::secrets::internal::Place;
+use zip::ZipArchive;
+
+use crate::Cleaner;
+
+/// How many bytes all archives in a file may unpack to.
+const MAX_UNPACKED: u64 = 1 << 30;
+
+/// How many archives may be within one another. A `.tar.gz` counts as two.
+const MAX_NESTED: u8 = 6;
+
+/// The largest zip file. It is read into memory, because its index is at its end.
+const MAX_ZIP: u64 = 256 << 20;
+
+/// Enough to tell the format, and to see the name in the header of gzip.
+const HEAD_BYTES: u64 = 512;
+
+/// A format whose content does not show in its bytes, or which has names beside its content.
+pub(crate) enum Packing {
+    Gzip,
+    Zlib,
+    Zstd,
+    Tar,
+    Zip,
+    /// One that cannot be unpacked here, with its name.
+    Other(&'static str),
+}
+
+impl Packing {
+    pub(crate) fn from_head(head: &[u8]) -> Option<Self> {
+        Some(match head {
+            _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
+                && head[..257].contains(&0) =>
+            {
+                Self::Tar
+            }
+            [0x1f, 0x8b, ..] => Self::Gzip,
+            [0x78, 0x01 | 0x9c | 0xda, ..] => Self::Zlib,
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
+            [b'P', b'K', 3, 4, ..] => Self::Zip,
+            [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Self::Other("xz"),
+            [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..] => Self::Other("bzip2"),
+            [b'7', b'z', 0xbc, 0xaf, ..] => Self::Other("7z"),
+            [0x04, 0x22, 0x4d, 0x18, ..] => Self::Other("lz4"),
+            [b'R', b'a', b'r', b'!', 0x1a, ..] => Self::Other("rar"),
+            _ => return None,
+        })
+    }
+}
+
+/// What comes out of a decompressor, within the limit.
+struct Unpacked<'a, R> {
+    from: R,
+    left: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for Unpacked<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = match self.from.read(buffer) {
+            // Its process was killed. Nobody can read more of it than we have.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
+            read => read?,
+        };
+        let too_much =
+            || io::Error::other(format!("it unpacks to more than {} GiB", MAX_UNPACKED >> 30));
+        self.left.set(self.left.get().checked_sub(read as u64).ok_or_else(too_much)?);
+        Ok(read)
+    }
+}
+
+impl Cleaner<'_> {
+    /// Whether a file, or anything that is packed in it, has a secret.
+    pub(crate) fn holds_secret(&self, mut file: impl Read + Seek) -> io::Result<bool> {
+        // Decompressors pass over comments and padding.
+        if self.stream(&mut file, io::sink(), Place::Name)? {
+            return Ok(true);
+        }
+        file.rewind()?;
+        self.search(&mut file, 0, &Cell::new(MAX_UNPACKED))
+    }
+
+    fn search(&self, file: &mut dyn Read, nested: u8, left: &Cell<u64>) -> io::Result<bool> {
+        let mut head = Vec::new();
+        file.take(HEAD_BYTES).read_to_end(&mut head)?;
+        let file = head.as_slice().chain(file);
+        let Some(packing) = Packing::from_head(&head) else {
+            return self.stream(file, io::sink(), Place::Text);
+        };
+        if nested == MAX_NESTED {
+            return Err(io::Error::other(format!(
+                "it has more than {MAX_NESTED} archives within one another"
+            )));
+        }
+        let in_names = |bytes: &[u8]| !self.redactor.find(bytes, Place::Name).is_empty();
+        let unpack =
+            |from: &mut dyn Read| self.search(&mut Unpacked { from, left }, nested + 1, left);
+        match packing {
+            Packing::Gzip => Ok(in_names(&head) || unpack(&mut MultiGzDecoder::new(file))?),
+            Packing::Zlib => unpack(&mut ZlibDecoder::new(file)),
+            Packing::Zstd => unpack(&mut zstd::Decoder::new(file)?),
+            Packing::Tar => {
+                let mut archive = tar::Archive::new(file);
+                archive.set_ignore_zeros(true);
+                // Long names come as entries, so that none is held in memory.
+                for entry in archive.entries()?.raw(true) {
+                    let mut entry = entry?;
+                    if in_names(entry.header().as_bytes())
+                        || self.search(&mut entry, nested + 1, left)?
+                    {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            }
+            Packing::Zip => {
+                let mut bytes = Vec::new();
+                if file.take(MAX_ZIP + 1).read_to_end(&mut bytes)? as u64 > MAX_ZIP {
+                    return Err(io::Error::other(format!(
+                        "it is a zip file of more than {} MiB",
+                        MAX_ZIP >> 20
+                    )));
+                }
+                let mut archive = ZipArchive::new(Cursor::new(&bytes))?;
+                for index in 0..archive.len() {
+                    if unpack(&mut archive.by_index(index)?)? {
+                        return Ok(true);
+                    }
+                }
+                Ok(in_names(&bytes))
+            }
+            Packing::Other(name) => Err(io::Error::other(format!("{name} cannot be unpacked"))),
+        }
+    }
+}

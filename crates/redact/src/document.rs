@@ -1,0 +1,160 @@
+//! What JSON, YAML, and XML have in common: values change, and the structure around them does not.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use multibeam_model::secrets::internal::{Place, is_time};
+use multibeam_model::secrets::{REDACTED, is_secret};
+
+use crate::text::{Edit, apply, changed};
+use crate::{Cleaner, LeftOut, json};
+
+/// How the keys end whose values are names, states, or times.
+const NAME_KEYS: [&str; 19] = [
+    "name",
+    "namespace",
+    "kind",
+    "type",
+    "version",
+    "image",
+    "file",
+    "path",
+    "package",
+    "test",
+    "nodetext",
+    "hierarchytexts",
+    "status",
+    "state",
+    "phase",
+    "action",
+    "time",
+    "timestamp",
+    "duration",
+];
+
+/// The length of `2026-01-01T00:00`.
+const SHORTEST_TIME: usize = 16;
+
+/// How many documents within strings of one another keep their structure. Deeper ones count as text.
+const MAX_NESTING: u8 = 4;
+
+/// A document, and where the secrets are in its source.
+pub(crate) struct Document<'a> {
+    cleaner: Cleaner<'a>,
+    pub(crate) source: &'a [u8],
+    secrets: Vec<Range<usize>>,
+    /// Those that are not there by chance, wherever they are.
+    certain: Vec<Range<usize>>,
+    edits: Vec<Edit>,
+}
+
+/// A key or a value of JSON or YAML.
+pub(crate) struct Scalar<'a> {
+    /// Where it is in the source, with its quotes.
+    pub(crate) span: Range<usize>,
+    pub(crate) text: &'a str,
+    /// The key that it is the value of. `None` if it is a key.
+    pub(crate) key: Option<&'a str>,
+}
+
+/// What kind of text the value of a key is.
+pub(crate) fn place(key: &str, value: &[u8]) -> Place {
+    let lower = key.to_ascii_lowercase();
+    let is_time = value.len() >= SHORTEST_TIME && str::from_utf8(value).is_ok_and(is_time);
+    let is_name = is_time || NAME_KEYS.iter().any(|end| lower.ends_with(end));
+    if is_name && !is_secret(key, "any") { Place::Name } else { Place::Text }
+}
+
+impl Cleaner<'_> {
+    /// Cleans a document. `visit` shows it the parts that may change, and `parses` checks the result.
+    pub(crate) fn document<'s>(
+        &self,
+        source: &'s [u8],
+        visit: impl FnOnce(&mut Document<'_>),
+        parses: impl FnOnce(&[u8]) -> bool,
+    ) -> Result<Cow<'s, [u8]>, LeftOut> {
+        let secrets = self.redactor.find(source, Place::Text);
+        let certain =
+            if secrets.is_empty() { Vec::new() } else { self.redactor.find(source, Place::Name) };
+        let mut document = Document { cleaner: *self, source, secrets, certain, edits: Vec::new() };
+        visit(&mut document);
+        if document.edits.is_empty() && document.certain.is_empty() {
+            return Ok(source.into());
+        }
+        // What is left is in a tag or an anchor, where only letters fit.
+        let edited = apply(source, document.edits);
+        let mut rest = self.overwriting().edits(&edited, Place::Name);
+        rest.retain(|(secret, _)| !edited[secret.start..].starts_with(REDACTED.as_bytes()));
+        let cleaned = apply(&edited, rest).into_owned();
+        if parses(&cleaned) { Ok(cleaned.into()) } else { Err(LeftOut::Structure) }
+    }
+}
+
+impl Document<'_> {
+    /// Whether a secret shows in the source.
+    pub(crate) fn has_secrets(&self) -> bool {
+        !self.secrets.is_empty()
+    }
+
+    /// Replaces a scalar that has a secret by a string in double quotes, which is the same in JSON and YAML.
+    pub(crate) fn scalar(&mut self, Scalar { span, text, key }: Scalar<'_>) {
+        // The secret is a document itself, or a line of one.
+        let is_within_secret = overlapping(&self.certain, &span)
+            .any(|secret| secret.start < span.start || secret.end > span.end);
+        let new = match key {
+            None => self.cleaner.string(text, Place::Name),
+            Some(_) if is_within_secret => Some(self.cleaner.filler(text.as_bytes())),
+            Some(key) => self.value(key, text),
+        };
+        let Some(new) = new else { return };
+        let is_number = |text: &[u8]| text.iter().all(u8::is_ascii_digit);
+        let stays_number = is_number(&self.source[span.clone()]) && is_number(new.as_bytes());
+        self.edits.push((span, if stays_number { new } else { json::quote(&new) }));
+    }
+
+    fn value(&self, key: &str, text: &str) -> Option<String> {
+        let cleaner = self.cleaner;
+        let as_text = cleaner.string(text, place(key, text.as_bytes()))?;
+        if cleaner.nesting == MAX_NESTING || !json::is_document(text.as_bytes()) {
+            return Some(as_text);
+        }
+        let inner = Cleaner { nesting: cleaner.nesting + 1, ..cleaner };
+        inner.json(text.as_bytes()).map_or(Some(as_text), changed)
+    }
+
+    /// Replaces the secrets in a part of the source that can take any letters and brackets.
+    pub(crate) fn free(&mut self, span: Range<usize>, place: Place) {
+        let secrets = if place == Place::Text { &self.secrets } else { &self.certain };
+        for secret in overlapping(secrets, &span) {
+            let part = secret.start.max(span.start)..secret.end.min(span.end);
+            if !self.source[part.clone()].trim_ascii().is_empty() {
+                let mut filler = self.cleaner.filler(&self.source[part.clone()]);
+                // In XML, `]]>` would end a section.
+                if matches!(self.source[part.end..span.end], [b']', b'>', ..]) {
+                    filler.push(' ');
+                }
+                self.edits.push((part, filler));
+            }
+        }
+    }
+
+    /// The same for a part whose lines are joined to `text` when it is read, which can bring a secret together.
+    pub(crate) fn folded(&mut self, span: Range<usize>, text: &str, place: Place) {
+        let count = |text: &[u8]| self.cleaner.redactor.find(text, place).len();
+        let content = self.source[span.clone()].trim_ascii_end();
+        if count(text.as_bytes()) > count(content) {
+            self.edits.push((span.start..span.start + content.len(), self.cleaner.filler(content)));
+        } else {
+            self.free(span, place);
+        }
+    }
+}
+
+/// Those of some sorted ranges that overlap with a span.
+fn overlapping<'a>(
+    ranges: &'a [Range<usize>],
+    span: &Range<usize>,
+) -> impl Iterator<Item = &'a Range<usize>> + use<'a> {
+    let (first, end) = (ranges.partition_point(|range| range.end <= span.start), span.end);
+    ranges[first..].iter().take_while(move |range| range.start < end)
+}

@@ -1,0 +1,123 @@
+//! Tells what kind of file something is, and cleans it in the way that fits.
+
+use std::borrow::Cow;
+use std::io::{self, Read, Seek, Write};
+
+use multibeam_model::secrets::internal::Place;
+
+use crate::archive::Packing;
+use crate::{Cleaner, LeftOut, json, xml, yaml};
+
+/// The largest file that is taken apart. A larger one is cleaned as a stream.
+const MAX_PARSED: u64 = 64 << 20;
+
+/// How binary files begin that may look like text.
+const BINARY_HEADS: [&[u8]; 3] = [b"%PDF-", b"!<arch>\n", b"k8s\0"];
+
+/// Editors of Windows put this in front of UTF-8.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+#[derive(PartialEq, Eq)]
+enum Kind {
+    Binary,
+    Json,
+    Xml,
+    Yaml,
+    Text,
+}
+
+impl Kind {
+    /// What a file seems to be. It may not parse.
+    fn new(name: &str, content: &[u8]) -> Self {
+        let extension = name.rsplit_once('.').map_or("", |(_, end)| end).to_ascii_lowercase();
+        let is_control = |byte: &&u8| matches!(byte, 0..=6 | 14..=26 | 28..=31);
+        let controls = content.iter().filter(is_control).count();
+        // A log stays one if a program has written a few odd bytes to it.
+        let is_log = matches!(&*extension, "log" | "txt" | "out") && controls * 10 < content.len();
+        let begins_as_text =
+            content.utf8_chunks().next().is_none_or(|first| !first.valid().is_empty());
+        if Packing::from_head(content).is_some()
+            || BINARY_HEADS.iter().any(|head| content.starts_with(head))
+            || matches!(&*extension, "bin" | "pb")
+            || ((controls > 0 || !begins_as_text) && !is_log)
+        {
+            return Self::Binary;
+        }
+        let start = content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(content).trim_ascii_start();
+        match (&*extension, start) {
+            ("yaml" | "yml", _) => Self::Yaml,
+            ("json", _) | (_, [b'{' | b'[', ..]) => Self::Json,
+            (_, [b'<', ..]) => Self::Xml,
+            _ if start.starts_with(b"---\n") || start.starts_with(b"apiVersion:") => Self::Yaml,
+            _ => Self::Text,
+        }
+    }
+}
+
+impl Cleaner<'_> {
+    /// Copies a file of any kind and size without its secrets. If it is left out, nothing is written.
+    ///
+    /// # Errors
+    /// If it cannot be read or written.
+    pub fn copy_file(
+        &self,
+        name: &str,
+        mut from: impl Read + Seek,
+        mut to: impl Write,
+    ) -> io::Result<Result<(), LeftOut>> {
+        let mut content = Vec::new();
+        let is_whole =
+            from.by_ref().take(MAX_PARSED + 1).read_to_end(&mut content)? as u64 <= MAX_PARSED;
+        let kind = Kind::new(name, &content);
+        from.rewind()?;
+        match kind {
+            Kind::Binary => {
+                match self.holds_secret(&mut from) {
+                    Ok(false) => from.rewind()?,
+                    Ok(true) => return Ok(Err(LeftOut::Binary)),
+                    Err(error) => return Ok(Err(LeftOut::Unsearchable(error))),
+                }
+                io::copy(&mut from, &mut to)?;
+            }
+            Kind::Text => self.copy_text(from, to)?,
+            // Letters fit wherever such a secret can be.
+            _ if !is_whole => _ = self.overwriting().stream(from, to, Place::Name)?,
+            _ => {
+                let body = content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&content);
+                let cleaned = match self.parsed(&kind, body) {
+                    Ok(cleaned) => cleaned,
+                    Err(why) => return Ok(Err(why)),
+                };
+                to.write_all(&content[..content.len() - body.len()])?;
+                to.write_all(&cleaned)?;
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    fn parsed<'c>(&self, kind: &Kind, content: &'c [u8]) -> Result<Cow<'c, [u8]>, LeftOut> {
+        match kind {
+            Kind::Json if json::parses(content) => self.json(content),
+            Kind::Xml if xml::parses(content) => self.xml(content),
+            Kind::Yaml if yaml::parses(content) => self.yaml(content),
+            // A log in JSON may have other lines, and its last one may be cut.
+            Kind::Json => {
+                let mut out = Vec::new();
+                let lines = Vec::from_iter(content.split_inclusive(|byte| *byte == b'\n'));
+                for part in
+                    lines.chunk_by(|one, next| !json::is_document(one) && !json::is_document(next))
+                {
+                    let part = part.concat();
+                    let is_json = json::is_document(&part);
+                    out.extend_from_slice(&if is_json {
+                        self.json(&part)?
+                    } else {
+                        self.text(&part, Place::Text)
+                    });
+                }
+                Ok(out.into())
+            }
+            _ => Ok(self.text(content, Place::Text)),
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Cleans JSON. Everything but the values with secrets stays byte for byte.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use multibeam_model::secrets::internal::Place;
+use serde::de::IgnoredAny;
+
+use crate::document::{Document, Scalar};
+use crate::text::apply;
+use crate::{Cleaner, LeftOut};
+
+/// What is nested deeper is not taken apart.
+const MAX_DEPTH: usize = 1_000;
+
+/// An object or a list that is being read.
+pub(crate) struct Level<'a> {
+    /// Where it begins.
+    pub(crate) start: usize,
+    /// The last key, as it is in the source. A list has that of its parent.
+    pub(crate) key: &'a str,
+    is_object: bool,
+}
+
+/// A key or a value.
+pub(crate) struct Token<'a> {
+    /// The objects and lists around it, the outermost first.
+    pub(crate) path: &'a [Level<'a>],
+    pub(crate) span: Range<usize>,
+    /// The key that it is the value of. `None` if it is a key.
+    pub(crate) key: Option<&'a str>,
+}
+
+/// Visits all keys and values. It does not check the syntax.
+pub(crate) fn walk(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
+    let (mut path, mut at, mut is_key) = (Vec::<Level<'_>>::new(), 0, false);
+    while let Some(byte) = json.get(at).filter(|_| path.len() <= MAX_DEPTH) {
+        let (start, key) = (at, path.last().map_or("", |level| level.key));
+        at += 1;
+        match byte {
+            b'{' | b'[' => {
+                is_key = *byte == b'{';
+                path.push(Level { start, key, is_object: is_key });
+            }
+            b'}' | b']' => {
+                is_key = false;
+                path.pop();
+            }
+            b',' => is_key = path.last().is_some_and(|level| level.is_object),
+            b':' => is_key = false,
+            b' ' | b'\t' | b'\r' | b'\n' => {}
+            _ => {
+                at = end_of_token(json, start);
+                if is_key && let Some(level) = path.last_mut() {
+                    level.key = str::from_utf8(&json[start..at]).unwrap_or("").trim_matches('"');
+                }
+                visit(Token { path: &path, span: start..at, key: (!is_key).then_some(key) });
+            }
+        }
+    }
+}
+
+/// Where the string, number, or word ends that begins at `start`.
+pub(crate) fn end_of_token(json: &[u8], start: usize) -> usize {
+    let mut at = start + 1;
+    if json[start] != b'"' {
+        return at
+            + json[at..].iter().take_while(|byte| !b",:]}[{\" \t\r\n".contains(byte)).count();
+    }
+    while let Some(next) = json.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
+        if json[at + next] == b'"' {
+            return at + next + 1;
+        }
+        at += next + 2;
+    }
+    json.len()
+}
+
+/// The text of a string, or else the token as it is.
+pub(crate) fn unquote(token: &[u8]) -> Cow<'_, str> {
+    serde_json::from_slice(token).map_or_else(|_| String::from_utf8_lossy(token), Cow::Owned)
+}
+
+pub(crate) fn quote(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
+/// Whether it is one JSON value, or several in a row.
+pub(crate) fn parses(json: &[u8]) -> bool {
+    serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>().all(|value| value.is_ok())
+}
+
+/// Whether it is JSON that cannot be plain text as well.
+pub(crate) fn is_document(json: &[u8]) -> bool {
+    matches!(json.trim_ascii_start(), [b'{' | b'[', ..]) && parses(json)
+}
+
+impl Cleaner<'_> {
+    /// Cleans valid JSON of any shape.
+    ///
+    /// # Errors
+    /// If it would not parse afterwards.
+    pub fn json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, LeftOut> {
+        let visit = |document: &mut Document<'_>| {
+            if document.has_secrets() {
+                walk(json, |Token { span, key, .. }| {
+                    let text = unquote(&json[span.clone()]);
+                    document.scalar(Scalar { span, text: &text, key });
+                });
+            }
+        };
+        self.document(json, visit, parses)
+    }
+
+    /// Cleans a JSON file of our own, whose free text is clean already. Its names stay, since they link it to specs,
+    /// and so do its states.
+    #[must_use]
+    pub fn record<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
+        let mut edits = Vec::new();
+        walk(json, |Token { span, key, .. }| {
+            if json[span.start] == b'"' && !matches!(key, None | Some("name" | "kind")) {
+                let new = self.string(&unquote(&json[span.clone()]), Place::Name);
+                edits.extend(new.map(|new| (span, quote(&new))));
+            }
+        });
+        apply(json, edits)
+    }
+}

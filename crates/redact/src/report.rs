@@ -1,0 +1,99 @@
+//! Cleans the reports of Ginkgo. Only the fields with free text change, so that a report still belongs to its spec.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use multibeam_model::secrets::REDACTED;
+use multibeam_model::secrets::internal::Place;
+
+use crate::Cleaner;
+use crate::json::{Token, quote, unquote, walk};
+use crate::text::{Edit, apply, changed};
+
+/// The field that the offsets of a timeline refer to.
+const WRITER: &str = "CapturedGinkgoWriterOutput";
+
+/// The fields with what a suite has said.
+const FREE_TEXT: [&str; 9] = [
+    WRITER,
+    "CapturedStdOutErr",
+    "Message",
+    "ForwardedPanic",
+    "Name",
+    "Representation",
+    "CurrentStepText",
+    "AdditionalReports",
+    "Source",
+];
+
+impl Cleaner<'_> {
+    /// Cleans the report of a spec, or that of a suite with its specs.
+    #[must_use]
+    pub fn report<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
+        if self.is_idle() {
+            return json.into();
+        }
+        let mut edits: Vec<Edit> = Vec::new();
+        // Each by the start of its spec: what has changed in its output, and the offsets into that.
+        let (mut moves, mut offsets) = (BTreeMap::new(), Vec::new());
+        // The messages of these events are the names of nodes.
+        let mut node_event = None;
+        walk(json, |Token { path, span, key }| {
+            let (Some(key), Some(parent)) = (key, path.last()) else { return };
+            let depth = if path[0].key == "SpecReports" { 2 } else { 0 };
+            let Some(spec) = path.get(depth).map(|level| level.start) else { return };
+            let token = &json[span.clone()];
+            let new = match key {
+                "Offset" => return offsets.push((spec, span)),
+                _ if token[0] != b'"' => None,
+                "SpecEventType" => {
+                    node_event = token.starts_with(b"\"Node").then_some(parent.start);
+                    None
+                }
+                "Message" if node_event == Some(parent.start) => None,
+                "AsJSON" => {
+                    self.json(unquote(token).as_bytes()).map_or(Some(quote(REDACTED)), changed)
+                }
+                WRITER if parent.start == spec => {
+                    let output = unquote(token);
+                    let changes = self.edits(output.as_bytes(), Place::Text);
+                    moves.insert(spec, Moves::new(&changes));
+                    changed(apply(output.as_bytes(), changes))
+                }
+                _ if FREE_TEXT.contains(&key) => self.string(&unquote(token), Place::Text),
+                _ => None,
+            };
+            edits.extend(new.map(|new| (span, quote(&new))));
+        });
+        for (spec, span) in offsets {
+            let offset = unquote(&json[span.clone()]).parse().ok();
+            let moved =
+                moves.get(&spec).zip(offset).and_then(|(moves, offset)| moves.moved(offset));
+            edits.extend(moved.map(|offset| (span, offset.to_string())));
+        }
+        apply(json, edits)
+    }
+}
+
+/// For each secret in a text: where it was, and where its replacement ends in the new text.
+struct Moves(Vec<(Range<usize>, usize)>);
+
+impl Moves {
+    fn new(edits: &[Edit]) -> Self {
+        let (mut old_end, mut new_end) = (0, 0);
+        let moves = edits.iter().map(|(old, new)| {
+            new_end += old.start - old_end + new.len();
+            old_end = old.end;
+            (old.clone(), new_end)
+        });
+        Self(moves.collect())
+    }
+
+    /// `None` if no secret begins before the offset.
+    fn moved(&self, offset: usize) -> Option<usize> {
+        let (old, new_end) =
+            self.0[..self.0.partition_point(|(old, _)| old.start < offset)].last()?;
+        Some(new_end.saturating_add(offset.saturating_sub(old.end)))
+    }
+}

@@ -1,0 +1,109 @@
+//! Replaces secrets in free text, which need not be valid UTF-8.
+
+use std::borrow::Cow;
+use std::io::{self, Read, Write};
+use std::ops::Range;
+
+use multibeam_model::secrets::REDACTED;
+use multibeam_model::secrets::internal::Place;
+
+use crate::Cleaner;
+
+/// How much of a stream is searched at once.
+const CHUNK_BYTES: u64 = 1 << 20;
+
+/// How many times as long as a secret its escapes can be. A character becomes `\u0026` at worst.
+const ESCAPED_GROWTH: usize = 8;
+
+/// A part of a text, and what replaces it.
+pub(crate) type Edit = (Range<usize>, String);
+
+/// The text with these edits. Of two that overlap, the first one counts.
+pub(crate) fn apply(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
+    if edits.is_empty() {
+        return text.into();
+    }
+    edits.sort_by_key(|(old, _)| old.start);
+    let (mut out, mut copied) = (Vec::with_capacity(text.len()), 0);
+    for (old, new) in edits {
+        if old.start >= copied {
+            out.extend_from_slice(&text[copied..old.start]);
+            out.extend_from_slice(new.as_bytes());
+            copied = old.end;
+        }
+    }
+    out.extend_from_slice(&text[copied..]);
+    out.into()
+}
+
+impl Cleaner<'_> {
+    /// A file's name or path without secrets. Ordinary words stay.
+    #[must_use]
+    pub fn name(&self, name: &str) -> String {
+        self.string(name, Place::Name).unwrap_or_else(|| name.to_owned())
+    }
+
+    /// Copies free text of any length.
+    ///
+    /// # Errors
+    /// If it cannot be read or written.
+    pub fn copy_text(&self, from: impl Read, to: impl Write) -> io::Result<()> {
+        self.stream(from, to, Place::Text).map(drop)
+    }
+
+    /// Returns whether there was a secret.
+    pub(crate) fn stream(
+        &self,
+        mut from: impl Read,
+        mut to: impl Write,
+        place: Place,
+    ) -> io::Result<bool> {
+        let (mut text, mut had_secret) = (Vec::new(), false);
+        loop {
+            let is_last =
+                (from.by_ref().take(CHUNK_BYTES).read_to_end(&mut text)? as u64) < CHUNK_BYTES;
+            // The end of what was read may be the beginning of a secret.
+            let held_back = if is_last { 0 } else { self.redactor.longest() * ESCAPED_GROWTH };
+            let settled = text.len().saturating_sub(held_back);
+            let mut edits = self.edits(&text, place);
+            edits.retain(|(secret, _)| secret.start < settled);
+            let done = edits.last().map_or(settled, |(secret, _)| secret.end.max(settled));
+            had_secret |= !edits.is_empty();
+            to.write_all(&apply(&text[..done], edits))?;
+            text.drain(..done);
+            if is_last {
+                return Ok(had_secret);
+            }
+        }
+    }
+
+    /// `None` if it has no secret.
+    pub(crate) fn string(&self, text: &str, place: Place) -> Option<String> {
+        changed(self.text(text.as_bytes(), place))
+    }
+
+    pub(crate) fn text<'t>(&self, text: &'t [u8], place: Place) -> Cow<'t, [u8]> {
+        apply(text, self.edits(text, place))
+    }
+
+    pub(crate) fn edits(&self, text: &[u8], place: Place) -> Vec<Edit> {
+        let secrets = self.redactor.find(text, place).into_iter();
+        secrets.map(|secret| (secret.clone(), self.filler(&text[secret]))).collect()
+    }
+
+    /// What stands in the place of a secret.
+    pub(crate) fn filler(&self, secret: &[u8]) -> String {
+        if !self.overwrites {
+            return REDACTED.to_owned();
+        }
+        if secret.iter().all(u8::is_ascii_digit) { "9" } else { "x" }.repeat(secret.len())
+    }
+}
+
+/// The new text, if there is one.
+pub(crate) fn changed(text: Cow<'_, [u8]>) -> Option<String> {
+    match text {
+        Cow::Borrowed(_) => None,
+        Cow::Owned(text) => Some(String::from_utf8_lossy(&text).into_owned()),
+    }
+}

@@ -1,0 +1,77 @@
+//! Cleans XML. Only text, comments, and the values of attributes change.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use multibeam_model::secrets::internal::Place;
+use quick_xml::Reader;
+use quick_xml::events::Event;
+
+use crate::document::{Document, place};
+use crate::{Cleaner, LeftOut};
+
+pub(crate) fn parses(xml: &[u8]) -> bool {
+    walk(xml, |_, _| {})
+}
+
+/// Visits each event with its place in the source. Returns whether it has reached the end.
+fn walk(xml: &[u8], mut visit: impl FnMut(&Event<'_>, Range<usize>)) -> bool {
+    let mut reader = Reader::from_reader(xml);
+    let position = |reader: &Reader<_>| usize::try_from(reader.buffer_position()).unwrap_or(0);
+    loop {
+        let start = position(&reader);
+        match reader.read_event() {
+            Ok(Event::Eof) => return true,
+            Ok(event) => visit(&event, start..position(&reader)),
+            Err(_) => return false,
+        }
+    }
+}
+
+impl Cleaner<'_> {
+    pub(crate) fn xml<'x>(&self, xml: &'x [u8]) -> Result<Cow<'x, [u8]>, LeftOut> {
+        self.document(xml, visit, parses)
+    }
+}
+
+fn visit(document: &mut Document<'_>) {
+    let xml = document.source;
+    // Each entity is an event, so a text is all that is between two other events.
+    let (mut element, mut text_start) = ("", 0);
+    walk(xml, |event, span| {
+        if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
+            return;
+        }
+        document.free(text_start..span.start, place(element, &xml[text_start..span.start]));
+        text_start = span.end;
+        let within = |open: &str| span.start + open.len()..span.end - "]]>".len();
+        match event {
+            Event::CData(_) => document.free(within("<![CDATA["), place(element, &[])),
+            Event::Comment(_) => document.free(within("<!--"), Place::Text),
+            Event::Start(_) => element = tag(document, span),
+            Event::Empty(_) => _ = tag(document, span),
+            _ => element = "",
+        }
+    });
+    document.free(text_start..xml.len(), Place::Text);
+}
+
+/// Cleans the attributes of a tag, and returns its name.
+fn tag<'a>(document: &mut Document<'a>, span: Range<usize>) -> &'a str {
+    let xml = &document.source[..span.end];
+    let words = |part: Range<usize>| {
+        let text = str::from_utf8(&xml[part]).unwrap_or("");
+        text.split(|letter: char| letter.is_whitespace() || "<>=".contains(letter))
+            .filter(|word| !word.is_empty())
+    };
+    let mut at = span.start;
+    while let Some(open) = memchr::memchr2(b'"', b'\'', &xml[at..]).map(|next| at + next)
+        && let Some(length) = memchr::memchr(xml[open], &xml[open + 1..])
+    {
+        let (name, value) =
+            (words(at..open).next_back().unwrap_or(""), open + 1..open + 1 + length);
+        at = value.end + 1;
+        document.free(value.clone(), place(name, &xml[value]));
+    }
+    words(span).next().unwrap_or("")
+}

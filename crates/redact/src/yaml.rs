@@ -1,0 +1,114 @@
+//! Cleans YAML. Everything but the values and comments with secrets stays byte for byte.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use multibeam_model::secrets::internal::Place;
+use saphyr_parser::{Event, Parser, ScalarStyle};
+
+use crate::document::{Document, Scalar, place};
+use crate::json::end_of_token;
+use crate::{Cleaner, LeftOut};
+
+/// A mapping or a list that is being read.
+#[derive(Default)]
+struct Level {
+    /// The last key. A list has that of its parent.
+    key: String,
+    /// Whether a key comes next. `None` in a list.
+    wants_key: Option<bool>,
+}
+
+pub(crate) fn parses(yaml: &[u8]) -> bool {
+    let parses = |yaml| Parser::new_from_str(yaml).all(|event| event.is_ok());
+    str::from_utf8(yaml).is_ok_and(parses)
+}
+
+impl Cleaner<'_> {
+    pub(crate) fn yaml<'y>(&self, yaml: &'y [u8]) -> Result<Cow<'y, [u8]>, LeftOut> {
+        self.document(yaml, |document| visit(document, str::from_utf8(yaml).unwrap_or("")), parses)
+    }
+}
+
+fn visit(document: &mut Document<'_>, yaml: &str) {
+    let (mut path, mut done) = (Vec::<Level>::new(), 0);
+    // The parser counts characters. Scalars come in the order of the source.
+    let (mut letters, mut bytes) = (0, 0);
+    let mut byte_of = |letter: usize| {
+        let more = yaml[bytes..].chars().take(letter.saturating_sub(letters));
+        bytes += more.map(char::len_utf8).sum::<usize>();
+        letters = letters.max(letter);
+        bytes
+    };
+    for (event, span) in Parser::new_from_str(yaml).map_while(Result::ok) {
+        let mut is_key = false;
+        if let Event::Scalar(..)
+        | Event::Alias(_)
+        | Event::MappingStart(..)
+        | Event::SequenceStart(..) = event
+            && let Some(Level { wants_key: Some(wants_key), .. }) = path.last_mut()
+        {
+            is_key = std::mem::replace(wants_key, !*wants_key);
+        }
+        let key = path.last().map_or("", |level| &level.key);
+        match event {
+            Event::MappingStart(..) => {
+                path.push(Level { wants_key: Some(true), ..Level::default() })
+            }
+            Event::SequenceStart(..) => path.push(Level { key: key.to_owned(), wants_key: None }),
+            Event::MappingEnd | Event::SequenceEnd => drop(path.pop()),
+            // A missing value has no place of its own.
+            Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
+            Event::Scalar(text, style, ..) => {
+                let start = byte_of(span.start.index());
+                // The parser's end of a quoted scalar is behind its comment.
+                let end = match style {
+                    ScalarStyle::DoubleQuoted if start < yaml.len() => {
+                        end_of_token(yaml.as_bytes(), start)
+                    }
+                    ScalarStyle::SingleQuoted => end_of_single_quoted(yaml.as_bytes(), start),
+                    _ => byte_of(span.end.index()),
+                };
+                comments(document, done.min(start)..start);
+                done = end;
+                match style {
+                    ScalarStyle::Literal => document.free(start..end, place(key, &[])),
+                    ScalarStyle::Folded => document.folded(start..end, &text, place(key, &[])),
+                    _ => document.scalar(Scalar {
+                        span: start..end,
+                        text: &text,
+                        key: (!is_key).then_some(key),
+                    }),
+                }
+                if is_key && let Some(level) = path.last_mut() {
+                    level.key = text.into_owned();
+                }
+            }
+            _ => {}
+        }
+    }
+    comments(document, done..yaml.len());
+}
+
+fn end_of_single_quoted(yaml: &[u8], start: usize) -> usize {
+    let mut at = start + 1;
+    while let Some(next) = yaml.get(at..).and_then(|rest| memchr::memchr(b'\'', rest)) {
+        at += next + 1;
+        if yaml.get(at) != Some(&b'\'') {
+            return at;
+        }
+        at += 1;
+    }
+    yaml.len()
+}
+
+/// Cleans the comments between two scalars.
+fn comments(document: &mut Document<'_>, between: Range<usize>) {
+    let mut start = between.start;
+    for line in document.source[between].split_inclusive(|byte| *byte == b'\n') {
+        if let Some(sign) = line.iter().position(|byte| *byte == b'#') {
+            document.free(start + sign + 1..start + line.trim_ascii_end().len(), Place::Text);
+        }
+        start += line.len();
+    }
+}

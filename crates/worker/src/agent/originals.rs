@@ -1,0 +1,124 @@
+//! Keeps what a process with secrets writes out of its directory, which people pass on with the results. Only clean
+//! copies get there, when the process has ended.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_model::incident::OutputCut;
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::Cleaner;
+use multibeam_rt::walk::files_below;
+use tempfile::NamedTempFile;
+
+use super::credentials::CredentialsDirectory;
+use crate::metrics::SPOOL;
+
+/// The report directory of a process, in its own directory.
+pub(super) const REPORTS: &str = "reports";
+
+/// The same while its files may have secrets.
+const ORIGINALS: &str = "originals";
+
+/// How many of the files that are left out are named.
+const MAX_NAMED: usize = 50;
+
+/// Where a process writes.
+#[derive(Debug)]
+pub(super) struct Originals {
+    /// The file for its output.
+    pub(super) output: PathBuf,
+    /// Its report directory.
+    pub(super) reports: PathBuf,
+    /// Its own directory.
+    directory: PathBuf,
+    _private: Option<CredentialsDirectory>,
+}
+
+impl Originals {
+    /// Makes the directories. If `directory` is among results, the originals are in a temporary one, which goes even
+    /// after `kill -9`. A worker that is a service has a directory of its own, which may have more room.
+    pub(super) fn create(
+        directory: &Path,
+        has_secrets: bool,
+        is_among_results: bool,
+    ) -> io::Result<Self> {
+        let private = (has_secrets && is_among_results).then(CredentialsDirectory::create);
+        let private = private.transpose()?;
+        let base = private.as_ref().map_or(directory, CredentialsDirectory::path);
+        let output = base.join(SPOOL);
+        let reports = base.join(if has_secrets { ORIGINALS } else { REPORTS });
+        fs::create_dir_all(directory.join(REPORTS))?;
+        fs::create_dir_all(&reports)?;
+        Ok(Self { output, reports, directory: directory.to_owned(), _private: private })
+    }
+
+    /// Puts clean copies into the directory of the process. The error names the files that have none.
+    pub(super) async fn clean(&self, redactor: Redactor) -> Result<(), OutputCut> {
+        if !self.reports.ends_with(ORIGINALS) {
+            return Ok(());
+        }
+        let [output, reports, directory] =
+            [&self.output, &self.reports, &self.directory].map(PathBuf::clone);
+        let cleaned = tokio::task::spawn_blocking(move || {
+            let cleaner = Cleaner::new(&redactor);
+            if let Err(error) = clean_output(cleaner, &output, &directory.join(SPOOL)) {
+                tracing::warn!(%error, "the output of a process is not kept");
+            }
+            let cleaned = clean_reports(cleaner, &reports, &directory.join(REPORTS));
+            let _ = fs::remove_dir_all(&reports);
+            cleaned
+        });
+        let failed =
+            |error| OutputCut { bytes: 0, error: format!("its files are left out: {error}") };
+        cleaned.await.map_err(failed)?
+    }
+}
+
+/// The original is replaced too. Its end is read later, and could begin in the middle of a secret.
+fn clean_output(cleaner: Cleaner<'_>, original: &Path, kept: &Path) -> io::Result<()> {
+    let mut copy = NamedTempFile::new_in(original.parent().unwrap_or(original))?;
+    cleaner.copy_text(File::open(original)?, &mut copy)?;
+    copy.persist(original)?;
+    if original != kept {
+        fs::copy(original, kept)?;
+    }
+    Ok(())
+}
+
+fn clean_reports(cleaner: Cleaner<'_>, originals: &Path, kept: &Path) -> Result<(), OutputCut> {
+    let (mut left_out, mut bytes) = (Vec::new(), 0);
+    for path in files_below(originals) {
+        let (original, name) = (originals.join(&path), cleaner.name(&path.to_string_lossy()));
+        if let Err(why) = clean_file(cleaner, &original, kept, &name) {
+            left_out.push(format!("{name} ({why})"));
+            bytes += fs::metadata(&original).map_or(0, |metadata| metadata.len());
+        }
+        // This makes room for the next copy.
+        let _ = fs::remove_file(original);
+    }
+    if left_out.is_empty() {
+        return Ok(());
+    }
+    if left_out.len() > MAX_NAMED {
+        let more = left_out.split_off(MAX_NAMED).len();
+        left_out.push(format!("and {more} more"));
+    }
+    Err(OutputCut { bytes, error: format!("files are left out: {}", left_out.join(", ")) })
+}
+
+fn clean_file(cleaner: Cleaner<'_>, original: &Path, kept: &Path, name: &str) -> io::Result<()> {
+    let mut copy = NamedTempFile::new_in(kept)?;
+    cleaner.copy_file(name, File::open(original)?, &mut copy)?.map_err(io::Error::other)?;
+    // Names that differed only in their secrets are the same now.
+    let mut place = kept.join(name);
+    for number in 2.. {
+        if !place.exists() {
+            break;
+        }
+        place = kept.join(format!("{name}.{number}"));
+    }
+    fs::create_dir_all(place.parent().unwrap_or(kept))?;
+    copy.persist(place)?;
+    Ok(())
+}

@@ -1,0 +1,26 @@
+//! A file of a suite or a plugin, of each kind, from which secrets are taken.
+#![no_main]
+
+use std::io::Cursor;
+use std::sync::LazyLock;
+
+use libfuzzer_sys::fuzz_target;
+use multibeam_fuzz as _;
+use multibeam_model::secrets::Redactor;
+use multibeam_model::secrets::internal::mask_text;
+use multibeam_redact::Cleaner;
+
+static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {
+    Redactor::of_values(["hunter22", "postgres", "a: \"b\"\n<c>&d</c>"].map(str::to_owned).into())
+});
+
+fuzz_target!(|data: &[u8]| {
+    let cleaner = Cleaner::new(&REDACTOR);
+    for name in ["a", "a.yaml", "a.log"] {
+        let mut out = Vec::new();
+        let _ = cleaner.copy_file(name, Cursor::new(data), &mut out).expect("memory can be read");
+        assert!(!out.windows(8).any(|bytes| bytes == b"hunter22"));
+    }
+    let _ = cleaner.report(data);
+    let _ = REDACTOR.redact(&mask_text(&String::from_utf8_lossy(data)));
+});
