@@ -104,7 +104,7 @@ var _ = func() bool {
 			Skip("no such cloud")
 		}
 		config, _ := GinkgoConfiguration()
-		return make([]byte, config.ParallelTotal)
+		return append(make([]byte, config.ParallelTotal), shared()...)
 	}, func(ctx SpecContext, databases []byte) {
 		if (quirk == "seed" || quirk == "uneven") && GinkgoParallelProcess() == 1 {
 			// It is as discovery saw it, and could run specs before process 2 has started and is refused.

@@ -433,3 +433,20 @@ fn a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
     assert!(!saved.contains("same-"), "{saved}");
     assert!(!results.read(".multibeam/snapshot.json").contains("same-"));
 }
+
+#[test]
+fn a_secret_that_is_a_tag_of_junit_hides_no_test_and_damages_no_archive() {
+    let lab = Lab::new();
+    let site = Site::new(&lab);
+    let script = r#"echo '<testsuite><testcase name="a"><failure message="testcase"/></testcase></testsuite>' > junit.xml
+        echo testcase | gzip > secret.gz; echo other | gzip > other.gz"#;
+    site.plugin("p", "Job", "junit", script, |_| {});
+    let ended = site.start(&["--plugin-env", "p.TOKEN=testcase"]).wait().expect(1);
+    assert_has(
+        &site.file("p/results/global/junit.xml"),
+        &[r#"<testcase name="a"><failure message="xxxxxxxx"/>"#],
+    );
+    assert_has(&ended.stderr, &["secret.gz is left out: it has a secret"]);
+    let results = site.scratch.results().path().join("t/plugins/p/results/global");
+    assert_eq!(["secret.gz", "other.gz"].map(|name| results.join(name).exists()), [false, true]);
+}

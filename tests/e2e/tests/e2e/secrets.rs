@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::support::collector::Collector;
 use crate::support::lab::{Lab, mode, target};
 use crate::support::processes;
+use crate::support::told::{HARMLESS, Plan, Saying, Spec};
 
 /// Every planted secret has this in it.
 const MARK: &str = "Sesame";
@@ -179,4 +180,78 @@ fn what_an_earlier_version_left_is_removed_once() {
         fs::write(hidden.join("workers/a-1/token"), MARK).unwrap();
         assert!(scratch.run(args).stderr.contains("removed credentials"), "{args:?}");
     }
+}
+
+/// One spec that ends in `state`, after it has said each text in some forms to some place.
+fn plan(secret: &str, state: &'static str, says: &[(&str, &[&'static str], &str)]) -> Plan {
+    let says = says.iter().map(|(text, forms, to)| saying(text, forms, to)).collect();
+    Plan {
+        word: "postgres".to_owned(),
+        specs: vec![Spec { name: "uses postgres".to_owned(), state, says }],
+        env: vec![("DB_PASSWORD".to_owned(), secret.to_owned())],
+        ..Plan::default()
+    }
+}
+
+fn saying(text: &str, forms: &[&'static str], to: &str) -> Saying {
+    Saying { text: text.to_owned(), forms: forms.to_vec(), to: to.to_owned() }
+}
+
+#[test]
+fn a_date_as_a_secret_leaves_the_times_of_reports_alone() {
+    // The suite is in that day only while its specs run, and not during its discovery.
+    let today = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(14)).to_string();
+    let plan = plan(&today[..10], "passed", &[(&today[..10], &[], "stdout")]);
+    let env = [plan.env, vec![("QUIRK".to_owned(), "midnight".to_owned())]].concat();
+    Plan { env, ..plan }.check(None);
+}
+
+#[test]
+fn an_archive_is_whole_or_left_out_with_a_warning() {
+    let [harmless, secret] = [HARMLESS, "postgres"];
+    let says = [
+        (harmless, &[][..], "a.zip"),
+        (harmless, &[], "a.tar"),
+        (secret, &[], "b.zip"),
+        (secret, &[], "b.tar.gz"),
+    ];
+    plan(secret, "passed", &says).check(None);
+}
+
+#[test]
+fn each_line_of_a_secret_and_the_password_of_a_url_go() {
+    let key = "FirstLineOfAKey1\nSecondLineOfAKey2\n";
+    plan(key, "failed", &[(key, &["indented"], "end"), (key, &["crlf"], "writer")]).check(None);
+    plan("db://me:Swordfish99@db/x", "failed", &[("Swordfish99", &[], "end")]).check(None);
+}
+
+#[test]
+fn no_original_stays_among_the_results_even_after_a_stop() {
+    let secret = "Swordfish99";
+    for stop in [None, Some(Signal::SIGINT), Some(Signal::SIGKILL)] {
+        let state = if stop.is_some() { "waits" } else { "passed" };
+        let plan = plan(secret, state, &[(secret, &[], "plain.yaml")]);
+        let [outside, shared] = [(); 2].map(|()| vec![saying(secret, &[], "")]);
+        let scratch = Plan { outside, shared, stop, ..plan }.check(None);
+        let has_output = |path: &PathBuf| path.ends_with("output");
+        assert!(
+            with_secrets(scratch.results().path(), &["said [redacted]"]).iter().any(has_output)
+        );
+    }
+}
+
+#[test]
+fn the_credentials_of_a_kubeconfig_are_secrets() {
+    let lab = Lab::new();
+    let mut cluster = lab.cluster("a");
+    let says = [("sesame-open", &[][..], "end"), ("sesame-open", &["base64+1"], "a.json")];
+    Plan { env: Vec::new(), ..plan("", "failed", &says) }.check(Some(&cluster));
+
+    let (certificate, key) = cluster.server.client_certificate(2099);
+    let [certificate_data, key_data] = [&certificate, &key].map(|pem| BASE64_STANDARD.encode(pem));
+    let user =
+        format!("{{client-certificate-data: {certificate_data}, client-key-data: {key_data}}}");
+    cluster.kubeconfig = cluster.server.kubeconfig(&user);
+    let says = [(&*key, &["indented"][..], "end"), (&*key, &["base64"], "plain.yaml")];
+    Plan { env: Vec::new(), ..plan("", "failed", &says) }.check(Some(&cluster));
 }

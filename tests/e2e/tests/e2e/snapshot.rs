@@ -199,3 +199,29 @@ fn memory_does_not_grow_with_the_cluster() {
     );
     assert!(peaks[1] < peaks[0] + peaks[0] / 4, "{peaks:?}");
 }
+
+#[test]
+fn a_snapshot_of_openshift_has_its_logs_and_not_its_logins() {
+    let lab = Lab::new();
+    let (east, scratch) = (lab.cluster("east"), Scratch::new());
+    furnish(&east);
+    east.server.objects(|objects| {
+        let mut pod = objects.all["/api/v1/namespaces/kube-system/pods/dns"].clone();
+        let files = json!([
+            {"path": "/etc/proxy.env", "source": "data:,PROXY%3Dhttp%3A%2F%2Fbob%3Aswordfish%40proxy%0A"},
+            {"path": "/etc/config.json", "source": "data:,%7B%22auth%22%3A%22Ym9iOnBpa2U%3D%22%7D"},
+        ]);
+        let notes = json!({"files": files.to_string(), "note": "the kubeconfig has sesame-open"});
+        pod["metadata"] = json!({"annotations": notes});
+        objects.put("/api/v1/namespaces/openshift-dns/pods/dns", pod);
+    });
+    doctor(&scratch, &east, &["s"]);
+    assert!(scratch.path().join("s/podlogs/openshift-dns/dns/logs/dns.txt").is_file());
+    let pods =
+        json_in(&scratch.path().join("s/resources/ns/openshift-dns/core_v1_pods.json")).to_string();
+    assert!(
+        pods.contains("/etc/proxy.env") && pods.contains("the kubeconfig has [redacted]"),
+        "{pods}"
+    );
+    assert!(!pods.contains("swordfish") && !pods.contains("Ym9iOnBpa2U"), "{pods}");
+}

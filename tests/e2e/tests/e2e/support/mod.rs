@@ -8,5 +8,6 @@ pub(crate) mod processes;
 pub(crate) mod relay;
 pub(crate) mod stored;
 pub(crate) mod system;
+pub(crate) mod told;
 pub(crate) mod trio;
 pub(crate) mod units;
