@@ -83,6 +83,7 @@ async fn a_token_file_may_end_in_a_newline_and_change() {
     fs::write(&file, "second\n").unwrap();
     wants(&server, "second");
     cluster.identify().await.unwrap();
+    assert_eq!(cluster.secrets(), ["first", "second", "older"]);
 }
 
 #[tokio::test]
