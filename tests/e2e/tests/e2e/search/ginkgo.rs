@@ -1,1 +1,65 @@
 //! Generated suites give what the real `ginkgo` gives.
+//!
+//! A case is a few steps with one cache. In each step both programs run the same suite with the same options, and
+//! between the steps the suite or the options change. A case that fails prints a shell script that repeats it.
+
+mod generate;
+mod judge;
+mod options;
+mod seen;
+mod session;
+mod suite;
+
+use fastrand::Rng;
+use multibeam_e2e::{search, suites};
+
+use self::generate::{Generator, Names};
+use self::judge::Step;
+use self::options::Options;
+use self::session::Session;
+use self::suite::Suite;
+
+const CASES: u64 = 24;
+
+#[test]
+fn generated_suites_give_what_ginkgo_gives() {
+    search("ginkgo", CASES, |rng| {
+        let mut session = Session::new(pick(rng, &[suites::KUBERNETES, suites::NEWEST]));
+        let mut generator = Generator::new(rng.fork());
+        let (mut suite, names) = (generator.suite(), generator.names());
+        let mut options = Options::new(rng, names);
+        session.describe(&suite, false);
+        compare(&mut session, &suite, names, &options);
+        for _ in 0..pick(rng, &[0, 1, 1, 1, 2]) {
+            if one_in(rng, 4) {
+                options.change(rng, names);
+            }
+            if !one_in(rng, 8) {
+                generator.change(&mut suite);
+            }
+            session.describe(&suite, one_in(rng, 3));
+            compare(&mut session, &suite, names, &options);
+        }
+    });
+}
+
+fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options) {
+    let mut options = options.clone();
+    let calm = suite.can_end_early() || options.has("fail-fast");
+    let calm = calm.then(|| session.run_calm(&suite.calm(), &options.calm()));
+    // A suite gets a short time limit only if it would never end, so the clock does not decide the verdict.
+    let hangs = calm.iter().flat_map(|calm| &calm.trace).any(|event| suite.hangs_in(event.node));
+    if hangs {
+        options.flags.push("timeout=1s");
+    }
+    let (theirs, ours) = session.run_both(&options);
+    Step { suite, names, options: &options, theirs, calm, ours }.judge();
+}
+
+fn one_in(rng: &mut Rng, count: u32) -> bool {
+    rng.u32(..count) == 0
+}
+
+fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.usize(..choices.len())]
+}

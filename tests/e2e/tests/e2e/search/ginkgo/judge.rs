@@ -1,0 +1,310 @@
+//! Holds what Multibeam did against what `ginkgo` did.
+//!
+//! Most steps have one right outcome. After a crash `ginkgo` has no report, and when several processes stop early,
+//! timing decides which specs have run. Such a step is held against a run of the calm suite, which does all that
+//! the real one could do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use multibeam_e2e::assert_same;
+
+use super::generate::Names;
+use super::options::{Options, Way};
+use super::seen::{Event, Report, Seen, Spec};
+use super::suite::{Suite, is_stop};
+
+/// The exit status of a suite that has passed with focus in its source.
+const FOCUSED: i32 = 197;
+
+/// The kinds of nodes that run once in a suite, however many processes it has.
+const RUN_ONCE: [&str; 4] =
+    ["FirstBeforeSuite", "LastAfterSuite", "ReportBeforeSuite", "ReportAfterSuite"];
+
+pub(super) struct Step<'a> {
+    pub(super) suite: &'a Suite,
+    pub(super) names: Names,
+    pub(super) options: &'a Options,
+    pub(super) theirs: Seen,
+    /// What `ginkgo` did with the calm suite, if the real one can end early.
+    pub(super) calm: Option<Seen>,
+    pub(super) ours: Seen,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Passed,
+    Focused,
+    Failed,
+}
+
+impl Step<'_> {
+    pub(super) fn judge(&self) {
+        if let Some(verdict) = self.verdict() {
+            self.check_statuses(verdict);
+            self.check_stored_verdicts(verdict);
+        }
+        if self.is_certain() {
+            self.check_same_trace();
+            self.check_same_reports();
+        } else if !self.options.has("repeat") {
+            let calm = self.calm.as_ref().unwrap();
+            self.check_no_more_than(calm);
+            self.check_crashed_specs();
+            if !self.has_stopped() && self.crashes().all(|crash| !crash.spec.is_empty()) {
+                self.check_specs_beside_crashes(calm);
+            }
+        }
+        self.check_effects();
+        self.check_discovery();
+    }
+
+    fn events(&self) -> impl Iterator<Item = &Event> {
+        self.theirs.trace.iter().chain(&self.ours.trace)
+    }
+
+    fn crashes(&self) -> impl Iterator<Item = &Event> {
+        self.events().filter(|event| event.is_crash())
+    }
+
+    /// `None` if a process has exited with 0 or 197 outside of a spec. `ginkgo` does not notice that, but we may.
+    fn verdict(&self) -> Option<Verdict> {
+        let has_crashed_in_spec = self.crashes().any(|crash| !crash.spec.is_empty());
+        match self.theirs.statuses[0] {
+            0 | FOCUSED if has_crashed_in_spec => Some(Verdict::Failed),
+            0 | FOCUSED if self.crashes().next().is_some() => None,
+            0 => Some(Verdict::Passed),
+            FOCUSED => Some(Verdict::Focused),
+            _ => Some(Verdict::Failed),
+        }
+    }
+
+    /// Whether the suite, or a process of it, was told to stop before its end.
+    fn has_stopped(&self) -> bool {
+        let is_stop = |event: &Event| is_stop(&event.does) || self.suite.is_uneven(event.node);
+        (self.options.has("fail-fast") && self.verdict() == Some(Verdict::Failed))
+            || self.options.has("timeout")
+            || self.events().any(is_stop)
+    }
+
+    /// Whether both programs have to run the specs in the same order, but for the serial ones.
+    fn has_same_order(&self) -> bool {
+        let Options { way, shards, processes, seed, .. } = *self.options;
+        let has_random_order = self.names == Names::RandomOrder;
+        way != Way::Run && shards.is_none() && processes == 1 && seed.is_some() && !has_random_order
+    }
+
+    fn is_certain(&self) -> bool {
+        let stops_alike =
+            self.has_same_order() && !self.suite.has_mark("Serial") && !self.options.has("timeout");
+        self.crashes().next().is_none() && (!self.has_stopped() || stops_alike)
+    }
+
+    /// The report of `ginkgo` that has all specs.
+    fn full_report(&self) -> &Report {
+        let reports = &self.calm.as_ref().unwrap_or(&self.theirs).reports;
+        reports.first().expect("ginkgo has written no report (hint: is the suite valid?)")
+    }
+
+    fn check_statuses(&self, verdict: Verdict) {
+        let Seen { statuses, merged, .. } = &self.ours;
+        let all = |wanted: &[i32]| statuses.iter().all(|status| wanted.contains(status));
+        let is_empty = self.full_report().selected == 0;
+        // `run` tells a failed run from one that is incomplete or could not begin.
+        let is_complete = !self.has_stopped()
+            && self.crashes().all(|crash| !matches!(crash.kind.as_str(), "TestMain" | "Describe"));
+        let is_right = match (self.options.way, verdict) {
+            (Way::Run, _) if is_empty => all(&[3]) || verdict == Verdict::Failed && !all(&[0]),
+            (Way::Run, Verdict::Passed | Verdict::Focused) => all(&[0]),
+            (Way::Run, Verdict::Failed) => !all(&[0]) && (all(&[0, 1]) || !is_complete),
+            (_, Verdict::Passed) => all(&[0]),
+            (_, Verdict::Focused) => all(&[0, FOCUSED]) && statuses.contains(&FOCUSED),
+            (_, Verdict::Failed) => all(&[0, 1, FOCUSED]) && statuses.contains(&1),
+        };
+        assert!(is_right, "wrong exit status: {statuses:?}, but the suite has {verdict:?}");
+        let Some(merged) = *merged else { return };
+        let is_right = match verdict {
+            _ if !all(&[0]) && merged == 0 => false,
+            Verdict::Failed => merged == 1 || !is_complete || is_empty,
+            Verdict::Passed => merged == 0 || is_empty,
+            Verdict::Focused => true,
+        };
+        assert!(is_right, "wrong exit status of merge: {merged} for {statuses:?}, {verdict:?}");
+    }
+
+    fn check_stored_verdicts(&self, verdict: Verdict) {
+        // A report does not know what happens after it, such as a failure in `TestMain`.
+        let theirs_has_succeeded = self.theirs.reports.iter().any(|report| report.has_succeeded);
+        for report in &self.ours.reports {
+            let is_right = match verdict {
+                Verdict::Passed => report.has_succeeded,
+                Verdict::Focused => report.has_succeeded || self.options.shards.is_some(),
+                Verdict::Failed => !report.has_succeeded || theirs_has_succeeded,
+            };
+            assert!(is_right, "wrong verdict in a report: the suite has {verdict:?}");
+        }
+        if let Some(stored) = self.ours.verdict.as_deref().filter(|_| verdict != Verdict::Focused) {
+            let is_right = (stored == "passed") == (verdict == Verdict::Passed);
+            assert!(is_right, "wrong verdict in run.json: {stored}, but the suite has {verdict:?}");
+        }
+    }
+
+    fn check_same_trace(&self) {
+        let both = [&self.theirs, &self.ours];
+        let [theirs, ours] = both.map(|seen| {
+            let in_specs = seen.runs().filter(|event| !event.spec.is_empty());
+            Vec::from_iter(
+                in_specs.map(|event| (&event.spec, &event.kind, event.node, &event.does)),
+            )
+        });
+        assert_same("other nodes of specs have run", theirs, ours);
+        if self.has_same_order() {
+            let [theirs, ours] = both.map(|seen| {
+                let mut bodies = Vec::from_iter(seen.bodies());
+                bodies.sort_by_key(|event| event.is_serial);
+                Vec::from_iter(bodies.iter().map(|event| event.node))
+            });
+            assert_eq!(ours, theirs, "one process has run the specs in another order");
+        }
+        if self.options.way == Way::Run && self.full_report().selected == 0 {
+            return;
+        }
+        let [theirs, ours] = both.map(|seen| {
+            let nodes = seen.runs().filter(|event| event.spec.is_empty());
+            BTreeSet::from_iter(nodes.map(|event| (&event.kind, event.node)))
+        });
+        assert_eq!(ours, theirs, "other suite nodes have run");
+        if self.options.shards.is_none() {
+            let [theirs, ours] = both.map(|seen| {
+                let nodes = seen.runs().filter(|event| RUN_ONCE.contains(&event.kind.as_str()));
+                Vec::from_iter(nodes.map(|event| (&event.kind, &event.note)))
+            });
+            assert_same("suite nodes have run more often, or have seen other specs", theirs, ours);
+        }
+    }
+
+    fn check_same_reports(&self) {
+        let theirs = self.theirs.reports.first().expect("ginkgo has written no report");
+        assert!(!self.ours.reports.is_empty() || theirs.selected == 0, "there is no report");
+        // After a failed before-suite, the report of `ginkgo` has no specs. Ours may list them as not run.
+        let is_listed = |spec: &&Spec| theirs.specs.len() == theirs.total || spec.attempts > 0;
+        for ours in &self.ours.reports {
+            let [want, got] =
+                [theirs, ours].map(|report| Vec::from_iter(report.specs.iter().filter(is_listed)));
+            assert_same("a report has other outcomes", want, got);
+            let [want, got] = [theirs, ours].map(|report| (report.selected, report.total));
+            assert_eq!(got, want, "a report has other numbers of selected and of all specs");
+            let states = ours.specs.iter().map(|spec| &spec.state).collect();
+            assert_same("JUnit has other states", states, ours.junit_states.iter().collect());
+        }
+    }
+
+    fn check_no_more_than(&self, calm: &Seen) {
+        let [most, ours] = [calm, &self.ours].map(|seen| seen.bodies().map(|event| event.node));
+        assert_within("a spec has run too often", ours, most);
+        for report in &self.ours.reports {
+            let passed = |report: &Report| {
+                let specs = report.specs.iter().filter(|spec| spec.state == "passed");
+                Vec::from_iter(specs.map(|spec| spec.key.clone()))
+            };
+            assert_within("a spec cannot have passed", passed(report), passed(self.full_report()));
+            let ran = self.ours.bodies().map(|event| event.spec.clone());
+            assert_within("a spec has passed without a run", passed(report), ran);
+        }
+    }
+
+    /// Each crash in a spec is one failed spec. A second try of that spec would be one crash or one pass too many.
+    fn check_crashed_specs(&self) {
+        let crashes = self.ours.runs().filter(|event| event.is_crash() && !event.spec.is_empty());
+        let crashes = Vec::from_iter(crashes);
+        assert!(crashes.is_empty() || !self.ours.reports.is_empty(), "there is no report");
+        for report in &self.ours.reports {
+            let failed = report.specs.iter().filter(|spec| spec.has_failed()).map(|spec| &spec.key);
+            let crashed = crashes.iter().map(|crash| &crash.spec);
+            assert_within("a crash has not failed its spec", crashed, failed);
+            for crash in crashes.iter().filter(|crash| crash.does == "goroutine") {
+                let panic = format!("a goroutine of node {} panics", crash.node);
+                assert!(report.text.contains(&panic), "a report lacks the panic: {panic}");
+            }
+        }
+    }
+
+    /// A crash changes nothing for the specs outside of its Ordered container.
+    fn check_specs_beside_crashes(&self, calm: &Seen) {
+        let crashed = BTreeSet::from_iter(self.crashes().map(|crash| &crash.spec));
+        let mut groups = self.suite.groups();
+        groups.retain(|group| group.iter().any(|key| crashed.contains(key)));
+        let is_beside = |key: &String| !groups.iter().any(|group| group.contains(key));
+        let [want, got] = [calm, &self.ours].map(|seen| {
+            let bodies = seen.bodies().filter(|event| is_beside(&event.spec));
+            Vec::from_iter(bodies.map(|event| (&event.spec, event.node)))
+        });
+        assert_same("other specs have run beside a crash", want, got);
+        for ours in &self.ours.reports {
+            let [want, got] = [self.full_report(), ours].map(|report| {
+                Vec::from_iter(report.specs.iter().filter(|spec| is_beside(&spec.key)))
+            });
+            assert_same("a report has other outcomes beside a crash", want, got);
+        }
+    }
+
+    /// What the suite has noticed by itself, and what it has left behind.
+    fn check_effects(&self) {
+        let all = || self.ours.trace.iter().chain(&self.ours.discovery);
+        if let Some(fault) = all().find(|event| event.event == "fault") {
+            panic!("the suite has found a fault: {fault:?}");
+        }
+        if self.options.processes == 1 {
+            let busy = all().find(|event| event.event == "busy");
+            assert!(busy.is_none(), "two starts of the suite overlap: {busy:?}");
+        }
+        let crashed = all().filter(|event| event.is_crash()).map(|event| event.pid);
+        let crashed = BTreeSet::from_iter(crashed);
+        let survivors = || self.ours.trace.iter().filter(|event| !crashed.contains(&event.pid));
+        // With focus in the source, Ginkgo ends the process before `TestMain` can tear down.
+        let can_end = |event: &&Event| event.kind != "TestMain" || !self.suite.has_mark("Focus");
+        assert_torn_down("a process has not torn down", survivors().filter(can_end));
+        let discovery = self.ours.discovery.iter().filter(|event| !crashed.contains(&event.pid));
+        assert_torn_down("a discovery has not torn down", discovery);
+        if self.suite.all().iter().any(|node| node.kind == "AfterSuite") {
+            let pids = |kinds: &[&str]| {
+                let events = survivors().filter(|event| kinds.contains(&event.kind.as_str()));
+                BTreeSet::from_iter(events.map(|event| event.pid))
+            };
+            let (began, ended) = (pids(&["BeforeSuite", "It"]), pids(&["AfterSuite"]));
+            assert_within("a process has left out the after-suite", began, ended);
+        }
+    }
+
+    fn check_discovery(&self) {
+        // docs/run-file.md warns of reporting nodes in a suite that sets options in its code.
+        let may_run = |kind: &str| {
+            matches!(kind, "TestMain" | "Describe")
+                || (kind.starts_with("Report") && !self.suite.config.is_empty())
+        };
+        let node = self.ours.discovery.iter().find(|event| !may_run(&event.kind));
+        assert!(node.is_none(), "a discovery has run a node: {node:?}");
+    }
+}
+
+fn assert_torn_down<'a>(what: &str, events: impl Iterator<Item = &'a Event>) {
+    let events = Vec::from_iter(events);
+    let [set_up, torn_down] = ["set-up", "torn-down"].map(|name| {
+        let events = events.iter().filter(|event| event.event == name);
+        Vec::from_iter(events.map(|event| (event.pid, &event.kind, event.node)))
+    });
+    assert_same(what, set_up, torn_down);
+}
+
+/// Panics if an item is in `part` more often than in `whole`.
+fn assert_within<T: Ord + Debug>(
+    what: &str,
+    part: impl IntoIterator<Item = T>,
+    whole: impl IntoIterator<Item = T>,
+) {
+    let mut excess = BTreeMap::<T, i32>::new();
+    part.into_iter().for_each(|item| *excess.entry(item).or_default() += 1);
+    whole.into_iter().for_each(|item| *excess.entry(item).or_default() -= 1);
+    excess.retain(|_, count| *count > 0);
+    assert!(excess.is_empty(), "{what}: {excess:?}");
+}

@@ -1,0 +1,137 @@
+//! What a user asks for, and how each program is told.
+
+use fastrand::Rng;
+
+use super::generate::Names;
+use super::{one_in, pick};
+
+const FILTERS: [&str; 12] = [
+    "focus=reads",
+    "focus=writes|twice",
+    r"focus=\[Slow\]|reads",
+    "skip=writes",
+    "skip=reads",
+    r"skip=a\+b|größe",
+    "label-filter=!red",
+    "label-filter=!red",
+    "label-filter=red || blue",
+    "label-filter=!Serial",
+    "focus-file=generated.go:1-6",
+    "skip-file=generated.go:2",
+];
+
+/// The flags that `multibeam run` has under Ginkgo's names. It passes the others on to the suite.
+const FLAGS_OF_RUN: [&str; 6] =
+    ["focus", "skip", "label-filter", "flake-attempts", "fail-fast", "timeout"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Way {
+    /// `multibeam ginkgo`.
+    Ginkgo,
+    /// `multibeam ginkgo` with `MULTIBEAM_RESULTS`.
+    GinkgoWithResults,
+    /// `multibeam run --suite`.
+    Run,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Options {
+    pub(super) way: Way,
+    /// The number of shards, if there are any. Their results are merged.
+    pub(super) shards: Option<u32>,
+    /// Whether the last shard has a cache of its own, as on another machine.
+    pub(super) has_second_cache: bool,
+    pub(super) processes: u32,
+    pub(super) seed: Option<u32>,
+    /// Ginkgo's flags, without dashes.
+    pub(super) flags: Vec<&'static str>,
+}
+
+impl Options {
+    pub(super) fn new(rng: &mut Rng, names: Names) -> Self {
+        let has_one_order = names != Names::RandomOrder;
+        let shards = (has_one_order && one_in(rng, 4)).then(|| pick(rng, &[1, 2, 2, 2, 3]));
+        let way = pick(rng, &[Way::Ginkgo, Way::GinkgoWithResults, Way::Run]);
+        let mut flags =
+            Vec::from_iter((0..pick(rng, &[0, 0, 1, 1, 2])).map(|_| pick(rng, &FILTERS)));
+        flags.dedup_by_key(|flag| name(flag));
+        for (flag, count) in [
+            ("randomize-all", 2),
+            ("fail-fast", 7),
+            ("flake-attempts=2", 10),
+            ("fail-on-pending", 12),
+            ("fail-on-empty", 12),
+        ] {
+            flags.extend(one_in(rng, count).then_some(flag));
+        }
+        if way != Way::Run && shards.is_none() && one_in(rng, 12) {
+            flags.push("repeat=1");
+        }
+        Self {
+            way,
+            shards,
+            has_second_cache: one_in(rng, 3),
+            processes: if has_one_order { pick(rng, &[1, 1, 2, 3]) } else { 1 },
+            seed: (!one_in(rng, 4)).then(|| rng.u32(1..100)),
+            flags,
+        }
+    }
+
+    /// Takes another seed, other flags, or another way to run with the same flags.
+    pub(super) fn change(&mut self, rng: &mut Rng, names: Names) {
+        let mut new = Self::new(rng, names);
+        match rng.u32(..3) {
+            0 => self.seed = new.seed,
+            1 => *self = Self { seed: self.seed, ..new },
+            _ => {
+                new.flags = Vec::from_iter(self.flags.drain(..).filter(|flag| *flag != "repeat=1"));
+                *self = Self { seed: self.seed, ..new };
+            }
+        }
+    }
+
+    /// The same selection in one process, which does not stop at a failure.
+    pub(super) fn calm(&self) -> Self {
+        let mut calm = Self { processes: 1, ..self.clone() };
+        calm.flags.retain(|flag| *flag != "fail-fast");
+        calm
+    }
+
+    pub(super) fn has(&self, wanted: &str) -> bool {
+        self.flags.iter().any(|flag| name(flag) == wanted)
+    }
+
+    /// The flags of `ginkgo` and `multibeam ginkgo`, for a shell.
+    pub(super) fn for_ginkgo(&self) -> String {
+        let flags = self.flags.iter().map(|flag| word("--", flag));
+        format!("--procs={}{}{}", self.processes, self.seed_flag(), String::from_iter(flags))
+    }
+
+    /// The flags of `multibeam run`, for a shell. They end with the arguments of the suite.
+    pub(super) fn for_run(&self) -> String {
+        let (mut own, mut passed_on) = (String::new(), String::new());
+        for flag in &self.flags {
+            if FLAGS_OF_RUN.contains(&name(flag)) {
+                own += &word("--", flag);
+            } else {
+                passed_on += &word("--ginkgo.", flag);
+            }
+        }
+        format!("--processes={}{}{own} --{passed_on}", self.processes, self.seed_flag())
+    }
+
+    fn seed_flag(&self) -> String {
+        self.seed.map(|seed| format!(" --seed={seed}")).unwrap_or_default()
+    }
+}
+
+fn name(flag: &'static str) -> &'static str {
+    flag.split('=').next().unwrap()
+}
+
+fn word(prefix: &str, flag: &str) -> String {
+    match flag.split_once('=') {
+        Some((name, value)) => format!(" {prefix}{name}='{value}'"),
+        None => format!(" {prefix}{flag}"),
+    }
+}

@@ -1,0 +1,176 @@
+package generated
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+)
+
+// event is a line of the trace.
+type event struct {
+	// Event is run, set-up, torn-down, busy (another process holds what TestMain sets up), or fault.
+	Event string `json:"event"`
+	Node  int    `json:"node"`
+	Kind  string `json:"kind"`
+	// Spec is the spec that the node runs for: its texts without random parts, and its line.
+	Spec        string `json:"spec"`
+	Does        string `json:"does"`
+	Note        string `json:"note"`
+	IsSerial    bool   `json:"is_serial"`
+	Pid         int    `json:"pid"`
+	IsDiscovery bool   `json:"is_discovery"`
+}
+
+var (
+	randomPart = regexp.MustCompile(`#\d+`)
+	// What the before-suite has to prepare for a spec.
+	needsProcess, needsDatabase bool
+	isProcessReady              bool
+)
+
+func statePath(name string) string { return filepath.Join(os.Getenv("GENERATED_STATE"), name) }
+
+// perCluster names something that each cluster has for itself.
+func perCluster(name string) string { return name + "-" + os.Getenv("MULTIBEAM_CLUSTER") }
+
+// record appends to the trace with one write, so that the lines of several processes do not mix.
+func record(e event) {
+	e.Pid, e.IsDiscovery = os.Getpid(), os.Getenv("MULTIBEAM_DISCOVERY") != ""
+	line, err := json.Marshal(e)
+	must(err)
+	file, err := os.OpenFile(statePath("trace"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	must(err)
+	defer file.Close()
+	_, err = file.Write(append(line, '\n'))
+	must(err)
+}
+
+// lock takes a lock without waiting. The end of the process releases it too.
+func lock(name string, isExclusive bool) (release func(), isFree bool) {
+	file, err := os.OpenFile(statePath(name+".lock"), os.O_RDWR|os.O_CREATE, 0o644)
+	must(err)
+	how := syscall.LOCK_SH
+	if isExclusive {
+		how = syscall.LOCK_EX
+	}
+	return func() { file.Close() }, syscall.Flock(int(file.Fd()), how|syscall.LOCK_NB) == nil
+}
+
+func (n *node) event(name, note string) event {
+	e := event{Event: name, Node: n.ID, Kind: n.Kind, Note: note}
+	if report := CurrentSpecReport(); report.LeafNodeType.String() == "It" {
+		texts := append(append([]string{}, report.ContainerHierarchyTexts...), report.LeafNodeText)
+		text := randomPart.ReplaceAllString(strings.Join(texts, "/"), "")
+		e.Spec, e.IsSerial = fmt.Sprintf("%s@%d", text, report.LeafNodeLocation.LineNumber), report.IsSerial
+	}
+	return e
+}
+
+// next says what the node does this time. The count is kept in files, so that it outlives a crash.
+func (n *node) next() string {
+	if len(n.Does) == 0 {
+		return "pass"
+	}
+	last := len(n.Does) - 1
+	for index, does := range n.Does[:last] {
+		err := os.Mkdir(statePath(fmt.Sprintf("ran-%d-%d", n.ID, index)), 0o755)
+		if !errors.Is(err, fs.ErrExist) {
+			must(err)
+			return does
+		}
+	}
+	return n.Does[last]
+}
+
+func (n *node) run(ctx SpecContext) { n.runWithNote(ctx, "") }
+
+func (n *node) runWithNote(ctx SpecContext, note string) {
+	if n.has("Cleans") {
+		DeferCleanup(func(SpecContext) { record(n.event("torn-down", "")) })
+		record(n.event("set-up", ""))
+	}
+	e := n.event("run", note)
+	e.Does = n.next()
+	record(e)
+	act(ctx, e.Does, n.ID)
+}
+
+// spec is the body of a spec. It checks that its suite is prepared, and that a serial spec is alone.
+func (n *node) spec(ctx SpecContext) {
+	if len(n.Does) > 0 && n.Does[0] == "ignore-timeout" {
+		// Ginkgo does not wait for this goroutine, so whether it could leave a trace would depend on the clock.
+		time.Sleep(time.Hour)
+	}
+	_, err := os.Stat(statePath(perCluster("database")))
+	if (needsProcess && !isProcessReady) || (needsDatabase && err != nil) {
+		record(n.event("fault", "the spec runs without what the before-suite prepares"))
+	}
+	release, isFree := lock(perCluster("specs"), CurrentSpecReport().IsSerial)
+	defer release()
+	if !isFree {
+		record(n.event("fault", "a serial spec runs beside another spec"))
+	}
+	n.run(ctx)
+}
+
+func (n *node) prepareProcess(ctx SpecContext) {
+	n.run(ctx)
+	isProcessReady = true
+}
+
+func (n *node) leaveProcess(ctx SpecContext) {
+	isProcessReady = false
+	n.run(ctx)
+}
+
+func (n *node) createDatabase(ctx SpecContext) []byte {
+	n.run(ctx)
+	must(os.WriteFile(statePath(perCluster("database")), nil, 0o644))
+	return []byte(perCluster("database"))
+}
+
+func (n *node) openDatabase(ctx SpecContext, name []byte) {
+	if string(name) != perCluster("database") {
+		record(n.event("fault", fmt.Sprintf("the data of process 1 is %q", name)))
+	}
+	n.prepareProcess(ctx)
+}
+
+func (n *node) removeDatabase(ctx SpecContext) {
+	os.Remove(statePath(perCluster("database")))
+	n.run(ctx)
+}
+
+func act(ctx SpecContext, does string, id int) {
+	switch name, value, _ := strings.Cut(does, "="); name {
+	case "pass":
+	case "slow":
+		time.Sleep(30 * time.Millisecond)
+	case "fail":
+		Fail(fmt.Sprintf("node %d fails", id))
+	case "skip":
+		Skip(fmt.Sprintf("node %d skips", id))
+	case "panic":
+		panic(fmt.Sprintf("node %d panics", id))
+	case "abort":
+		AbortSuite(fmt.Sprintf("node %d aborts", id))
+	case "hang", "hang-suite":
+		<-ctx.Done()
+	case "exit":
+		os.Exit(number(value))
+	case "goroutine":
+		go func() { panic(fmt.Sprintf("a goroutine of node %d panics", id)) }()
+		time.Sleep(time.Hour)
+	default:
+		panic("unknown action " + does)
+	}
+}
