@@ -91,7 +91,7 @@ impl Step<'_> {
     fn has_same_order(&self) -> bool {
         let Options { way, shards, processes, seed, .. } = *self.options;
         let has_random_order = self.names == Names::RandomOrder;
-        way != Way::Run && shards.is_none() && processes == 1 && seed.is_some() && !has_random_order
+        !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_random_order
     }
 
     fn is_certain(&self) -> bool {
@@ -111,15 +111,15 @@ impl Step<'_> {
         let all = |wanted: &[i32]| statuses.iter().all(|status| wanted.contains(status));
         let is_empty = self.full_report().selected == 0;
         // `run` tells a failed run from one that is incomplete or could not begin.
-        let is_complete = !self.has_stopped()
-            && self.crashes().all(|crash| !matches!(crash.kind.as_str(), "TestMain" | "Describe"));
-        let is_right = match (self.options.way, verdict) {
-            (Way::Run, _) if is_empty => all(&[3]) || verdict == Verdict::Failed && !all(&[0]),
-            (Way::Run, Verdict::Passed | Verdict::Focused) => all(&[0]),
-            (Way::Run, Verdict::Failed) => !all(&[0]) && (all(&[0, 1]) || !is_complete),
-            (_, Verdict::Passed) => all(&[0]),
-            (_, Verdict::Focused) => all(&[0, FOCUSED]) && statuses.contains(&FOCUSED),
-            (_, Verdict::Failed) => all(&[0, 1, FOCUSED]) && statuses.contains(&1),
+        let is_complete =
+            !self.has_stopped() && !self.events().any(Event::keeps_specs_from_running);
+        let is_right = match (self.options.way.is_run(), verdict) {
+            (true, _) if is_empty => all(&[3]) || verdict == Verdict::Failed && !all(&[0]),
+            (true, Verdict::Passed | Verdict::Focused) => all(&[0]),
+            (true, Verdict::Failed) => !all(&[0]) && (all(&[0, 1]) || !is_complete),
+            (false, Verdict::Passed) => all(&[0]),
+            (false, Verdict::Focused) => all(&[0, FOCUSED]) && statuses.contains(&FOCUSED),
+            (false, Verdict::Failed) => all(&[0, 1, FOCUSED]) && statuses.contains(&1),
         };
         assert!(is_right, "wrong exit status: {statuses:?}, but the suite has {verdict:?}");
         let Some(merged) = *merged else { return };
@@ -166,7 +166,7 @@ impl Step<'_> {
             });
             assert_eq!(ours, theirs, "one process has run the specs in another order");
         }
-        if self.options.way == Way::Run && self.full_report().selected == 0 {
+        if self.options.way.is_run() && self.full_report().selected == 0 {
             return;
         }
         let [theirs, ours] = both.map(|seen| {
@@ -174,7 +174,7 @@ impl Step<'_> {
             BTreeSet::from_iter(nodes.map(|event| (&event.kind, event.node)))
         });
         assert_eq!(ours, theirs, "other suite nodes have run");
-        if self.options.shards.is_none() {
+        if self.options.has_one_session() {
             let [theirs, ours] = both.map(|seen| {
                 let nodes = seen.runs().filter(|event| RUN_ONCE.contains(&event.kind.as_str()));
                 Vec::from_iter(nodes.map(|event| (&event.kind, &event.note)))
@@ -254,18 +254,26 @@ impl Step<'_> {
         if let Some(fault) = all().find(|event| event.event == "fault") {
             panic!("the suite has found a fault: {fault:?}");
         }
-        if self.options.processes == 1 {
+        if self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters {
             let busy = all().find(|event| event.event == "busy");
             assert!(busy.is_none(), "two starts of the suite overlap: {busy:?}");
         }
         let crashed = all().filter(|event| event.is_crash()).map(|event| event.pid);
         let crashed = BTreeSet::from_iter(crashed);
         let survivors = || self.ours.trace.iter().filter(|event| !crashed.contains(&event.pid));
+        // Ginkgo itself leaves out clean-up nodes of an Ordered container after a failure in a reporting node.
+        let left_by_ginkgo =
+            self.calm.iter().chain([&self.theirs]).flat_map(|seen| left_over(&seen.trace));
+        let left_by_ginkgo = left_by_ginkgo.filter(|event| !event.spec.is_empty());
+        let left_by_ginkgo = BTreeSet::from_iter(left_by_ginkgo.map(|event| event.node));
         // With focus in the source, Ginkgo ends the process before `TestMain` can tear down.
-        let can_end = |event: &&Event| event.kind != "TestMain" || !self.suite.has_mark("Focus");
-        assert_torn_down("a process has not torn down", survivors().filter(can_end));
-        let discovery = self.ours.discovery.iter().filter(|event| !crashed.contains(&event.pid));
-        assert_torn_down("a discovery has not torn down", discovery);
+        let has_focus = self.suite.has_mark("Focus");
+        let mut left = left_over(&self.ours.trace);
+        left.retain(|event| !left_by_ginkgo.contains(&event.node));
+        left.retain(|event| event.kind != "TestMain" || !has_focus);
+        left.extend(left_over(&self.ours.discovery));
+        left.retain(|event| !crashed.contains(&event.pid));
+        assert!(left.is_empty(), "something is set up and not torn down: {left:?}");
         if self.suite.all().iter().any(|node| node.kind == "AfterSuite") {
             let pids = |kinds: &[&str]| {
                 let events = survivors().filter(|event| kinds.contains(&event.kind.as_str()));
@@ -287,13 +295,20 @@ impl Step<'_> {
     }
 }
 
-fn assert_torn_down<'a>(what: &str, events: impl Iterator<Item = &'a Event>) {
-    let events = Vec::from_iter(events);
-    let [set_up, torn_down] = ["set-up", "torn-down"].map(|name| {
-        let events = events.iter().filter(|event| event.event == name);
-        Vec::from_iter(events.map(|event| (event.pid, &event.kind, event.node)))
-    });
-    assert_same(what, set_up, torn_down);
+/// What was set up and not torn down.
+fn left_over(trace: &[Event]) -> Vec<&Event> {
+    let mut left = Vec::new();
+    for event in trace {
+        let is_same = |set_up: &&Event| (set_up.pid, set_up.node) == (event.pid, event.node);
+        match (event.event.as_str(), left.iter().rposition(is_same)) {
+            ("set-up", _) => left.push(event),
+            ("torn-down", Some(index)) => {
+                left.remove(index);
+            }
+            _ => {}
+        }
+    }
+    left
 }
 
 /// Panics if an item is in `part` more often than in `whole`.

@@ -1,6 +1,9 @@
 //! What a user asks for, and how each program is told.
 
+use std::path::Path;
+
 use fastrand::Rng;
+use multibeam_e2e::RunFile;
 
 use super::generate::Names;
 use super::{one_in, pick};
@@ -32,6 +35,14 @@ pub(super) enum Way {
     GinkgoWithResults,
     /// `multibeam run --suite`.
     Run,
+    /// `multibeam run --file`, with two clusters that share the specs.
+    RunOnTwoClusters,
+}
+
+impl Way {
+    pub(super) fn is_run(self) -> bool {
+        matches!(self, Self::Run | Self::RunOnTwoClusters)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -51,9 +62,13 @@ impl Options {
     pub(super) fn new(rng: &mut Rng, names: Names) -> Self {
         let has_one_order = names != Names::RandomOrder;
         let shards = (has_one_order && one_in(rng, 4)).then(|| pick(rng, &[1, 2, 2, 2, 3]));
-        let way = pick(rng, &[Way::Ginkgo, Way::GinkgoWithResults, Way::Run]);
+        let way = match pick(rng, &[Way::Ginkgo, Way::GinkgoWithResults, Way::Run]) {
+            Way::Run if has_one_order && one_in(rng, 3) => Way::RunOnTwoClusters,
+            way => way,
+        };
         let mut flags =
             Vec::from_iter((0..pick(rng, &[0, 0, 1, 1, 2])).map(|_| pick(rng, &FILTERS)));
+        // A second label filter would replace the first.
         flags.dedup_by_key(|flag| name(flag));
         for (flag, count) in [
             ("randomize-all", 2),
@@ -61,10 +76,11 @@ impl Options {
             ("flake-attempts=2", 10),
             ("fail-on-pending", 12),
             ("fail-on-empty", 12),
+            ("output-interceptor-mode=none", 12),
         ] {
             flags.extend(one_in(rng, count).then_some(flag));
         }
-        if way != Way::Run && shards.is_none() && one_in(rng, 12) {
+        if !way.is_run() && shards.is_none() && one_in(rng, 12) {
             flags.push("repeat=1");
         }
         Self {
@@ -118,6 +134,34 @@ impl Options {
             }
         }
         format!("--processes={}{}{own} --{passed_on}", self.processes, self.seed_flag())
+    }
+
+    /// The same as a run file with two clusters.
+    pub(super) fn run_file(&self) -> String {
+        let mut file = RunFile::new(Path::new("./generated.test")).processes(self.processes);
+        file = file.target("generated", &["east", "west"]);
+        if let Some(seed) = self.seed {
+            file = file.set(&["seed"], seed);
+        }
+        let mut args = Vec::new();
+        for flag in &self.flags {
+            file = match flag.split_once('=').unwrap_or((flag, "")) {
+                (key @ ("focus" | "skip"), value) => file.set(&["suite", key], [value]),
+                ("label-filter", value) => file.set(&["suite", "labelFilter"], value),
+                ("timeout", value) => file.set(&["suite", "timeout"], value),
+                ("fail-fast", _) => file.set(&["failFast"], true),
+                _ => {
+                    args.push(format!("--ginkgo.{flag}"));
+                    file
+                }
+            };
+        }
+        file.set(&["suite", "args"], args).text()
+    }
+
+    /// Whether one session runs all specs, so that the suite begins and ends once.
+    pub(super) fn has_one_session(&self) -> bool {
+        self.shards.is_none() && self.way != Way::RunOnTwoClusters
     }
 
     fn seed_flag(&self) -> String {

@@ -64,6 +64,13 @@ impl Event {
     pub(super) fn is_crash(&self) -> bool {
         is_crash(&self.does)
     }
+
+    /// Whether it is a failure before the first spec.
+    pub(super) fn keeps_specs_from_running(&self) -> bool {
+        let is_early = matches!(self.kind.as_str(), "TestMain" | "Describe")
+            || self.kind.ends_with("BeforeSuite");
+        is_early && (self.is_crash() || matches!(self.does.as_str(), "fail" | "panic"))
+    }
 }
 
 impl Seen {

@@ -58,12 +58,12 @@ impl Session {
         if is_new_file {
             self.description = format!("suite-{}.json", self.step);
         }
-        self.write(&self.description.clone(), suite);
+        self.write(&self.description.clone(), &suite.text());
     }
 
     /// Runs another suite than that of this step with the real `ginkgo`.
     pub(super) fn run_calm(&mut self, suite: &Suite, options: &Options) -> Seen {
-        self.write("calm.json", suite);
+        self.write("calm.json", &suite.text());
         let program = self.start_ginkgo("calm", "calm.json", options);
         self.finish_ginkgo("calm", program)
     }
@@ -93,6 +93,9 @@ impl Session {
 
     fn run_multibeam(&mut self, options: &Options) -> Seen {
         let earlier = self.runs();
+        if options.way == Way::RunOnTwoClusters {
+            self.write("run.yaml", &options.run_file());
+        }
         let statuses = (1..=options.shards.unwrap_or(1)).map(|shard| {
             let program = self.start(self.multibeam_line(options, shard));
             self.wait("multibeam", program)
@@ -135,17 +138,18 @@ impl Session {
                 line += " XDG_CACHE_HOME=$PWD/second-cache";
             }
         }
-        if options.way == Way::Run {
-            let flags = options.for_run();
-            return format!(
-                "{line} \"$MULTIBEAM\" run --plain --suite ./generated.test --results {results} {flags}"
-            );
-        }
-        if options.way == Way::GinkgoWithResults || options.shards.is_some() {
-            line += &format!(" MULTIBEAM_RESULTS={results}");
-        }
+        let run = format!("\"$MULTIBEAM\" run --plain --results {results}");
         let flags = options.for_ginkgo();
-        format!("{line} \"$MULTIBEAM\" ginkgo {flags} {REPORTS} --output-dir=ours generated.test")
+        let ginkgo =
+            format!("\"$MULTIBEAM\" ginkgo {flags} {REPORTS} --output-dir=ours generated.test");
+        match options.way {
+            Way::Ginkgo if options.shards.is_none() => format!("{line} {ginkgo}"),
+            Way::Ginkgo | Way::GinkgoWithResults => {
+                format!("{line} MULTIBEAM_RESULTS={results} {ginkgo}")
+            }
+            Way::Run => format!("{line} {run} --suite ./generated.test {}", options.for_run()),
+            Way::RunOnTwoClusters => format!("{line} {run} --file run.yaml"),
+        }
     }
 
     fn runs(&self) -> BTreeSet<PathBuf> {
@@ -156,8 +160,8 @@ impl Session {
         self.scratch.path().join(name)
     }
 
-    fn write(&mut self, name: &str, suite: &Suite) {
-        self.shell(format!("cat > {name} <<'END'\n{}\nEND", suite.text()));
+    fn write(&mut self, name: &str, text: &str) {
+        self.shell(format!("cat > {name} <<'END'\n{text}\nEND"));
     }
 
     fn shell(&mut self, line: String) {
