@@ -45,6 +45,10 @@ fn generated_suites_give_what_ginkgo_gives() {
 
 fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options) {
     let mut options = options.clone();
+    // No filter can exclude a serial spec whose name changes, so it would run in each shard and on each cluster.
+    if suite.has_serial_spec_with_random_name() {
+        options.use_one_session();
+    }
     let calm = suite.can_end_early() || options.has("fail-fast");
     let calm = calm.then(|| session.run_calm(&suite.calm(), &options.calm()));
     // A suite gets a short time limit only if it would never end, so the clock does not decide the verdict.
@@ -52,7 +56,9 @@ fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options
     if hangs {
         options.flags.push("timeout=1s");
     }
-    let (theirs, ours) = session.run_both(&options);
+    // The newest `ginkgo` refuses names that change if it has several processes.
+    let processes = if names == Names::Random { 1 } else { options.processes };
+    let (theirs, ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
     Step { suite, names, options: &options, theirs, calm, ours }.judge();
 }
 

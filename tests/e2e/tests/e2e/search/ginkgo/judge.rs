@@ -40,6 +40,16 @@ enum Verdict {
 
 impl Step<'_> {
     pub(super) fn judge(&self) {
+        // If each process has its own order, no list can say what a position means. We may give up, but not pass.
+        let has_passed = matches!(self.ours.statuses[0], 0 | FOCUSED);
+        if has_passed || self.names != Names::RandomOrder {
+            self.check_outcome();
+        }
+        self.check_effects();
+        self.check_discovery();
+    }
+
+    fn check_outcome(&self) {
         if let Some(verdict) = self.verdict() {
             self.check_statuses(verdict);
             self.check_stored_verdicts(verdict);
@@ -55,8 +65,6 @@ impl Step<'_> {
                 self.check_specs_beside_crashes(calm);
             }
         }
-        self.check_effects();
-        self.check_discovery();
     }
 
     fn events(&self) -> impl Iterator<Item = &Event> {

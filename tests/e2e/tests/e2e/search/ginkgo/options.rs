@@ -164,6 +164,13 @@ impl Options {
         self.shards.is_none() && self.way != Way::RunOnTwoClusters
     }
 
+    pub(super) fn use_one_session(&mut self) {
+        self.shards = None;
+        if self.way == Way::RunOnTwoClusters {
+            self.way = Way::Run;
+        }
+    }
+
     fn seed_flag(&self) -> String {
         self.seed.map(|seed| format!(" --seed={seed}")).unwrap_or_default()
     }

@@ -69,9 +69,9 @@ impl Session {
     }
 
     /// Runs the real `ginkgo` and Multibeam at the same time.
-    pub(super) fn run_both(&mut self, options: &Options) -> (Seen, Seen) {
-        let ginkgo = self.start_ginkgo("theirs", &self.description.clone(), options);
-        let ours = self.run_multibeam(options);
+    pub(super) fn run_both(&mut self, theirs: &Options, ours: &Options) -> (Seen, Seen) {
+        let ginkgo = self.start_ginkgo("theirs", &self.description.clone(), theirs);
+        let ours = self.run_multibeam(ours);
         (self.finish_ginkgo("theirs", ginkgo), ours)
     }
 

@@ -62,6 +62,11 @@ impl Node {
         self.marks.contains(&mark)
     }
 
+    /// Whether it has a mark, or a node in it has.
+    fn contains(&self, mark: &str) -> bool {
+        self.has(mark) || self.children.iter().any(|child| child.contains(mark))
+    }
+
     /// Whether it runs for a whole suite, and not for a spec.
     fn is_suite_node(&self) -> bool {
         self.kind.contains("Suite")
@@ -102,7 +107,14 @@ impl Suite {
     }
 
     pub(super) fn has_mark(&self, mark: &str) -> bool {
-        self.all().iter().any(|node| node.has(mark))
+        self.nodes.iter().any(|node| node.contains(mark))
+    }
+
+    pub(super) fn has_serial_spec_with_random_name(&self) -> bool {
+        let has_both = |node: &Node, own, inner| node.has(own) && node.contains(inner);
+        self.all().iter().any(|node| {
+            has_both(node, "Serial", "RandomName") || has_both(node, "RandomName", "Serial")
+        })
     }
 
     pub(super) fn groups(&self) -> Vec<Vec<String>> {
