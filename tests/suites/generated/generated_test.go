@@ -21,7 +21,9 @@ type description struct {
 	Main struct{ Before, Beside, After string }
 	// Config has the options that the suite's code sets, such as "skip=reads".
 	Config []string
-	Nodes  []*node
+	// Padding is the number of further specs, which are pending.
+	Padding int
+	Nodes   []*node
 }
 
 type node struct {
@@ -70,6 +72,9 @@ func TestBeside(t *testing.T) {
 
 func TestGenerated(t *testing.T) {
 	declareAll(suite.Nodes, false)
+	for index := 0; index < suite.Padding; index++ {
+		It(fmt.Sprintf("padding %d", index), Pending)
+	}
 	config, reporting := GinkgoConfiguration()
 	for _, option := range suite.Config {
 		switch name, value, _ := strings.Cut(option, "="); name {

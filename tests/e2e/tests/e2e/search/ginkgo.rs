@@ -15,18 +15,24 @@ use multibeam_e2e::{search, suites};
 
 use self::generate::{Generator, Names};
 use self::judge::Step;
-use self::options::Options;
+use self::options::{Options, Way};
 use self::session::Session;
 use self::suite::Suite;
 
 const CASES: u64 = 24;
 
+/// Multibeam remembers the specs of Kubernetes' suite if it has more than this many.
+const PADDING: u32 = 1000;
+
 #[test]
 fn generated_suites_give_what_ginkgo_gives() {
     search("ginkgo", CASES, |rng| {
-        let mut session = Session::new(pick(rng, &[suites::KUBERNETES, suites::NEWEST]));
+        let is_like_kubernetes = one_in(rng, 8);
+        let version = pick(rng, &[suites::KUBERNETES, suites::NEWEST]);
+        let mut session = Session::new(version, is_like_kubernetes);
         let mut generator = Generator::new(rng.fork());
         let (mut suite, names) = (generator.suite(), generator.names());
+        suite.padding = if is_like_kubernetes { PADDING } else { 0 };
         let mut options = Options::new(rng, names);
         session.describe(&suite, false);
         compare(&mut session, &suite, names, &options);
@@ -45,6 +51,10 @@ fn generated_suites_give_what_ginkgo_gives() {
 
 fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options) {
     let mut options = options.clone();
+    // For Kubernetes' suite, `run` would look for a cluster.
+    if suite.padding > 0 && options.way.is_run() {
+        options.way = Way::GinkgoWithResults;
+    }
     // No filter can exclude a serial spec whose name changes, so it would run in each shard and on each cluster.
     if suite.has_serial_spec_with_random_name() {
         options.use_one_session();

@@ -75,11 +75,11 @@ impl Generator {
             names,
             has_failures: one_in(&mut rng, 2),
             // The process that replaces a crashed one could not tell which specs are left.
-            has_crashes: one_in(&mut rng, 4) && names != RandomOrder,
+            has_crashes: one_in(&mut rng, 3) && names != RandomOrder,
             has_stops: one_in(&mut rng, 8),
             has_focus: one_in(&mut rng, 7),
             has_set_up: one_in(&mut rng, 2),
-            has_suite_trouble: one_in(&mut rng, 5),
+            has_suite_trouble: one_in(&mut rng, 4),
             rng,
         }
     }
@@ -116,7 +116,9 @@ impl Generator {
     pub(super) fn change(&mut self, suite: &mut Suite) {
         for _ in 0..self.rng.u32(1..=2) {
             let ids = |wanted: fn(&Node) -> bool| {
-                Vec::from_iter(suite.all().into_iter().filter(|n| wanted(n)).map(|node| node.id))
+                Vec::from_iter(
+                    suite.all().into_iter().filter(|node| wanted(node)).map(|node| node.id),
+                )
             };
             let (specs, named) = (ids(|node| node.kind == "It"), ids(|node| node.line.is_some()));
             if specs.is_empty() {
@@ -162,7 +164,7 @@ impl Generator {
     }
 
     fn children(&mut self, depth: u32) -> Vec<Node> {
-        let count = if depth == 0 { self.rng.u32(1..=5) } else { self.rng.u32(1..=3) };
+        let count = if depth == 0 { self.rng.u32(2..=5) } else { self.rng.u32(1..=3) };
         let mut nodes = Vec::new();
         for _ in 0..count {
             let is_container = depth < 3 && self.one_in(2 + 2 * depth);
@@ -206,7 +208,7 @@ impl Generator {
     }
 
     fn give_behaviour(&mut self, node: &mut Node) {
-        node.does = if self.has_crashes && self.one_in(4) {
+        node.does = if self.has_crashes && self.one_in(3) {
             let crash = self.pick(&CRASHES);
             self.pick(&[&[crash, "pass"][..], &[crash, "pass"], &[crash], &["pass", crash]])
                 .to_vec()

@@ -61,7 +61,11 @@ impl Step<'_> {
             let calm = self.calm.as_ref().unwrap();
             self.check_no_more_than(calm);
             self.check_crashed_specs();
-            if !self.has_stopped() && self.crashes().all(|crash| !crash.spec.is_empty()) {
+            // No filter can separate serial specs with the same text, so one that crashes takes the other with it.
+            let is_alone = |crash: &Event| !crash.is_serial || self.names != Names::Equal;
+            if !self.has_stopped()
+                && self.crashes().all(|crash| !crash.spec.is_empty() && is_alone(crash))
+            {
                 self.check_specs_beside_crashes(calm);
             }
         }
@@ -98,8 +102,13 @@ impl Step<'_> {
     /// Whether both programs have to run the specs in the same order, but for the serial ones.
     fn has_same_order(&self) -> bool {
         let Options { way, shards, processes, seed, .. } = *self.options;
-        let has_random_order = self.names == Names::RandomOrder;
-        !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_random_order
+        let has_own_order = match self.names {
+            Names::RandomOrder => true,
+            // A parallel spec with the text of a serial one comes late (docs/ginkgo.md).
+            Names::Equal => self.suite.has_mark("Serial"),
+            _ => false,
+        };
+        !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_own_order
     }
 
     fn is_certain(&self) -> bool {
@@ -262,7 +271,9 @@ impl Step<'_> {
         if let Some(fault) = all().find(|event| event.event == "fault") {
             panic!("the suite has found a fault: {fault:?}");
         }
-        if self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters {
+        // Kubernetes' `TestMain` sets nothing up. So its discovery is cut short, and may go on beside the run.
+        let main_counts = self.suite.padding == 0;
+        if main_counts && self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters {
             let busy = all().find(|event| event.event == "busy");
             assert!(busy.is_none(), "two starts of the suite overlap: {busy:?}");
         }
@@ -279,7 +290,7 @@ impl Step<'_> {
         let mut left = left_over(&self.ours.trace);
         left.retain(|event| !left_by_ginkgo.contains(&event.node));
         left.retain(|event| event.kind != "TestMain" || !has_focus);
-        left.extend(left_over(&self.ours.discovery));
+        left.extend(left_over(&self.ours.discovery).into_iter().filter(|_| main_counts));
         left.retain(|event| !crashed.contains(&event.pid));
         assert!(left.is_empty(), "something is set up and not torn down: {left:?}");
         if self.suite.all().iter().any(|node| node.kind == "AfterSuite") {

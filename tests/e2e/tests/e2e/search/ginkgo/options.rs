@@ -67,7 +67,7 @@ impl Options {
             way => way,
         };
         let mut flags =
-            Vec::from_iter((0..pick(rng, &[0, 0, 1, 1, 2])).map(|_| pick(rng, &FILTERS)));
+            Vec::from_iter((0..pick(rng, &[0, 0, 0, 1, 1, 2])).map(|_| pick(rng, &FILTERS)));
         // A second label filter would replace the first.
         flags.dedup_by_key(|flag| name(flag));
         for (flag, count) in [

@@ -19,6 +19,14 @@ const SHOWN_LINES: usize = 25;
 
 const REPORTS: &str = "--no-color --json-report=report.json --junit-report=junit.xml";
 
+/// Answers the questions by which Multibeam knows Kubernetes' suite.
+const LIKE_KUBERNETES: &str = r#"#!/bin/sh
+case " $* " in
+  *"-version "*) echo v1.36.0 ;;
+  *"-list-conformance-tests "*) printf '%s\n' '- testname: padding' '  codename: padding 0' ;;
+  *) exec "$SUITE" "$@" ;;
+esac"#;
+
 pub(super) struct Session {
     scratch: Scratch,
     /// The variables that the lines use, with their values.
@@ -32,7 +40,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(version: &str) -> Self {
+    pub(super) fn new(version: &str, is_like_kubernetes: bool) -> Self {
         let variables = [
             ("MULTIBEAM", program_path()),
             ("GINKGO", suites::built(version, "ginkgo")),
@@ -46,7 +54,12 @@ impl Session {
             step: 0,
             description: "suite.json".to_owned(),
         };
-        session.shell("ln -s \"$SUITE\" generated.test".to_owned());
+        if is_like_kubernetes {
+            session.write("generated.test", LIKE_KUBERNETES);
+            session.shell("chmod +x generated.test".to_owned());
+        } else {
+            session.shell("ln -s \"$SUITE\" generated.test".to_owned());
+        }
         session
     }
 
@@ -205,7 +218,8 @@ impl Drop for Session {
             return;
         }
         let variables = self.variables.iter();
-        let variables = variables.map(|(name, path)| format!("{name}='{}'\n", path.display()));
+        let variables =
+            variables.map(|(name, path)| format!("export {name}='{}'\n", path.display()));
         let script = format!(
             "{}cd \"$(mktemp -d)\" && export XDG_CACHE_HOME=$PWD/cache\n{}\n",
             String::from_iter(variables),

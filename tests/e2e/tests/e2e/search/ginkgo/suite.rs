@@ -7,6 +7,8 @@ pub(super) struct Suite {
     pub(super) main: Main,
     /// The options that the suite's code sets.
     pub(super) config: Vec<&'static str>,
+    /// How many more specs there are. They are pending.
+    pub(super) padding: u32,
     pub(super) nodes: Vec<Node>,
 }
 
@@ -158,9 +160,10 @@ impl Suite {
     pub(super) fn text(&self) -> String {
         let nodes = self.nodes.iter().map(|node| serde_json::to_string(node).unwrap());
         format!(
-            "{{\"main\":{},\"config\":{},\"nodes\":[\n{}\n]}}",
+            "{{\"main\":{},\"config\":{},\"padding\":{},\"nodes\":[\n{}\n]}}",
             serde_json::to_string(&self.main).unwrap(),
             serde_json::to_string(&self.config).unwrap(),
+            self.padding,
             Vec::from_iter(nodes).join(",\n")
         )
     }
