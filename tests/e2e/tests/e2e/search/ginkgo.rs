@@ -34,22 +34,29 @@ fn generated_suites_give_what_ginkgo_gives() {
         let (mut suite, names) = (generator.suite(), generator.names());
         suite.padding = if is_like_kubernetes { PADDING } else { 0 };
         let mut options = Options::new(rng, names);
-        session.describe(&suite, false);
-        compare(&mut session, &suite, names, &options);
-        for _ in 0..pick(rng, &[0, 1, 1, 1, 2]) {
-            if one_in(rng, 4) {
+        let mut remembered = Vec::new();
+        for step in 0..pick(rng, &[1, 2, 2, 2, 3]) {
+            if step > 0 && one_in(rng, 4) {
                 options.change(rng, names);
             }
-            if !one_in(rng, 8) {
+            if step > 0 && !one_in(rng, 8) {
                 generator.change(&mut suite);
             }
-            session.describe(&suite, one_in(rng, 3));
-            compare(&mut session, &suite, names, &options);
+            session.describe(&suite, step > 0 && one_in(rng, 3));
+            let counts = compare(&mut session, &suite, names, &options, &remembered);
+            remembered.extend(is_like_kubernetes.then_some(counts));
         }
     });
 }
 
-fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options) {
+/// Runs and judges one step. Returns the numbers of selected and of all specs.
+fn compare(
+    session: &mut Session,
+    suite: &Suite,
+    names: Names,
+    options: &Options,
+    remembered: &[(usize, usize)],
+) -> (usize, usize) {
     let mut options = options.clone();
     // For Kubernetes' suite, `run` would look for a cluster.
     if suite.padding > 0 && options.way.is_run() {
@@ -69,7 +76,9 @@ fn compare(session: &mut Session, suite: &Suite, names: Names, options: &Options
     // The newest `ginkgo` refuses names that change if it has several processes.
     let processes = if names == Names::Random { 1 } else { options.processes };
     let (theirs, ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
-    Step { suite, names, options: &options, theirs, calm, ours }.judge();
+    let step = Step { suite, names, options: &options, theirs, calm, ours, remembered };
+    step.judge();
+    step.counts()
 }
 
 fn one_in(rng: &mut Rng, count: u32) -> bool {

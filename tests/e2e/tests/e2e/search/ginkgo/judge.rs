@@ -29,6 +29,8 @@ pub(super) struct Step<'a> {
     /// What `ginkgo` did with the calm suite, if the real one can end early.
     pub(super) calm: Option<Seen>,
     pub(super) ours: Seen,
+    /// The numbers of selected and of all specs in earlier lists that Multibeam may have remembered.
+    pub(super) remembered: &'a [(usize, usize)],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,13 +42,23 @@ enum Verdict {
 
 impl Step<'_> {
     pub(super) fn judge(&self) {
-        // If each process has its own order, no list can say what a position means. We may give up, but not pass.
-        let has_passed = matches!(self.ours.statuses[0], 0 | FOCUSED);
-        if has_passed || self.names != Names::RandomOrder {
+        let has_passed = self.ours.statuses.iter().all(|status| [0, FOCUSED].contains(status));
+        if has_passed || self.ours.merged == Some(0) || !self.may_give_up() {
             self.check_outcome();
         }
         self.check_effects();
         self.check_discovery();
+    }
+
+    /// Whether only the run can show that the list of specs is wrong: each process has its own order, or the list is
+    /// a remembered one with the right numbers. We may fail then, but a pass has to be right.
+    fn may_give_up(&self) -> bool {
+        self.names == Names::RandomOrder || self.remembered.contains(&self.counts())
+    }
+
+    /// The numbers of selected and of all specs.
+    pub(super) fn counts(&self) -> (usize, usize) {
+        (self.full_report().selected, self.full_report().total)
     }
 
     fn check_outcome(&self) {
