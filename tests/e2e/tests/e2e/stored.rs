@@ -1,21 +1,23 @@
 //! Data that users of earlier releases have on disk can be read completely, and interrupted runs can be
 //! resumed.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
+use std::process::Command;
 
 use multibeam_e2e::{Program, Results};
 use serde_json::{Value, json};
 
-use crate::support::stored::{PLACE, Stored, every_release, stop};
+use crate::support::stored::{PLACE, Stored, every_release, releases_since, stop};
 
 /// Returns the interrupted run, which must be the only one that has not ended.
-fn interrupted(stored: &Stored, more: &[&str]) -> String {
+fn interrupted(stored: &Stored, more: &[&str], verdict: Option<&str>) -> String {
     let runs = stored.json(&[&["runs", "--json"], more].concat());
     let open = runs.as_array().unwrap().iter().filter(|run| run["state"] != "ended");
     let open: Vec<&Value> = open.collect();
     let [run] = open[..] else { panic!("{runs:#}") };
-    assert_eq!((&run["name"], &run["verdict"]), (&json!("interrupted"), &json!(null)));
+    assert_eq!((&run["name"], &run["verdict"]), (&json!("interrupted"), &json!(verdict)));
     run["run"].as_str().unwrap().to_owned()
 }
 
@@ -39,7 +41,7 @@ fn results() {
             fs::read_to_string(stored.scratch.path().join("results/history.csv")).unwrap();
         assert_eq!(stored.run(&["history", "export"]).expect(0).stdout, history);
 
-        let run = interrupted(&stored, &[]);
+        let run = interrupted(&stored, &[], None);
         let log = stored.run(&["logs", &run]).expect(0).stdout;
         assert!(log.contains("takes step"), "{log}");
         let _ = stored.run(&["run", "--resume", "--plain"]).expect(0);
@@ -56,13 +58,14 @@ fn results() {
     }
 }
 
-/// The first release could neither stop runs nor measure coverage.
 #[test]
 fn a_stopped_run_and_coverage() {
-    for stored in every_release().into_iter().skip(1) {
+    for stored in releases_since("0.2.0") {
         let place = ["--results", "stopped"];
         stored.assert_runs("stopped", &place);
-        let run = interrupted(&stored, &place);
+        // Since 0.3.0, a run writes its files when it is stopped.
+        let verdict = (!stored.file("").ends_with("0.2.0")).then_some("incomplete");
+        let run = interrupted(&stored, &place, verdict);
         let at = |place: &str| Results::at(stored.scratch.path().join(place).join(&run));
         let plan = || serde_json::from_str::<Value>(&at("stopped").read("timeline.json")).unwrap();
         let before = plan();
@@ -74,6 +77,113 @@ fn a_stopped_run_and_coverage() {
         let asked = ["coverage", "sql", "--results", "coverage", "--format", "csv", query];
         let expected = fs::read_to_string(stored.scratch.path().join("coverage/expected.csv"));
         assert_eq!(stored.run(&asked).expect(0).stdout, expected.unwrap());
+    }
+}
+
+/// Resumes the only run in a folder with these variables, and checks that it ends as it should.
+fn assert_resumes(stored: &Stored, place: &str, variables: &[(&str, &str)]) {
+    let results = ["--results", place];
+    stored.assert_runs(place, &results);
+    let run = interrupted(stored, &results, Some("incomplete"));
+    let before = Results::at(stored.scratch.path().join("outcomes").join(run));
+    let mut resume = stored.command(&["run", "--resume", "--plain", "--results", place]);
+    resume.envs(variables.iter().copied());
+    let _ = Program::start(resume).wait().expect(0);
+    assert_finished(&before, &stored.only_run(place));
+}
+
+#[test]
+fn a_run_with_automatic_processes() {
+    for stored in releases_since("0.3.0") {
+        assert_resumes(&stored, "auto", &[]);
+    }
+}
+
+/// The suite fails unless it gets both secrets.
+#[test]
+fn a_run_with_secrets_and_a_report_directory() {
+    const SECRETS: [(&str, &str); 2] =
+        [("DB_PASSWORD", "dummy-password-not-real"), ("api-token", "dummy-token-not-real")];
+    for (with_key, without_key) in releases_since("0.3.0").into_iter().zip(releases_since("0.3.0"))
+    {
+        fs::remove_dir_all(without_key.scratch.path().join("state")).unwrap();
+        let _ = without_key.run(&["run", "--resume", "--plain", "--results", "secret"]).expect(3);
+
+        // Tests of another checkout may be using the same report directory.
+        let lock = File::create(Path::new(PLACE).join("reports.lock")).unwrap();
+        lock.lock().unwrap();
+        let reports = Path::new(PLACE).join("reports");
+        for (stored, variables) in [(with_key, &[][..]), (without_key, &SECRETS)] {
+            let _ = fs::remove_dir_all(&reports);
+            assert_resumes(&stored, "secret", variables);
+            let junit = fs::read_to_string(reports.join("junit_nightly01.xml")).unwrap();
+            assert_eq!(junit, stored.only_run("secret").read("v1.34/junit_01.xml"));
+            let mut grep = Command::new("grep");
+            grep.args(["-rl", "-e", SECRETS[0].1, "-e", SECRETS[1].1]).arg(stored.scratch.path());
+            let _ = Program::start(grep).wait().expect(1);
+        }
+    }
+}
+
+#[test]
+fn shards_a_merged_run_and_durations() {
+    for stored in releases_since("0.3.0") {
+        for place in ["shards/1", "shards/2"] {
+            stored.assert_runs(place, &["--results", place]);
+        }
+        let run = |line: &str, status| stored.run(&Vec::from_iter(line.split(' '))).expect(status);
+        let passed = |place: &str| {
+            let report = stored.only_run(place).report("v1.34");
+            let passed = report.specs().filter(|spec| spec.state == "passed");
+            BTreeSet::from_iter(passed.map(|spec| spec.text()))
+        };
+        assert_eq!(passed("merged").len(), 16);
+        assert!(
+            run("durations import durations.csv --results history", 0)
+                .stderr
+                .contains("of 16 specs")
+        );
+
+        // The same durations divide the specs in the same way, so a job can be repeated after an upgrade.
+        let file = stored.file("files/passed.yaml");
+        let shard = ["run", "--plain", "--shard", "2/2", "--durations", "durations.csv"];
+        let more = ["--results", "repeated", "-f", file.to_str().unwrap()];
+        let _ = stored.run(&[&shard[..], &more].concat()).expect(0);
+        assert_eq!(passed("repeated"), passed("shards/2"));
+
+        run("merge shards --durations durations.csv --results again", 0);
+        assert_eq!(passed("again"), passed("merged"));
+        run("merge shards/1 --results half", 2);
+
+        let [merged, again] = ["merged", "again"].map(|place| stored.only_run(place).run());
+        run("status --results merged", 0);
+        run("report --results merged -o merged.html", 0);
+        run("export --format sonobuoy --results merged --to exported", 0);
+        run("grid merged", 0);
+        run(&format!("compare merged/{merged} again/{again}"), 0);
+        // The suite is not that of Kubernetes.
+        run(&format!("verify merged/{merged}"), 1);
+    }
+}
+
+#[test]
+fn evidence_a_plugin_and_a_snapshot_of_a_real_cluster() {
+    let stored = releases_since("0.3.0").remove(0);
+    stored.unpack("real-cluster.tar.zst");
+    let place = ["--results", "real-cluster"];
+    let _ = stored.run(&[&["report", "-o", "page.html"], &place[..]].concat()).expect(0);
+    let page = fs::read_to_string(stored.scratch.path().join("page.html")).unwrap();
+    for shown in ["HostPort validates", "should get a host IP", "pod3.agnhost.log", "kernel"] {
+        assert!(page.contains(shown), "{shown}");
+    }
+
+    let export = ["export", "--format", "sonobuoy", "--to", "exported"];
+    let _ = stored.run(&[&export[..], &place].concat()).expect(0);
+    let mut tar = Command::new("sh");
+    tar.args(["-c", "tar -tf exported/*.tar.gz"]).current_dir(stored.scratch.path());
+    let members = Program::start(tar).wait().expect(0).stdout;
+    for member in ["plugins/kernel/results/east-2/kernel", "hosts/east-1/configz.json"] {
+        assert!(members.contains(member), "{member}: {members}");
     }
 }
 
@@ -105,7 +215,7 @@ fn a_ledger_of_one() {
         let (coordinator, endpoint) = stored.serve("coordinator", &office);
         let there = ["--endpoint", &endpoint, "--plaintext"];
         stored.assert_runs("ledger", &there);
-        let run = interrupted(&stored, &there);
+        let run = interrupted(&stored, &there, None);
 
         let suite = stored.file("../suite");
         let worker = Program::start(

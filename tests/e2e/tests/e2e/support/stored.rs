@@ -22,24 +22,29 @@ pub(crate) struct Stored {
 
 /// Copies of the data of all releases.
 pub(crate) fn every_release() -> Vec<Stored> {
+    releases_since("0.1.0")
+}
+
+/// Copies of the data of a release, and of all later ones.
+pub(crate) fn releases_since(first: &str) -> Vec<Stored> {
     let folders = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
     let mut folders: Vec<PathBuf> = folders.filter(|path| path.is_dir()).collect();
     folders.sort();
-    assert!(!folders.is_empty(), "no release in {}", folder().display());
-    folders.into_iter().map(Stored::copy).collect()
+    let first = folders.iter().position(|path| path.ends_with(first)).expect(first);
+    folders.into_iter().skip(first).map(Stored::copy).collect()
 }
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../stored").canonicalize().unwrap()
 }
 
-/// Copies the suite to where the stored runs expect it.
-fn place_suite() {
-    let (from, to) = (folder().join("suite"), Path::new(PLACE).join("suite"));
+/// Copies a suite to where the stored runs expect it.
+fn place_suite(name: &str) {
+    let (from, to) = (folder().join(name), Path::new(PLACE).join(name));
     fs::create_dir_all(PLACE).unwrap();
     if fs::read(&to).ok() != Some(fs::read(&from).unwrap()) {
         // Other tests may be about to start it, so it is replaced atomically.
-        let new = to.with_extension(std::process::id().to_string());
+        let new = to.with_extension(fastrand::u64(..).to_string());
         copy_program(&from, &new);
         fs::rename(&new, &to).unwrap();
     }
@@ -49,14 +54,29 @@ fn place_suite() {
 
 impl Stored {
     fn copy(folder: PathBuf) -> Self {
-        place_suite();
-        let scratch = Scratch::new();
-        let archive = File::open(folder.join("data.tar.zst")).unwrap();
-        let archive = zstd::Decoder::new(archive).unwrap();
-        tar::Archive::new(archive).unpack(scratch.path()).unwrap();
+        place_suite("suite");
+        place_suite("suite-with-secrets");
         let expected = fs::read(folder.join("expected.json"));
         let expected = expected.map_or(Value::Null, |text| serde_json::from_slice(&text).unwrap());
-        Self { scratch, folder, expected }
+        let stored = Self { scratch: Scratch::new(), folder, expected };
+        stored.unpack("data.tar.zst");
+        stored
+    }
+
+    /// Unpacks an archive of the release into the copy.
+    pub(crate) fn unpack(&self, name: &str) {
+        let archive = zstd::Decoder::new(File::open(self.file(name)).unwrap()).unwrap();
+        tar::Archive::new(archive).unpack(self.scratch.path()).unwrap();
+    }
+
+    /// The only run in a folder of the copy.
+    pub(crate) fn only_run(&self, place: &str) -> Results {
+        let entries = fs::read_dir(self.scratch.path().join(place)).unwrap();
+        let runs = entries
+            .map(|entry| entry.unwrap().path())
+            .filter(|path| path.join("run.json").exists());
+        let [run] = Vec::from_iter(runs).try_into().unwrap();
+        Results::at(run)
     }
 
     /// A file next to the archive.

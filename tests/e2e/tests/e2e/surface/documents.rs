@@ -5,7 +5,7 @@ use multibeam_model::Timestamp;
 use multibeam_model::event::Event;
 use serde_json::Value;
 
-use crate::support::stored::{Stored, every_release, stop};
+use crate::support::stored::{Stored, every_release, releases_since, stop};
 
 #[path = "../../../../../crates/model/tests/it/events.rs"]
 mod events;
@@ -14,7 +14,11 @@ mod events;
 fn add(surface: &mut Surface, name: &str, stored: &Stored, args: &[&str]) -> Value {
     let ended = stored.run(args);
     let document = serde_json::from_str(&ended.stdout);
-    let document = document.unwrap_or_else(|error| panic!("{name}: {error}: {ended:?}"));
+    let mut document: Value = document.unwrap_or_else(|error| panic!("{name}: {error}: {ended:?}"));
+    // Its type depends on the day.
+    if let Some(keys) = document.as_object_mut() {
+        keys.remove("outdated");
+    }
     surface.document(name, &document);
     surface.same(format!("{name}: exit status"), ended.code().to_string());
     document
@@ -57,11 +61,13 @@ fn of_commands() {
     ] {
         add(surface, name, &stored, args);
     }
-    let second = every_release().remove(1);
+    let second = releases_since("0.2.0").remove(0);
     for command in ["summary", "runs"] {
         let args = ["coverage", command, "--json", "--results", "coverage"];
         add(surface, &format!("coverage {command} --json"), &second, &args);
     }
+    let third = releases_since("0.3.0").remove(0);
+    add(surface, "merge --json", &third, &["merge", "--json", "shards", "--results", "again"]);
     let (aggregator, at) = stored.serve("aggregator", &["aggregator", "--data", "ledger"]);
     let members = ["aggregator", "list", "--json", "--aggregator", &at, "--plaintext"];
     add(surface, "aggregator list --json", &stored, &members);
