@@ -86,7 +86,19 @@ impl Surface {
     /// All names that are recorded in a file.
     #[must_use]
     pub fn recorded(file: &str) -> Vec<String> {
-        Self::read(&path(file)).0.into_keys().collect()
+        Self::released(file).0.into_keys().collect()
+    }
+
+    /// What is recorded in a file.
+    #[must_use]
+    pub fn released(file: &str) -> Self {
+        Self(fs::read_to_string(path(file)).unwrap_or_default().lines().map(fact).collect())
+    }
+
+    /// Whether it has something of this name.
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
     }
 
     /// Compares this with a recorded file. With `UPDATE=1`, additions are written to the file.
@@ -94,8 +106,7 @@ impl Surface {
     /// # Panics
     /// If something that is recorded is missing or has changed.
     pub fn hold(&self, file: &str) {
-        let path = path(file);
-        let recorded = Self::read(&path);
+        let recorded = Self::released(file);
         let broken = recorded.broken_by(self);
         assert!(
             broken.is_empty(),
@@ -104,12 +115,13 @@ impl Surface {
             broken.join("\n  ")
         );
         if std::env::var_os("UPDATE").is_some() {
-            fs::write(path, recorded.with(self).text()).unwrap();
+            fs::write(path(file), recorded.with(self).text()).unwrap();
         }
     }
 
     /// The changes that would break a program that relies on this.
-    fn broken_by(&self, today: &Self) -> Vec<String> {
+    #[must_use]
+    pub fn broken_by(&self, today: &Self) -> Vec<String> {
         let kept = self.0.iter().filter(|(_, was)| was.rule != Rule::Asks);
         let broken = kept.filter_map(|(name, was)| match today.0.get(name) {
             None => Some(format!("{} is missing", line(name, was))),
@@ -119,8 +131,7 @@ impl Surface {
                     Rule::Gives => is.values.is_subset(&was.values),
                     _ => is.values == was.values,
                 };
-                (!holds || is.rule != was.rule)
-                    .then(|| format!("{} is now {}", line(name, was), line(name, is)))
+                (!holds || is.rule != was.rule).then(|| change(name, was, is))
             }
         });
         let new = |name: &String| today.0.contains_key(name) && !self.0.contains_key(name);
@@ -143,11 +154,6 @@ impl Surface {
         self
     }
 
-    fn read(path: &Path) -> Self {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        Self(text.lines().map(fact).collect())
-    }
-
     fn text(&self) -> String {
         self.0.iter().fold(String::new(), |mut text, (name, fact)| {
             writeln!(text, "{}", line(name, fact)).unwrap();
@@ -164,6 +170,20 @@ fn line(name: &str, fact: &Fact) -> String {
     let (_, sign) = RULES.iter().find(|(rule, _)| *rule == fact.rule).unwrap();
     let values: Vec<&str> = fact.values.iter().map(String::as_str).collect();
     format!("{name}{sign}{}", values.join(" | ")).trim_end().to_owned()
+}
+
+/// Says what has changed. A line can have many values, so those that have stayed are left out.
+fn change(name: &str, was: &Fact, is: &Fact) -> String {
+    let only = |these: &Fact, others: &Fact| {
+        let values = these.values.difference(&others.values).map(|value| format!("`{value}`"));
+        values.collect::<Vec<_>>().join(", ")
+    };
+    match (only(was, is).as_str(), only(is, was).as_str()) {
+        ("", "") => format!("{} is now {}", line(name, was), line(name, is)),
+        (lost, "") => format!("{name} has lost {lost}"),
+        ("", got) => format!("{name} has got {got}"),
+        (lost, got) => format!("{name} has lost {lost}, and has got {got}"),
+    }
 }
 
 fn fact(line: &str) -> (String, Fact) {
