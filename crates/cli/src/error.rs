@@ -5,6 +5,7 @@ use std::fmt;
 use std::io;
 use std::process::ExitCode;
 
+use axum::response::{IntoResponse, Response};
 use multibeam_conformance::input::InputError;
 use multibeam_coverage::StoreError;
 use multibeam_images::ImageError;
@@ -188,6 +189,15 @@ impl fmt::Display for CliError {
     }
 }
 
+/// The error as a web page.
+impl IntoResponse for CliError {
+    fn into_response(self) -> Response {
+        let kind =
+            if self.exit() == Exit::INPUT { ErrorKind::Input } else { ErrorKind::Environment };
+        multibeam_web::error_page(kind, &self.to_string().replacen("error: ", "", 1))
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { within, what, hints, .. } = self;
@@ -289,6 +299,15 @@ mod tests {
         );
         assert_eq!(both(Ok(1), Err(full())).unwrap_err().exit(), Exit::ENVIRONMENT);
         assert_eq!(both::<()>(Err(wrong()), Ok(())).unwrap_err().exit(), Exit::INPUT);
+    }
+
+    #[tokio::test]
+    async fn an_error_is_a_web_page() {
+        assert_eq!(CliError::environment("full").into_response().status(), 503);
+        let response = CliError::input("no run <b>").into_response();
+        assert_eq!(response.status(), 404);
+        let page = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        assert!(String::from_utf8_lossy(&page).contains(">no run &lt;b&gt;"));
     }
 
     #[test]

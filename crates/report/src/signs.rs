@@ -147,6 +147,11 @@ impl Sign {
     }
 }
 
+/// All signs.
+pub(crate) fn all() -> impl Iterator<Item = &'static Sign> {
+    SIGNS.iter()
+}
+
 /// The sign in a failure. Its message says more than the events.
 #[must_use]
 pub fn sign(failure: &Failure) -> Option<&'static Sign> {

@@ -29,13 +29,19 @@ impl<E: Into<Error>> From<E> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let text = |what| Html(problem(what, &reason(&self.0)));
-        if self.0.kind() == ErrorKind::Input {
-            return (StatusCode::NOT_FOUND, text("There is nothing to show here.")).into_response();
-        }
-        let text = text("This page cannot be shown at the moment. Trying again.");
-        (StatusCode::SERVICE_UNAVAILABLE, [(http::header::REFRESH, "5")], text).into_response()
+        error_page(self.0.kind(), &reason(&self.0))
     }
+}
+
+/// The answer to a request that has failed.
+#[doc(hidden)]
+pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
+    let text = |what| Html(problem(what, reason));
+    if kind == ErrorKind::Input {
+        return (StatusCode::NOT_FOUND, text("There is nothing to show here.")).into_response();
+    }
+    let text = text("This page cannot be shown at the moment. Trying again.");
+    (StatusCode::SERVICE_UNAVAILABLE, [(http::header::REFRESH, "5")], text).into_response()
 }
 
 /// An error as a page says it.

@@ -16,5 +16,7 @@ mod site;
 mod source;
 mod updates;
 
+#[doc(hidden)]
+pub use answer::error_page;
 pub use server::{Server, serve_during};
 pub use source::Source;

@@ -4,7 +4,7 @@
 use multibeam_evidence::record::{Evidence, Spec};
 use serde_json::{Value, from_value};
 
-use super::known;
+use super::{Cause, Kind, Known, known};
 use crate::evidence::Found;
 use crate::log::Log;
 use crate::reading::Failure;
@@ -98,4 +98,22 @@ fn a_fault_that_was_mended_before_a_spec_began_is_not_its_cause() {
     let healthy = serde_json::json!({"at": failed["at"].as_i64().unwrap() / 1_000_000 + 1, "faults": [], "doubts": []});
     fault["cluster"]["probes"] = vec![broken, healthy].into();
     assert_eq!(title(&failed, &fault["cluster"]), None);
+}
+
+#[test]
+fn the_sign_of_a_cause_can_be_read_as_before() {
+    let sign = |message: &str| {
+        let found = known(&Failure { message: message.to_owned(), ..Failure::default() }, None);
+        let known = found.map(|found| Known {
+            title: found.title,
+            advice: found.advice,
+            proof: Vec::new(),
+            nodes: [].into(),
+        });
+        let cause = Cause { kind: Kind::Failed, known, is_one_message: true, members: Vec::new() };
+        cause.sign.map(|sign| sign.title)
+    };
+    assert_eq!(sign("etcdserver: leader changed"), Some("etcd did not answer"));
+    assert_eq!(sign("ErrImagePull"), Some("Images could not be pulled"));
+    assert_eq!(sign("expected 1 to equal 2"), None);
 }
