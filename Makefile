@@ -1,6 +1,6 @@
 # The two commands of the README are `make demo` and `make test`; `make help` lists the rest.
 .DEFAULT_GOAL := help
-.PHONY: help build suites newest-ginkgo demo test quick check bench bench-ledger trial soak image dist fuzz clean
+.PHONY: help build suites newest-ginkgo demo test quick lint check api bench bench-ledger trial soak image dist fuzz clean
 
 help: ## list the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -21,19 +21,25 @@ demo: ## three versions of a real Ginkgo suite over six clusters, half a minute 
 	@tests/need cargo go
 	tests/demo/run
 
-test: ## all tests, with the time of each stage
+test: ## the tests of all crates, and the end-to-end tests; .ci/run has the rest
 	@tests/need cargo go
 	tests/run
 
 quick: ## tests of the crates that you have changed, and of those that use them directly
 	@tests/quick
 
-check: ## formatting, lints, dependency rules, licenses, and security advisories
+lint: ## formatting, lints, and licenses
 	@tests/need cargo python3
 	python3 deploy/licenses/notices.py
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
+
+check: lint ## the same, and dependency rules and security advisories
 	cargo test --locked -p multibeam-repository
+
+api: ## the public functions and types are still those of the last release
+	@tests/need cargo
+	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} cargo test --workspace --locked --test api
 
 bench: ## against `ginkgo -p`, against the limit in virtual time, and the ledger beside etcd
 	@tests/need cargo go
@@ -50,9 +56,8 @@ trial: ## kill -9 in each step of the ledger's life while 500 reports/s arrive, 
 	@tests/need cargo
 	tests/bench-ledger/run trial
 
-soak: ## random worlds with faults, one after the other, for SOAK_MINUTES (60)
-	@tests/need cargo
-	cargo run --locked -p multibeam-sim --bin soak
+soak: ## the simulation and the three searches, side by side, for SOAK_MINUTES (60)
+	@tests/soak
 
 image: ## the static container image, checked; needs no container engine
 	@tests/need cargo python3 strip
