@@ -80,7 +80,8 @@ impl Surface {
         }
         let fact = self.0.entry(name).or_insert_with(|| Fact { rule, values: BTreeSet::new() });
         assert_eq!(fact.rule, rule, "the same name is used for two things");
-        fact.values.extend(values);
+        // A recorded line cannot tell an empty value from none.
+        fact.values.extend(values.filter(|value| !value.is_empty()));
     }
 
     /// All names that are recorded in a file.

@@ -9,21 +9,24 @@ use multibeam::error::Exit;
 use multibeam_e2e::Surface;
 use multibeam_model::outcome::Verdict;
 
-fn add(surface: &mut Surface, at: &str, command: &Command) {
+fn add(surface: &mut Surface, at: &str, command: &Command, parent: Option<&Command>) {
     surface.same(at, "command");
     surface.asks(at, "needs", needs(at));
     surface.takes(format!("{at}: also called"), command.get_all_aliases());
-    // Every command has these.
-    let global =
+    // A global flag is recorded with the outermost command that has it.
+    let is_global =
         |arg: &&Arg| arg.is_global_set() || matches!(arg.get_id().as_str(), "help" | "version");
-    for arg in command.get_arguments().filter(|arg| at == "multibeam" || !global(arg)) {
+    let inherited = parent.into_iter().flat_map(Command::get_arguments).filter(is_global);
+    let inherited = Vec::from_iter(inherited.map(Arg::get_id));
+    let is_own = |arg: &&Arg| !is_global(arg) || !inherited.contains(&arg.get_id());
+    for arg in command.get_arguments().filter(is_own) {
         let name = named(at, arg);
         describe(surface, &name, arg);
         let others = command.get_arg_conflicts_with(arg).into_iter().map(|other| named(at, other));
         surface.asks(&name, "not with", others);
     }
-    for command in command.get_subcommands() {
-        add(surface, &format!("{at} {}", command.get_name()), command);
+    for below in command.get_subcommands() {
+        add(surface, &format!("{at} {}", below.get_name()), below, Some(command));
     }
 }
 
@@ -81,7 +84,7 @@ fn commands_and_flags() {
     let mut surface = Surface::default();
     let mut command = Cli::command();
     command.build();
-    add(&mut surface, "multibeam", &command);
+    add(&mut surface, "multibeam", &command, None);
     surface.hold("commands");
 }
 
