@@ -9,7 +9,9 @@ use multibeam_evidence::record::Evidence;
 use multibeam_fuzz as _;
 use multibeam_model::Timestamp;
 use multibeam_reader::End;
+use multibeam_reader::checksums::{CHECKSUMS, Checksums};
 use multibeam_results::plugins::{PluginJson, ResultFormat};
+use multibeam_shards::command::{FoundCommand, judge};
 use multibeam_shards::merge::{Job, sort};
 use multibeam_shards::{Merged, Record};
 
@@ -37,6 +39,11 @@ fuzz_target!(|data: &[u8]| {
             assert!(!has_passed || !target.tests.iter().any(|test| test.has_failed()));
             assert!(target.tests.is_sorted_by(|a, b| a.name < b.name));
         }
+    }
+    std::fs::write(home.path().join(CHECKSUMS), data).unwrap();
+    let _ = Checksums::read(home.path()).map(|checksums| checksums.check(|_| true));
+    if let Ok(record) = serde_json::from_slice(data) {
+        let _ = judge(vec![FoundCommand::new(record, String::new(), false)], &[]);
     }
     let plugin = PluginJson { result_format: ResultFormat::Manual, ..PluginJson::default() };
     let _ = multibeam_reader::plugins::file_tests(&plugin, &home.path().join("tests.json"));
