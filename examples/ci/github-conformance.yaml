@@ -24,7 +24,7 @@ jobs:
           apiVersion: kind.x-k8s.io/v1alpha4
           nodes: [{role: control-plane}, {role: worker}, {role: worker}]
           EOF
-      - uses: OWNER/multibeam@v0.3.0
+      - uses: OWNER/multibeam@v0.4.0
         with:
           shard: ${{ matrix.shard }}/4
           arguments: --kubeconfig=kubeconfig
@@ -36,7 +36,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: OWNER/multibeam@v0.3.0
+      - uses: OWNER/multibeam@v0.4.0
         id: merge
         with:
           command: merge

@@ -21,7 +21,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: OWNER/multibeam@v0.3.0
+      - uses: OWNER/multibeam@v0.4.0
         with:
           command: durations
 
@@ -56,7 +56,7 @@ jobs:
             --namespace kube-system --set ipam.mode=kubernetes --wait
       - name: Wait for the nodes
         run: kubectl --kubeconfig kubeconfig wait --for condition=Ready nodes --all --timeout 5m
-      - uses: OWNER/multibeam@v0.3.0
+      - uses: OWNER/multibeam@v0.4.0
         # The gate decides: a flake or a known failure does not fail the night.
         continue-on-error: true
         with:
@@ -74,7 +74,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: OWNER/multibeam@v0.3.0
+      - uses: OWNER/multibeam@v0.4.0
         id: merge
         continue-on-error: true
         with:
