@@ -307,7 +307,7 @@ mod tests {
         let response = CliError::input("no run <b>").into_response();
         assert_eq!(response.status(), 404);
         let page = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
-        assert!(String::from_utf8_lossy(&page).contains(">no run &lt;b&gt;"));
+        assert!(String::from_utf8_lossy(&page).contains(">\nno run &lt;b&gt;"));
     }
 
     #[test]

@@ -159,7 +159,9 @@ impl<'a> Crates<'a> {
                 Export::Own(item) if item.kind() == "module" => {
                     self.walk(&path, &[modules, &[item]].concat(), paths);
                 }
-                _ => drop(paths.insert(path, export)),
+                _ => {
+                    paths.insert(path, export);
+                }
             }
         }
     }
