@@ -23,12 +23,6 @@ mod store;
 mod suite;
 mod unpack;
 
-/// For the other crates of Multibeam.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::scratch::Scratch;
-}
-
 pub use cache::SuiteFiles;
 pub use error::ImageError;
 pub use extract::Progress;
@@ -48,4 +42,5 @@ pub use suite::{suite, suite_with};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::registry::web::download;
+    pub use crate::scratch::Scratch;
 }
