@@ -114,13 +114,13 @@ impl Step<'_> {
     /// Whether both programs have to run the specs in the same order, but for the serial ones.
     fn has_same_order(&self) -> bool {
         let Options { way, shards, processes, seed, .. } = *self.options;
-        let has_own_order = match self.names {
-            Names::RandomOrder => true,
-            // A parallel spec with the text of a serial one comes late (docs/ginkgo.md).
-            Names::Equal => self.suite.has_mark("Serial"),
-            _ => false,
-        };
+        let has_own_order = self.names == Names::RandomOrder || self.may_need_second_process();
         !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_own_order
+    }
+
+    /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/ginkgo.md).
+    fn may_need_second_process(&self) -> bool {
+        self.names == Names::Equal && self.suite.has_mark("Serial")
     }
 
     fn is_certain(&self) -> bool {
@@ -285,7 +285,8 @@ impl Step<'_> {
         }
         // Kubernetes' `TestMain` sets nothing up. So its discovery is cut short, and may go on beside the run.
         let main_counts = self.suite.padding == 0;
-        if main_counts && self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters {
+        let is_single = self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters;
+        if main_counts && is_single && !self.may_need_second_process() {
             let busy = all().find(|event| event.event == "busy");
             assert!(busy.is_none(), "two starts of the suite overlap: {busy:?}");
         }
