@@ -232,6 +232,8 @@ impl Generator {
         node.marks.retain(|mark| !is_time_limit(mark));
         match node.does[..] {
             ["hang"] => node.marks.push("NodeTimeout=20ms"),
+            // Each flake attempt after the end of the suite's time lasts for the grace period.
+            ["hang-suite"] => node.marks.push("GracePeriod=1s"),
             ["ignore-timeout"] => node.marks.extend(["NodeTimeout=20ms", "GracePeriod=20ms"]),
             _ => node.marks.extend(self.one_in(12).then_some("SpecTimeout=1h")),
         }
