@@ -199,6 +199,9 @@ impl Parallel {
         if current.void {
             return Placed::Ignored;
         }
+        if let Some(mismatch) = Placed::ran_unselected(expected, header) {
+            return mismatch;
+        }
         current.keeps_results |= is_own_failure(header);
         if expected.selected && header.was_passed_over() && !current.keeps_results {
             current.void = true;

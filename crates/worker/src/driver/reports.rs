@@ -1,6 +1,7 @@
 //! Reports and facts: where they belong, and what happens once they are durable.
 
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
+use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::command::{Reply, Report, SuiteNode};
 use multibeam_model::link::{ProcessNews, SessionFact, StopHow};
 use multibeam_model::outcome::LossCause;
@@ -21,6 +22,19 @@ pub(super) enum Placed {
     Ignored,
     /// The suite ran another spec.
     Mismatch(String),
+}
+
+impl Placed {
+    /// The mismatch if a spec has run in the place of one that is not selected. Its result must not be thrown away.
+    pub(super) fn ran_unselected(expected: &Expected, reported: &SpecHeader) -> Option<Self> {
+        let has_run = reported.run_time > 0 && !reported.was_passed_over();
+        (!expected.selected && has_run).then(|| {
+            Self::Mismatch(format!(
+                "{} ran although it was not selected in the discovery {SAME_SPECS}",
+                reported.key()
+            ))
+        })
+    }
 }
 
 /// The group that a process runs.

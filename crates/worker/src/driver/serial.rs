@@ -123,13 +123,16 @@ impl Serial {
                 header.key()
             ));
         }
+        if let Some(mismatch) = Placed::ran_unselected(expected, header) {
+            return mismatch;
+        }
         self.cursor =
             if at + 1 < self.map.serial[group].len() { (group, at + 1) } else { (group + 1, 0) };
         let Some(share) = self.share.as_mut().and_then(|share| share.get_mut(&group)) else {
             if header.was_passed_over() || !expected.selected || self.has_twin(expected) {
                 return Placed::Ignored;
-            } else if expected.key != header.key() {
-                // No filter can exclude a spec whose name changes.
+            } else if expected.key != header.key() && !is_own_failure(header) {
+                // No filter can exclude a spec whose name changes. Its failure is not ignored: it may be one of the share.
                 self.renamed += 1;
                 return Placed::Ignored;
             }

@@ -135,3 +135,14 @@ fn a_failure_stays_if_the_rest_of_its_group_is_passed_over() {
     let out = bench.report(report(1, "b", "skipped", ""), Reply::Sealed);
     assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: true }));
 }
+
+#[test]
+fn a_result_in_the_place_of_an_unselected_spec_is_not_thrown_away() {
+    let serial = vec![vec![expected(3, "s 1", false)], vec![expected(3, "s 2", true)]];
+    let mut bench = Bench::new(1, None);
+    let map = Arc::new(SuiteMap { serial, ..SuiteMap::default() });
+    bench.driver = Driver::new(bench.driver.process, map, None);
+    bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(1)] });
+    bench.answered(Request::HaveNonprimaryProcsFinished);
+    assert!(is_refused(&bench.ask(report(3, "s 3", "failed", "no")).1));
+}
