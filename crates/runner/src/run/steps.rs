@@ -326,6 +326,8 @@ async fn run_plugins(
 
 fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
     let Ended { directory, status, summary, report_dir_filled } = ended;
+    // Another command may have taken checksums while the snapshots were still written.
+    reopen(directory.path());
     let page = page::add(directory.path(), directory.results(), place(run), &run.notices);
     // This error comes last, so that the page is written in any case.
     report_dir_filled.map(|()| Outcome { status, summary, directory, page })

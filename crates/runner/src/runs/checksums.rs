@@ -59,11 +59,13 @@ fn is_portable(name: &str) -> bool {
 }
 
 /// Takes back the checksums in a directory that is about to get the files of the run `id` from its ledger. The ledger
-/// has nothing of plugins and jobs, so damage to their files must still show afterwards.
+/// has nothing of plugins, jobs, and snapshots, so damage to their files must still show afterwards.
 pub(crate) fn unseal(run: &Path, id: &str) -> io::Result<()> {
     match Checksums::read(run) {
         Ok(mut checksums) if run.ends_with(id) && !checksums.files.is_empty() => {
-            checksums.files.retain(|name, _| name != RUN_JSON && is_needed(name));
+            let stays =
+                |name: &str| is_needed(name) || name == SHARD_JSON || name.starts_with(SNAPSHOTS);
+            checksums.files.retain(|name, _| name != RUN_JSON && stays(name));
             write(run, &checksums)
         }
         _ if run.join(CHECKSUMS).exists() => fs::remove_file(run.join(CHECKSUMS)),

@@ -12,6 +12,7 @@ use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
+use multibeam_reader::checksums::{COMMAND, ERROR_MARK};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::PLUGINS;
@@ -131,13 +132,18 @@ pub fn is_writable(path: &Path) -> bool {
     access(path, AccessFlags::W_OK).is_ok()
 }
 
-/// Copies the plugins of each target of a run to another directory.
+/// Copies the plugins of each target of a run, and the records of its job, to another directory.
 fn copy_plugins(run: &Path, to: &Path) -> io::Result<()> {
     if to.canonicalize().ok() == run.canonicalize().ok() {
         return Ok(());
     }
     // The copies get new checksums.
     check_plugins(run).map_err(io::Error::other)?;
+    // Without these, `merge` would not know that the job of the run has failed.
+    for name in [COMMAND, ERROR_MARK].into_iter().filter(|name| run.join(name).is_file()) {
+        fs::create_dir_all(to)?;
+        fs::copy(run.join(name), to.join(name))?;
+    }
     for target in fs::read_dir(run)?.flatten().filter(|it| it.path().join(PLUGINS).is_dir()) {
         let to = to.join(target.file_name()).join(PLUGINS);
         fs::create_dir_all(&to)?;
