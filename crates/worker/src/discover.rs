@@ -11,12 +11,11 @@ mod protocol;
 mod quiet;
 mod remembered;
 mod required;
+mod shared;
 mod steps;
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,13 +27,13 @@ use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::Neighbours;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::redact_arguments;
-use sha2::{Digest as _, Sha256};
 
 pub use self::binary::{Binary, inspect, inspect_blocking, look_at};
 #[doc(hidden)]
 pub use self::binary::{contains, may_be_asked};
 pub use self::error::DiscoverError;
 pub(crate) use self::remembered::{forget, is_worth_remembering};
+pub(crate) use self::shared::share_with_workers;
 use self::steps::Steps;
 use crate::suite::process::GuardProgram;
 
@@ -87,21 +86,7 @@ pub async fn discover(
     find(guard, options, false).await
 }
 
-/// The digests of the catalogs that this program has made for runs that it was about to start.
-static MADE_FOR_RUNS: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
-
-/// Lets the workers in this program use a discovery, instead of starting the suite again.
-pub(crate) fn share_with_workers(found: &Discovery) {
-    let digest = Sha256::digest(found.catalog.to_json()).into();
-    MADE_FOR_RUNS.lock().unwrap_or_else(PoisonError::into_inner).insert(digest);
-}
-
-fn is_shared(catalog: &Catalog) -> bool {
-    let digest: [u8; 32] = Sha256::digest(catalog.to_json()).into();
-    MADE_FOR_RUNS.lock().unwrap_or_else(PoisonError::into_inner).contains(&digest)
-}
-
-/// [`discover`]. A worker takes what [`share_with_workers`] has left for it.
+/// [`discover`]. A worker takes what others in this program have just found.
 pub(crate) async fn find(
     guard: &GuardProgram,
     options: &DiscoverOptions,
@@ -110,10 +95,17 @@ pub(crate) async fn find(
     options.options.check()?;
     let binary = inspect(&options.suite).await?;
     let cache = cache::Cache::open(&options.cache)?;
-    let (catalog, dry_run, cached) = match cache.load(&cache::Key::of(&binary, options)) {
-        Some((catalog, dry_run)) if is_worker && is_shared(&catalog) => (catalog, dry_run, true),
+    let key = cache::Key::of(&binary, options);
+    let mut has_just_been_made = shared::turn(&key).lock_owned().await;
+    let (catalog, dry_run, cached) = match cache.load(&key) {
+        Some((catalog, dry_run))
+            if is_worker && (*has_just_been_made || shared::is_shared(&catalog)) =>
+        {
+            (catalog, dry_run, true)
+        }
         known => remembered::discover(guard, options, &binary, &cache, known).await?,
     };
+    *has_just_been_made = true;
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
         return Err(DiscoverError::ProgrammaticFocus { suite: binary.path });
     }

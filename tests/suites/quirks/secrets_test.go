@@ -223,9 +223,9 @@ var _ = Describe("Secrets", func() {
 	}
 })
 
-// Without a plan, the suite is one that has no such flag.
+// Usually, the suite is one that has no such flag.
 var reportDir = func() *string {
-	if told == "" {
+	if told == "" && quirk != "set-up" {
 		return nil
 	}
 	return flag.String("report-dir", "", "where files go")

@@ -93,10 +93,10 @@ impl Run {
     /// begins when they are gone.
     fn kill_at(&self, session: &Session, process: &Process) -> Option<Moment> {
         let stop = process.stopping().filter(|stop| stop.how != StopHow::Kill)?;
-        // One that is recalled finishes its group first. So does one that has gone on to another group before the order
-        // to stop its hung one has come. Its worker watches the time of that group.
+        // One that is recalled finishes its group first. So does one that has gone on to another spec before the order
+        // to stop its hung one has come. Its worker watches the time of that spec.
         let finishes = |running: &Running| match stop.how {
-            StopHow::Hung => !process.is_hung(running.attempt),
+            StopHow::Hung => !process.is_hung(running.attempt) || running.last_report > stop.at,
             how => how == StopHow::Recall,
         };
         if process.running().iter().any(finishes) {

@@ -15,6 +15,7 @@ use super::process::{Shell, tell};
 use super::start::Context;
 use super::starts::Inbox;
 use super::starts::ToProcess;
+use crate::discover;
 use crate::driver::{Driver, Ended, Input, Output};
 use crate::guard::wire::Exit;
 use crate::suite::last_words;
@@ -110,6 +111,10 @@ impl Shell {
     /// Tells the coordinator that the process is gone. A report about that may have to go to the ledger
     /// first.
     pub(super) async fn end(&mut self, mut driver: Driver, ended: Ended, inbox: &mut Inbox) {
+        let target = &self.context.target;
+        if driver.doubts_discovery() && discover::is_worth_remembering(&target.catalog) {
+            discover::forget(&target.dry_run);
+        }
         let mut out = Vec::new();
         driver.handle(Input::Ended(ended), &mut out);
         self.perform(&mut out).await;

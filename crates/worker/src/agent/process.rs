@@ -20,7 +20,6 @@ use self::hung::HungWatch;
 use super::executions::Executions;
 use super::start::{Context, Started, start};
 use super::starts::{self, Inbox, ToProcess, TurnRequest};
-use crate::discover;
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::spool::Loss;
 use crate::suite::last_words::ErrorPipe;
@@ -340,12 +339,6 @@ impl Shell {
                     });
                 }
                 Output::News(news) => {
-                    let target = &self.context.target;
-                    if matches!(news, ProcessNews::Mismatch { .. })
-                        && discover::is_worth_remembering(&target.catalog)
-                    {
-                        discover::forget(&target.dry_run);
-                    }
                     self.executions.on_news(&news);
                     self.context.observer.iter().for_each(|it| it.on_news(&news));
                     tell(&self.context, news).await;

@@ -28,7 +28,7 @@ const IN_USE: Duration = Duration::from_secs(60 * 60);
 const SEEDS: &str = ".seeds.json";
 
 /// What a discovery depends on.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(String);
 
 impl Key {

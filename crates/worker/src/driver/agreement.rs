@@ -1,7 +1,8 @@
 //! Holds what a process says about its suite against what was discovered.
 
 use multibeam_ginkgo::protocol::{Answer, SuiteReport};
-use multibeam_model::link::StopHow;
+use multibeam_ginkgo::spec::SpecHeader;
+use multibeam_model::link::{ProcessNews, StopHow};
 
 use super::deadline::Deadline;
 use super::failure::SuiteEnd;
@@ -25,6 +26,21 @@ impl Driver {
             }
         }
         out.push(Output::Answer(ticket, Answer::Ok));
+    }
+
+    /// Whether the process may have other specs than were discovered.
+    pub(crate) fn doubts_discovery(&self) -> bool {
+        self.refused || self.has_skipped_oddly
+    }
+
+    /// The process has passed over a selected spec. If that is because of the suite's timeout, its target ends.
+    pub(super) fn passed_over(&mut self, spec: &SpecHeader, out: &mut Vec<Output>) {
+        if let Some(message) = self.deadline.and_then(|deadline| deadline.missed_by(spec)) {
+            return self.journal.tell(ProcessNews::Mismatch { message }, out);
+        }
+        let is_ending =
+            self.stop.is_some() || self.recall.may_have_aborted() || self.aborts_to_retire();
+        self.has_skipped_oddly |= !is_ending && !self.failed;
     }
 
     fn check(&mut self, suite: &SuiteReport) -> Result<(), String> {

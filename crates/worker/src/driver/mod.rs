@@ -103,6 +103,8 @@ pub struct Driver {
     excluded: Option<usize>,
     /// How many specs it selects beyond the others. Only excluded ones whose names have changed may explain that.
     surplus: usize,
+    /// Whether it has passed over a selected spec for no known reason.
+    has_skipped_oddly: bool,
     retirement: Retirement,
     deadline: Option<Deadline>,
     /// Whether the process has ended.
@@ -136,6 +138,7 @@ impl Driver {
             descriptions: Descriptions::default(),
             excluded: None,
             surplus: 0,
+            has_skipped_oddly: false,
             retirement: Retirement::No,
             deadline: None,
             is_gone: false,

@@ -99,11 +99,7 @@ impl Driver {
                 self.spec(ticket, attempt, ordinal, expected, &report, out);
             }
             Placed::NotRun { attempt, .. } => {
-                if let Some(message) =
-                    self.deadline.take().and_then(|own| own.missed_by(&report.header))
-                {
-                    self.journal.tell(ProcessNews::Mismatch { message }, out);
-                }
+                self.passed_over(&report.header, out);
                 self.tell_next_serial(out);
                 self.journal.tell(ProcessNews::NotRun { attempt }, out);
                 out.push(Output::Answer(ticket, Answer::Ok));

@@ -153,3 +153,18 @@ fn shards_agree_on_specs_whose_names_change() {
     assert_eq!(merged["targets"][0]["specs"]["states"]["passed"], SPECS + 6, "{merged:#}");
     assert_eq!(notes(&scratch)[..4], ["plain 1", "plain 2", "plain 3", "plain 4"]);
 }
+
+#[test]
+fn the_workers_of_a_run_in_the_background_share_one_discovery() {
+    let scratch = Scratch::new();
+    let file = RunFile::new(&suites::quirks(suites::KUBERNETES))
+        .env("QUIRK", "start-times")
+        .env("QUIRK_NOTES", scratch.path().join("notes").to_str().unwrap())
+        .processes(1)
+        .target("t", &["a", "b"]);
+    let file = scratch.run_file("run.yaml", file);
+    let _ = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
+    let _ = scratch.run(["status", "--watch"]).expect(0);
+    let refused = scratch.results().target("t")["refusedWorkers"].clone();
+    assert!(refused.as_array().is_none_or(Vec::is_empty), "{refused}");
+}

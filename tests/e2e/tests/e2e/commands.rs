@@ -309,7 +309,7 @@ fn list_shows_the_specs_that_run() {
     assert!(after.contains("zoo.test in ") && after.ends_with(&selected), "{after}");
     let again = scratch.run(["list", "-f", file, "--seed", "7"]).expect(0);
     assert!(again.stdout.contains("passes [Conformance]"), "{}", again.stdout);
-    assert!(again.stderr.contains("from the cache: "), "{}", again.stderr);
+    assert!(again.stderr.contains("zoo.test in "), "it is listed again: {}", again.stderr);
 
     let run = scratch.run(["run", "--json", "-f", file, "--seed", "7"]).expect(0);
     let results = scratch.results();

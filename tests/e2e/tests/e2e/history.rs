@@ -103,9 +103,10 @@ fn a_run_with_a_damaged_history_warns_once() {
 
 /// The first run starts its suite once more while its specs run, to learn how it orders them.
 #[test]
-fn a_second_run_knows_its_specs_without_a_discovery() {
+fn a_second_run_of_a_large_suite_need_not_list_its_specs() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
+        .env("SHAPED_EXTRA", "600")
         .env("SHAPED_SCALE", "20")
         .processes(2)
         .target("t", &["a"]);

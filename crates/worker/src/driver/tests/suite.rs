@@ -120,6 +120,7 @@ fn a_spec_that_is_passed_over_after_the_suites_timeout_ends_the_target() {
         let (_, out) = bench.ask(Request::DidRun(skipped));
         let message = "the suite's timeout of 50s has elapsed".to_owned();
         assert_eq!(news(&out).contains(&&ProcessNews::Mismatch { message }), is_late, "{out:?}");
+        assert_eq!(bench.driver.doubts_discovery(), !is_late);
     }
 }
 
