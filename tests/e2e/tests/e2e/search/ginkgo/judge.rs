@@ -53,7 +53,12 @@ impl Step<'_> {
     /// Whether only the run can show that the list of specs is wrong: each process has its own order, or the list is
     /// a remembered one with the right numbers. We may fail then, but a pass has to be right.
     fn may_give_up(&self) -> bool {
-        self.names == Names::RandomOrder || self.remembered.contains(&self.counts())
+        self.names == Names::RandomOrder || self.may_be_stale()
+    }
+
+    /// Whether a remembered list has the right numbers. Reports then describe the specs that do not run as it does.
+    fn may_be_stale(&self) -> bool {
+        self.remembered.contains(&self.counts())
     }
 
     /// The numbers of selected and of all specs.
@@ -216,7 +221,8 @@ impl Step<'_> {
         let theirs = self.theirs.reports.first().expect("ginkgo has written no report");
         assert!(!self.ours.reports.is_empty() || theirs.selected == 0, "there is no report");
         // After a failed before-suite, the report of `ginkgo` has no specs. Ours may list them as not run.
-        let is_listed = |spec: &&Spec| theirs.specs.len() == theirs.total || spec.attempts > 0;
+        let has_all = theirs.specs.len() == theirs.total;
+        let is_listed = |spec: &&Spec| has_all && !self.may_be_stale() || spec.attempts > 0;
         for ours in &self.ours.reports {
             let [want, got] =
                 [theirs, ours].map(|report| Vec::from_iter(report.specs.iter().filter(is_listed)));
@@ -271,7 +277,10 @@ impl Step<'_> {
         assert_same("other specs have run beside a crash", want, got);
         for ours in &self.ours.reports {
             let [want, got] = [self.full_report(), ours].map(|report| {
-                Vec::from_iter(report.specs.iter().filter(|spec| is_beside(&spec.key)))
+                let is_known = |spec: &&Spec| !self.may_be_stale() || spec.attempts > 0;
+                Vec::from_iter(
+                    report.specs.iter().filter(is_known).filter(|spec| is_beside(&spec.key)),
+                )
             });
             assert_same("a report has other outcomes beside a crash", want, got);
         }
