@@ -15,6 +15,7 @@ use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 
 use bytes::Bytes;
@@ -60,7 +61,8 @@ pub struct Server {
     token: Arc<str>,
     body_limit: usize,
     refusals: Option<mpsc::Sender<MessageError>>,
-    redactor: Secrets,
+    /// A server is promised to be unwind safe. A panic cannot leave its secrets half changed.
+    redactor: AssertUnwindSafe<Secrets>,
 }
 
 /// Makes the URLs for processes. It can still be used after the server was started.
@@ -105,7 +107,7 @@ impl Server {
 
     /// The same for secrets that may change.
     pub(crate) fn with_secrets(self, redactor: Secrets) -> Self {
-        Self { redactor, ..self }
+        Self { redactor: AssertUnwindSafe(redactor), ..self }
     }
 
     /// Tells of messages that cannot be used. They then get no answer, so that their process waits until it
@@ -128,7 +130,7 @@ impl Server {
             body_limit: self.body_limit,
             incoming,
             refusals: self.refusals,
-            redactor: self.redactor,
+            redactor: self.redactor.0,
             peers: Mutex::default(),
             unknown_notice: Once::new(),
         });
