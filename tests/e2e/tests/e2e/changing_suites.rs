@@ -165,6 +165,9 @@ fn the_workers_of_a_run_in_the_background_share_one_discovery() {
     let file = scratch.run_file("run.yaml", file);
     let _ = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
     let _ = scratch.run(["status", "--watch"]).expect(0);
-    let refused = scratch.results().target("t")["refusedWorkers"].clone();
+    let results = scratch.results();
+    let last = scratch.path().join("results").join(results.run()).join("checksums.sha256");
+    wait_for("the files of the run", || last.exists().then_some(()));
+    let refused = results.target("t")["refusedWorkers"].clone();
     assert!(refused.as_array().is_none_or(Vec::is_empty), "{refused}");
 }

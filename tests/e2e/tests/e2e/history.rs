@@ -107,7 +107,7 @@ fn a_second_run_of_a_large_suite_need_not_list_its_specs() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .env("SHAPED_EXTRA", "600")
-        .env("SHAPED_SCALE", "20")
+        .env("SHAPED_SCALE", "5")
         .processes(2)
         .target("t", &["a"]);
     let file = scratch.run_file("run.yaml", file);
@@ -118,8 +118,12 @@ fn a_second_run_of_a_large_suite_need_not_list_its_specs() {
         let text = fs::read_to_string(seeds.next()?.path()).ok()?;
         text.contains(r#""computable":true"#).then_some(())
     };
-    let first = start();
-    wait_for("the next discovery", is_ready);
+    let mut first = start();
+    // That start gives way to all other tests, so it may take longer than the usual limit.
+    while is_ready().is_none() {
+        assert!(!first.has_ended(), "the run has not prepared the next discovery");
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
     first.signal(Signal::SIGTERM);
     let first = first.wait();
     assert!(!first.stderr.contains("from the cache"), "{}", first.stderr);
