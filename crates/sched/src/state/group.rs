@@ -16,7 +16,7 @@ use super::recovered::RecoveredGroup;
 
 /// What ends a process from outside, mostly because memory has run out. That says nothing about its spec, and the
 /// last attempt has its worker to itself.
-const SIGKILL: i32 = 9;
+pub(crate) const SIGKILL: i32 = 9;
 
 /// How often a group may come back without anything having been done.
 const MAX_IDLE_RETURNS: u32 = 20;

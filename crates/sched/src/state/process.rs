@@ -30,7 +30,7 @@ pub(crate) struct Process {
     pub(crate) since: Moment,
     /// When it first asked for a group, or last had one.
     pub(crate) idle_since: Moment,
-    /// Whether the last group that it has finished has failed.
+    /// Whether the last news of its groups is that one has failed.
     pub(crate) has_failed_last: bool,
     stage: Stage,
     mode: Mode,

@@ -11,6 +11,7 @@ use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, WorkerId};
 use super::attempts::hung_for;
 use crate::Output;
 use crate::state::cluster::Cleaning;
+use crate::state::group::SIGKILL;
 use crate::state::process::{Process, Stop, StopReason};
 use crate::state::run::Run;
 use crate::state::target::Halt;
@@ -36,7 +37,17 @@ impl Run {
         let Some(process) = self.remove(id, end, complete) else {
             return;
         };
+        // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
+        let has_crashed = !complete
+            && process.has_failed_last
+            && process.stopping().is_none()
+            && !matches!(end, ProcessEnd::Signal(SIGKILL) | ProcessEnd::LeaseExpired);
         for running in process.running() {
+            if has_crashed {
+                // A serial group counts as begun when it is handed out, and this one came after the crash.
+                self.return_attempt(running.attempt);
+                continue;
+            }
             let cause = match process.stopping() {
                 _ if process.is_hung(running.attempt) => hung_for(running),
                 Some(Stop { why: StopReason::ClusterGivenUp, .. }) => {
@@ -64,8 +75,6 @@ impl Run {
         }
         if let Some(cluster) = cluster {
             let lost: Vec<AttemptId> = process.running().iter().map(|it| it.attempt).collect();
-            // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
-            let has_crashed = !complete && process.has_failed_last;
             if has_crashed || !lost.is_empty() {
                 self.clean_up(id, cluster, &lost, Some(process.worker));
             }

@@ -43,7 +43,10 @@ impl Run {
                     self.before_suite_done(id.session);
                 }
             }
-            ProcessNews::Started { attempt } => self.begin(id, attempt),
+            ProcessNews::Started { attempt } => {
+                process.has_failed_last = false;
+                self.begin(id, attempt);
+            }
             ProcessNews::SpecDone { attempt, state, message, .. } => {
                 self.begin(id, attempt);
                 let process = self.process_mut(id);

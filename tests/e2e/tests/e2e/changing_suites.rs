@@ -111,6 +111,16 @@ fn a_rare_crash_fails_its_spec_with_the_panic_and_its_stack() {
 }
 
 #[test]
+fn a_crash_in_the_last_parallel_spec_costs_the_serial_one_no_attempt() {
+    let scratch = Scratch::new();
+    let _ = run(&scratch, "goroutine", &["--processes=1", "--focus=starts a worker|runs alone"])
+        .expect(1);
+    let results = scratch.results();
+    assert_eq!(results.target("quirks")["lostAttempts"], json!([]));
+    assert_eq!(results.report("quirks").count("passed"), 1);
+}
+
+#[test]
 fn a_suite_that_has_replaced_the_http_transport_is_told_so() {
     for (quirk, status) in [("mock-at-start", 3), ("mock-in-tree", 3), ("mock-in-spec", 1)] {
         let ended = run(&Scratch::new(), quirk, &["--processes=1"]).expect(status);

@@ -159,7 +159,10 @@ impl Step<'_> {
         let Some(merged) = *merged else { return };
         let is_right = match verdict {
             _ if !all(&[0]) && merged == 0 => false,
-            Verdict::Failed => merged == 1 || !is_complete || is_empty,
+            // A shard with focus has left specs out, so the merged run is incomplete.
+            Verdict::Failed => {
+                merged == 1 || !is_complete || is_empty || statuses.contains(&FOCUSED)
+            }
             Verdict::Passed => merged == 0 || is_empty,
             Verdict::Focused => true,
         };
