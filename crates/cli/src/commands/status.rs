@@ -1,6 +1,7 @@
 //! `multibeam status`
 
 use multibeam_model::event::EVENT_FORMAT;
+use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_results::status::status_of;
 use multibeam_runner::plugins::are_running;
@@ -79,7 +80,9 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
             status
         }
     };
-    Ok(if args.watch { exit_of(&status) } else { Exit::SUCCESS })
+    // Nobody works on this run any more. So without a verdict it is incomplete.
+    let verdict = status.verdict.unwrap_or(Verdict::Incomplete);
+    Ok(if args.watch { verdict.into() } else { Exit::SUCCESS })
 }
 
 /// The exit status of a run; success while it has not ended.

@@ -256,6 +256,11 @@ fn each_driver_and_format_runs_after_the_suite() {
         &["plugin bench: port"],
     );
     assert_has(&site.scratch.run(["status", "--watch"]).expect(1).stdout, &["failed"]);
+    let unreadable = results.target_dir(results.summary()["targets"][0]["name"].as_str().unwrap());
+    let unreadable = unreadable.join("plugins/without-a-record");
+    std::fs::create_dir(&unreadable).unwrap();
+    let _ = site.scratch.run(["status", "--watch"]).expect(2);
+    std::fs::remove_dir(unreadable).unwrap();
     assert!(
         !site.scratch.run(["verify", results.path().to_str().unwrap()]).stderr.contains("plugins")
     );
