@@ -74,7 +74,7 @@ impl Step<'_> {
         if self.is_certain() {
             self.check_same_trace();
             self.check_same_reports();
-        } else if !self.options.has("repeat") {
+        } else if !self.options.has("repeat") && !self.may_repeat_serial_specs() {
             let calm = self.calm.as_ref().unwrap();
             self.check_no_more_than(calm);
             self.check_crashed_specs();
@@ -121,6 +121,11 @@ impl Step<'_> {
         let Options { way, shards, processes, seed, .. } = *self.options;
         let has_own_order = self.names == Names::RandomOrder || self.may_need_second_process();
         !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_own_order
+    }
+
+    /// No filter can keep a new process 1 from a serial spec whose name changes (docs/run-file.md).
+    fn may_repeat_serial_specs(&self) -> bool {
+        self.suite.has_serial_spec_with_random_name() && self.crashes().any(|crash| crash.is_serial)
     }
 
     /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/ginkgo.md).
