@@ -78,11 +78,7 @@ impl Step<'_> {
             let calm = self.calm.as_ref().unwrap();
             self.check_no_more_than(calm);
             self.check_crashed_specs();
-            // No filter can separate serial specs with the same text, so one that crashes takes the other with it.
-            let is_alone = |crash: &Event| !crash.is_serial || self.names != Names::Equal;
-            if !self.has_stopped()
-                && self.crashes().all(|crash| !crash.spec.is_empty() && is_alone(crash))
-            {
+            if !self.has_stopped() && self.crashes().all(|crash| !crash.spec.is_empty()) {
                 self.check_specs_beside_crashes(calm);
             }
         }
@@ -123,9 +119,10 @@ impl Step<'_> {
         !way.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_own_order
     }
 
-    /// No filter can keep a new process 1 from a serial spec whose name changes (docs/run-file.md).
+    /// No filter can keep a new process 1 from a serial spec whose name changes, or is that of another (docs/run-file.md).
     fn may_repeat_serial_specs(&self) -> bool {
-        self.suite.has_serial_spec_with_random_name() && self.crashes().any(|crash| crash.is_serial)
+        (self.names == Names::Equal || self.suite.has_serial_spec_with_random_name())
+            && self.crashes().any(|crash| crash.is_serial)
     }
 
     /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/ginkgo.md).
