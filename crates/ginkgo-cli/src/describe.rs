@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::{duration, take, take_switch, value_of};
-use multibeam_ginkgo::render::{Settings, Verbosity};
+use multibeam_ginkgo::render::{Palette, Settings};
 use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_runfile::{MAX_PLAIN_NAME, is_target_name};
@@ -14,6 +14,8 @@ use multibeam_runner::{Error, ReportDir};
 
 use crate::packages::Package;
 use crate::reports::Format;
+use crate::suite::{DRY_RUN, Suite, take_console, take_reports};
+use crate::surroundings::palette;
 
 /// Stands for no time limit.
 pub(crate) const NO_LIMIT: Duration = Duration::from_secs(30 * 86_400);
@@ -26,19 +28,18 @@ const GLANCE: Duration = Duration::from_secs(5);
 pub(crate) struct Described {
     pub(crate) spec: RunSpec,
     pub(crate) console: Settings,
+    pub(crate) palette: Palette,
     pub(crate) report_dir: Option<ReportDir>,
     pub(crate) reports: Vec<(Format, PathBuf)>,
 }
 
-/// Describes the run of a binary with these arguments.
-pub(crate) async fn describe(
-    package: &Package,
-    binary: &Path,
-    args: &[String],
-    processes: u32,
-) -> Result<Described, Error> {
+/// Describes the run of a suite with the engine.
+pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
+    let Suite { package, binary, processes, .. } = *suite;
+    let mut args = Vec::from_iter(suite.profile_argument("").into_iter().chain(suite.args.clone()));
+    take_switch(&mut args, DRY_RUN);
     let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
-        Arguments::of(args)?;
+        Arguments::of(&args)?;
     for flag in ["ginkgo.gojson-report", "ginkgo.teamcity-report"] {
         if take(&mut rest, &[flag]).iter().any(|file| !file.is_empty()) {
             return Err(Error::input(format!("--{flag} is not supported")));
@@ -46,22 +47,21 @@ pub(crate) async fn describe(
     }
     // The suite reads relative paths from its own directory.
     let directory = &package.directory;
-    let report = |format: Format| {
-        let old = if format == Format::Junit { "ginkgo.reportFile" } else { "" };
-        let file = take(&mut rest, &[&format!("ginkgo.{}", format.flag()), old]).pop();
-        Some((format, directory.join(file.filter(|file| !file.is_empty())?)))
-    };
-    let reports = Format::ALL.into_iter().filter_map(report).collect();
-    let console = console(&mut rest)?;
+    let reports = take_reports(&mut rest, directory);
+    let console = take_console(&mut rest)?;
+    // With Ginkgo's own flag, the process that fails begins no other spec, and the others are interrupted.
+    if fail_fast == Some(true) {
+        rest.insert(0, "--ginkgo.fail-fast=true".to_owned());
+    }
     let report_dir = ReportDir::in_arguments(&rest);
     let report_dir = report_dir.map(|it| ReportDir { path: directory.join(&it.path), ..it });
     if report_dir.is_none() {
         take(&mut rest, &["report-dir"]);
     }
     let mut limits = Limits { cleanup: false, ..Limits::default() };
-    // Ginkgo waits this long for a node, and the clean-up follows.
+    // Ginkgo waits this long for the interrupted node, and again for each node of the clean-up.
     let grace = value_of(&rest, "ginkgo.grace-period").and_then(|it| duration(&it));
-    limits.grace = (limits.grace + grace.unwrap_or(limits.grace)).min(NO_LIMIT);
+    limits.grace = (limits.grace + grace.unwrap_or(limits.grace)).saturating_mul(5).min(NO_LIMIT);
     // Suites that run in one process may rely on their order.
     limits.concurrency.per_cluster = (processes == 1).then_some(1);
     let (name, cluster) = (name_of(package), cluster(&rest, directory, processes).await);
@@ -98,30 +98,7 @@ pub(crate) async fn describe(
         matrix_junit: false,
         pods: None,
     };
-    Ok(Described { spec, console, report_dir, reports })
-}
-
-/// Takes the flags for the console out of the arguments.
-fn console(args: &mut Vec<String>) -> Result<Settings, Error> {
-    let mut has = |name: &str| take_switch(args, &[&format!("ginkgo.{name}")]) == Some(true);
-    let levels = [
-        ("succinct", Verbosity::Succinct),
-        ("v", Verbosity::Verbose),
-        ("vv", Verbosity::VeryVerbose),
-    ];
-    let verbosity = match Vec::from_iter(levels.into_iter().filter(|(name, _)| has(name)))[..] {
-        [] => Verbosity::Normal,
-        [(_, level)] => level,
-        _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
-    };
-    Ok(Settings {
-        verbosity,
-        silence_skips: has("silence-skips"),
-        force_newlines: has("force-newlines"),
-        github_output: has("github-output"),
-        full_trace: has("trace"),
-        node_events: has("show-node-events"),
-    })
+    Ok(Described { spec, console, palette: palette(&args), report_dir, reports })
 }
 
 /// The cluster of the suite's `--kubeconfig`, if it answers. The suite may also make it itself, or need none.
@@ -155,7 +132,7 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
 }
 
 /// The name of the run and its target, which all shards of a suite share: that of the binary, or the package's path.
-fn name_of(package: &Package) -> String {
+pub(crate) fn name_of(package: &Package) -> String {
     let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
     let cell = std::env::var("MULTIBEAM_NAME").ok().filter(|cell| !cell.is_empty());
     let name = cell.map_or_else(|| name.clone(), |cell| format!("{name}-{cell}"));

@@ -1,9 +1,9 @@
-//! The flags of `ginkgo run`, read as Go's flag package reads them.
+//! The flags of `ginkgo run` and `ginkgo build`, read as Go's flag package reads them.
 
 use multibeam_ginkgo::argv::given::{boolean, duration};
 use multibeam_runner::Error;
 
-use self::Purpose::{Build, Ignored, Own, Refused, Suite};
+use self::Purpose::{Build, Foreign, Ignored, Own, Suite};
 use self::Value::{List, Number, Switch, Text, Time};
 
 /// What a flag takes.
@@ -28,12 +28,9 @@ pub(crate) enum Purpose {
     Build,
     /// Nobody: it changes neither what runs nor what is written.
     Ignored,
-    /// It cannot be honoured, for this reason.
-    Refused(&'static str),
+    /// Ginkgo's own command, which then gets the whole command line.
+    Foreign,
 }
-
-const PROFILES: Purpose = Refused("the profiles of several processes are not merged");
-const FORMATS: Purpose = Refused("only --junit-report and --json-report are written");
 
 /// The flags by purpose and value. Other spellings follow a name after `|`.
 const TABLE: &[(Purpose, Value, &str)] = &[
@@ -47,8 +44,8 @@ const TABLE: &[(Purpose, Value, &str)] = &[
         Switch,
         "randomize-suites|randomizeSuites keep-separate-reports keep-separate-coverprofiles",
     ),
-    (Own, Number, "procs|nodes repeat"),
-    (Own, Text, "output-dir|outputdir skip-package|skipPackage coverprofile coverpkg"),
+    (Own, Number, "procs|nodes repeat compilers"),
+    (Own, Text, "output-dir|outputdir skip-package|skipPackage coverprofile coverpkg o"),
     (Own, Text, "json-report junit-report|reportFile"),
     (Own, Time, "timeout"),
     (
@@ -69,30 +66,36 @@ const TABLE: &[(Purpose, Value, &str)] = &[
     (Build, Switch, "race cover a buildvcs linkshared modcacherw asan msan n trimpath work x"),
     (Build, Text, "vet covermode asmflags buildmode compiler gccgoflags gcflags installsuffix"),
     (Build, Text, "ldflags mod modfile pkgdir tags toolexec"),
-    // Ginkgo ignores them too, except for the number of compilers.
+    // Ginkgo ignores them too.
     (
         Ignored,
         Switch,
         "regexScansFilePath debug progress noisyPendings noisySkippings stream notify",
     ),
     (Ignored, Switch, "always-emit-ginkgo-writer"),
-    (Ignored, Text, "slowSpecThreshold slow-spec-threshold compilers"),
-    (PROFILES, Text, "blockprofile cpuprofile memprofile mutexprofile execution-trace"),
-    (PROFILES, Number, "blockprofilerate memprofilerate mutexprofilefraction"),
-    (FORMATS, Text, "gojson-report teamcity-report"),
-    (Refused("hooks are not run"), Text, "after-run-hook|afterSuiteHook"),
-    (Refused("Ginkgo has it only without a server"), Time, "sleep-on-failure"),
-    (Refused("Ginkgo has it only without a server"), Switch, "fd"),
+    (Ignored, Text, "slowSpecThreshold slow-spec-threshold"),
+    (Foreign, Text, "blockprofile cpuprofile memprofile mutexprofile execution-trace"),
+    (Foreign, Number, "blockprofilerate memprofilerate mutexprofilefraction"),
+    (Foreign, Text, "gojson-report teamcity-report after-run-hook|afterSuiteHook"),
+    (Foreign, Time, "sleep-on-failure"),
+    (Foreign, Switch, "fd"),
 ];
 
-/// The other commands of `ginkgo`.
-const COMMANDS: &str = "watch build bootstrap generate labels outline list-pending unfocus completion convert blur nodot";
+/// The commands that only Ginkgo's own program has.
+const COMMANDS: &str =
+    "watch bootstrap generate labels outline list-pending unfocus completion convert blur nodot";
 
-/// A command line of `ginkgo run`.
+/// A command line of `ginkgo`.
 #[derive(Debug, Default)]
 pub(crate) struct CommandLine {
     /// By their current names, in order. As in Ginkgo, one that is set to false, zero, or nothing is not set.
     flags: Vec<(Purpose, &'static str, String)>,
+    /// Whether the command is `build`.
+    pub(crate) is_build: bool,
+    /// The first command or flag that needs Ginkgo's own program.
+    pub(crate) foreign: Option<String>,
+    /// Warnings about flags that Ginkgo has deprecated.
+    pub(crate) deprecations: Vec<String>,
     pub(crate) packages: Vec<String>,
     /// All that follows `--`.
     pub(crate) passed_on: Vec<String>,
@@ -107,10 +110,10 @@ impl CommandLine {
         if let Some(command) =
             words.peek().filter(|it| COMMANDS.split(' ').any(|name| name == **it))
         {
-            return Err(Error::input(format!("`ginkgo {command}` is not supported"))
-                .hint("only suites are run here; use Ginkgo's own command for this"));
+            return Ok(Self { foreign: Some(format!("`ginkgo {command}`")), ..line });
         }
-        words.next_if(|word| *word == "run");
+        let command = words.next_if(|word| *word == "run" || *word == "build");
+        line.is_build = command.is_some_and(|command| command == "build");
         let is_flag = |word: &&String| word.len() > 1 && word.starts_with('-');
         while let Some(word) = words.next_if(is_flag) {
             let word = word.strip_prefix("--").unwrap_or(&word[1..]);
@@ -119,7 +122,7 @@ impl CommandLine {
         }
         line.packages = words.cloned().collect();
         match line.packages.iter().find(is_flag) {
-            Some(flag) => Err(Error::input(format!("expected {flag} before the packages"))
+            Some(flag) => Err(Error::input(format!("Malformed arguments - detected a flag after the package list: expected {flag} before the packages"))
                 .hint("the order is `ginkgo FLAGS PACKAGES -- ARGUMENTS OF THE SUITE`")),
             None => Ok(line),
         }
@@ -135,6 +138,7 @@ impl CommandLine {
             let flag = flags.split(' ').find(|flag| flag.split('|').any(|name| name == given))?;
             Some((*purpose, *kind, flag.split('|').next()?))
         });
+        let found = found.filter(|(.., name)| *name != "o" || self.is_build);
         let unknown = || Error::input(format!("flag provided but not defined: -{given}"));
         let (purpose, kind, name) = found.ok_or_else(unknown)?;
         let value = value.or_else(|| if kind == Switch { Some("true") } else { next() });
@@ -150,8 +154,12 @@ impl CommandLine {
         let wrong = || Error::input(format!("invalid value {value:?} for flag -{given}"));
         // `--succinct=false` keeps several suites from being shown succinctly.
         let is_set = is_set.ok_or_else(wrong)? || name == "succinct";
-        if let (Refused(why), true) = (purpose, is_set) {
-            return Err(Error::input(format!("--{given} is not supported: {why}")));
+        if purpose == Foreign && is_set {
+            self.foreign.get_or_insert_with(|| format!("--{given}"));
+        } else if purpose == Ignored {
+            self.deprecations.push(format!("--{given} is deprecated, and has no effect"));
+        } else if given != name && !["nodes", "test.failfast"].contains(&given) {
+            self.deprecations.push(format!("--{given} is deprecated, use --{name} instead"));
         }
         self.flags.retain(|(_, other, _)| *other != name || kind == List);
         self.flags.extend(is_set.then(|| (purpose, name, value.to_owned())));
@@ -203,11 +211,21 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_honoured_is_refused_by_name() {
+    fn what_needs_the_real_command_is_named() {
         for (line, named) in [
-            ("watch -r", "ginkgo watch"),
-            ("--teamcity-report=x", "--teamcity-report"),
-            ("-cpuprofile cpu.out", "--cpuprofile"),
+            ("watch -depth=2", Some("`ginkgo watch`")),
+            ("--teamcity-report=x", Some("--teamcity-report")),
+            ("-cpuprofile cpu.out", Some("--cpuprofile")),
+            ("build -o x -cpuprofile=", None),
+        ] {
+            assert_eq!(parse(line).unwrap().foreign.as_deref(), named, "{line}");
+        }
+    }
+
+    #[test]
+    fn mistakes_are_refused_by_name() {
+        for (line, named) in [
+            ("-o x", "-o"),
             ("--nope", "-nope"),
             ("---v", "--v"),
             ("--timeout=5", "-timeout"),

@@ -1,13 +1,14 @@
-//! Finds the suites that a command line names, and builds them.
+//! Finds the suites that a command line names.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+use multibeam_ginkgo::version::Version;
 use multibeam_runner::Error;
 use multibeam_runner::files::read;
-use tokio::process::Command;
 
-use crate::flags::{CommandLine, Purpose};
+use crate::flags::CommandLine;
+use crate::project::Module;
 
 /// The largest test file that is searched for an import of Ginkgo.
 const SOURCE_BYTES: usize = 64 << 20;
@@ -30,15 +31,6 @@ pub(crate) struct Package {
     pub(crate) binary: Option<PathBuf>,
     /// Otherwise it has only plain Go tests.
     pub(crate) is_ginkgo: bool,
-}
-
-/// What came of a build.
-pub(crate) enum Built {
-    /// With the messages of the compiler.
-    Binary(PathBuf, String),
-    /// Build tags leave out all its tests.
-    NoTests,
-    Failed(String),
 }
 
 /// The suites of a command line that is given in the directory `here`.
@@ -112,44 +104,37 @@ impl Package {
         }
     }
 
-    /// Builds it into the directory `out`, unless it is a binary.
-    pub(crate) async fn build(&self, line: &CommandLine, here: &Path, out: &Path) -> Built {
-        if let Some(binary) = &self.binary {
-            return Built::Binary(binary.clone(), String::new());
+    /// Whether `--skip-package` leaves it out.
+    pub(crate) fn is_skipped(&self, line: &CommandLine) -> bool {
+        let mut parts = line.get("skip-package").unwrap_or_default().split(',').map(str::trim);
+        parts.any(|part| !part.is_empty() && self.shown.contains(part))
+    }
+
+    /// The one test function that calls `RunSpecs`, if the package has Ginkgo 2.35 or newer. Older ones do not look for it.
+    pub(crate) fn test_with_specs(&self) -> Option<String> {
+        let module = Module::around(&self.directory).filter(|_| self.binary.is_none())?;
+        if Version::parse(module.ginkgo_version()?)? < Version::new(2, 35, 0) {
+            return None;
         }
-        let binary = out.join(format!("{}.test", self.name));
-        let go = std::env::var_os("GINKGO_GOBINARY").filter(|go| !go.is_empty());
-        let mut go = Command::new(go.unwrap_or_else(|| "go".into()));
-        go.args(["test", "-c", "./", "-o"]).arg(&binary).args(line.arguments(Purpose::Build, "-"));
-        // Without symbols, the linker is much faster.
-        go.args((!line.has("ldflags")).then_some("-ldflags=-w -s"));
-        go.args(line.has("coverprofile").then_some("-cover"));
-        if let Some(patterns) = line.get("coverpkg") {
-            let back = relative(here, &self.directory);
-            let from_package = |pattern: &str| match pattern.trim().strip_prefix("./") {
-                Some(rest) => format!("./{back}/{rest}"),
-                None => pattern.trim().to_owned(),
-            };
-            let patterns: Vec<String> = patterns.split(',').map(from_package).collect();
-            go.arg(format!("-coverpkg={}", patterns.join(",")));
-        }
-        let failed =
-            |why: String| Built::Failed(format!("Failed to compile {}:\n\n{why}", self.name));
-        let output = match go.current_dir(&self.directory).kill_on_drop(true).output().await {
-            Ok(output) => output,
-            Err(error) => return failed(format!("cannot start go: {error}")),
-        };
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        match output.status.success() {
-            true if said.contains("[no test files]") => Built::NoTests,
-            true if binary.is_file() => Built::Binary(binary, said),
-            _ => failed(said),
-        }
+        let files = fs::read_dir(&self.directory).ok()?.flatten().map(|entry| entry.path());
+        let files = files.filter(|path| path.to_string_lossy().ends_with("_test.go"));
+        let sources = Vec::from_iter(files.filter_map(|path| read(&path, SOURCE_BYTES).ok()));
+        only_caller_of_run_specs(&String::from_utf8_lossy(&sources.join(&b'\n'))).map(str::to_owned)
     }
 }
 
+/// The name of the test function around the only call of `RunSpecs` in formatted Go source.
+fn only_caller_of_run_specs(source: &str) -> Option<&str> {
+    let (before, after) = source.split_once("RunSpecs(")?;
+    let (name, body) = before.rsplit_once("\nfunc ")?.1.split_once('(')?;
+    let is_inside = body.lines().skip(1).all(|line| line.is_empty() || line.starts_with('\t'));
+    let is_code = !body.contains("/*") && !body.lines().last()?.contains(['/', '"', '`']);
+    let is_test = name.starts_with("Test") && name != "TestMain";
+    (is_inside && is_code && is_test && !after.contains("RunSpecs(")).then_some(name)
+}
+
 /// An absolute path without `.` and `..`. Links stay, as in Go.
-fn plain(path: &Path) -> PathBuf {
+pub(crate) fn plain(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut path, part| {
         match part {
             Component::ParentDir => drop(path.pop()),
@@ -160,9 +145,30 @@ fn plain(path: &Path) -> PathBuf {
 }
 
 /// The way from one absolute path to another.
-fn relative(to: &Path, from: &Path) -> String {
+pub(crate) fn relative(to: &Path, from: &Path) -> String {
     let shared = to.components().zip(from.components()).take_while(|(a, b)| a == b).count();
     let up = from.components().skip(shared).map(|_| Component::ParentDir);
     let path: PathBuf = up.chain(to.components().skip(shared)).collect();
     if path.as_os_str().is_empty() { ".".to_owned() } else { path.to_string_lossy().into_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_test_with_the_specs_is_named_only_if_it_is_certain() {
+        for (source, name) in [
+            (
+                "\nfunc TestA(t *T) {}\nfunc TestB(t *T) {\n\tx()\n\n\tg.RunSpecs(t)\n}",
+                Some("TestB"),
+            ),
+            ("\nfunc TestA(t *T) { RunSpecs(t) }\nfunc TestB(t *T) { RunSpecs(t) }", None),
+            ("\nfunc TestA(t *T) {}\nvar run = func() {\n\tRunSpecs(t)\n}", None),
+            ("\nfunc TestA(t *T) {\n\t// RunSpecs(t)\n}", None),
+            ("\nfunc helper(t *T) { RunSpecs(t) }", None),
+        ] {
+            assert_eq!(only_caller_of_run_specs(source), name, "{source}");
+        }
+    }
 }

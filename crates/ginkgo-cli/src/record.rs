@@ -4,17 +4,18 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_runner::files::read_text;
 use multibeam_runner::shards::{Recorder, Sharding};
 use multibeam_runner::{Error, Outcome};
 
 use crate::describe::is_shard;
 use crate::flags::{CommandLine, Purpose};
 use crate::packages::Package;
+use crate::project::Module;
 use crate::suite::FOCUSED;
 
 /// Flags of the command and of the suite that may differ between two tries of a job: they do not choose what is tested.
-const OF_ONE_TRY: [&str; 10] = [
+const OF_ONE_TRY: [&str; 11] = [
+    "compilers",
     "output-dir",
     "json-report",
     "junit-report",
@@ -45,6 +46,10 @@ impl Record {
 
     pub(crate) fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
         self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_run(outcome, has_passed))
+    }
+
+    pub(crate) fn add_profile(&self, profile: &str) -> Result<(), Error> {
+        self.0.as_ref().map_or(Ok(()), |recorder| recorder.add_profile(profile))
     }
 
     /// Adds a package that has failed, and has no run that says so.
@@ -92,9 +97,8 @@ fn key(args: &[String], here: &Path) -> String {
     let cell = std::env::var("MULTIBEAM_NAME").ok();
     let key = format!("{shard:?} {cell:?} {} {args:?}", here.display());
     // Another runner has the source in another directory.
-    let module = here.ancestors().find_map(|root| {
-        let text = read_text(&root.join("go.mod")).ok()?;
-        Some((root.to_str()?, text.lines().find(|line| line.starts_with("module"))?.to_owned()))
+    let portable = Module::around(here).and_then(|Module { root, go_mod }| {
+        Some(key.replace(root.to_str()?, go_mod.lines().find(|line| line.starts_with("module"))?))
     });
-    module.map_or_else(|| key.clone(), |(root, name)| key.replace(root, &name))
+    portable.unwrap_or(key)
 }

@@ -4,19 +4,16 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::cover;
 use multibeam_ginkgo::render::{Dialect, MemorySource, ReportSource, json, junit};
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_ginkgo::version::Version;
 use multibeam_results::ExportError;
 use multibeam_runner::Error;
-use multibeam_runner::files::{read, write_file, write_whole};
+use multibeam_runner::files::{write_file, write_whole};
+use multibeam_runner::shards::merge_profiles;
 
 use crate::flags::CommandLine;
 use crate::packages::Package;
-
-/// The largest coverage profile that is read.
-const PROFILE_BYTES: usize = 256 << 20;
 
 /// The formats of reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +30,18 @@ impl Format {
         match self {
             Self::Json => "json-report",
             Self::Junit => "junit-report",
+        }
+    }
+
+    /// The argument that makes a suite write this report.
+    pub(crate) fn argument(self, path: &Path) -> String {
+        format!("--ginkgo.{}={}", self.flag(), path.display())
+    }
+
+    pub(crate) fn extension(self) -> &'static str {
+        match self {
+            Self::Json => "json",
+            Self::Junit => "xml",
         }
     }
 
@@ -124,11 +133,27 @@ impl Files<'_> {
         self.reports(package).into_iter().try_for_each(write)
     }
 
-    /// Merges the files of all suites, unless they are to be kept apart. Gives what is to be said about that.
+    /// Removes the files of a suite's earlier run, so that a crash cannot leave a report that says "passed".
+    pub(crate) fn remove_earlier(self, package: &Package) {
+        let reports = self.reports(package).into_iter().map(|(_, path)| path);
+        for path in
+            reports.chain(self.profile(package)).filter(|path| path.is_file() && !path.is_symlink())
+        {
+            // If it cannot be removed, it cannot be written either, and that is reported.
+            let _ = std::fs::remove_file(path);
+        }
+    }
+
+    /// Whether a report of a suite that has run is missing.
+    pub(crate) fn lacks_reports(self, package: &Package) -> bool {
+        self.reports(package).iter().any(|(_, path)| !path.exists())
+    }
+
+    /// Merges the files of all suites, unless they are to be kept apart. Returns the sum of their coverage profiles.
     pub(crate) fn merge(self, packages: &[Package]) -> Result<Option<String>, Error> {
         let files = |name: &str| {
             let files = packages.iter().map(|package| self.own(package, name, false));
-            Vec::from_iter(files.filter(|path| path.is_file()))
+            Vec::from_iter(files.filter(|path| path.metadata().is_ok_and(|file| file.len() > 0)))
         };
         for format in Format::ALL.into_iter().filter(|_| !self.line.has("keep-separate-reports")) {
             let Some(name) = self.line.get(format.flag()) else { continue };
@@ -138,26 +163,19 @@ impl Files<'_> {
                 Format::Junit => merge_junit(&files, out).map_err(ExportError::from),
             })?;
         }
-        let name = self.profile_name().filter(|_| !self.line.has("keep-separate-coverprofiles"));
-        let Some((name, files)) =
-            name.map(|name| (name, files(name))).filter(|it| !it.1.is_empty())
-        else {
-            return Ok(None);
-        };
-        let profiles =
-            files.iter().map(|path| read_profile(path)).collect::<Result<Vec<_>, _>>()?;
-        let sum = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)));
-        let sum =
-            sum.map_err(|error| Error::input(format!("cannot merge coverage profiles: {error}")))?;
-        write_file(&self.merged(name), sum.as_bytes())?;
-        Ok(Some(format!("composite {}", coverage(&sum))))
+        let sum = merge_profiles(&Vec::from_iter(
+            packages.iter().filter_map(|package| self.profile(package)),
+        ))?;
+        if let Some((name, sum)) = self.composite_name().zip(sum.as_ref()) {
+            write_file(&self.merged(name), sum.as_bytes())?;
+        }
+        Ok(sum)
     }
-}
 
-pub(crate) fn read_profile(path: &Path) -> Result<String, Error> {
-    let bytes = read(path, PROFILE_BYTES)
-        .map_err(|error| Error::environment(format!("cannot read {}: {error}", path.display())))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    /// The name of the coverage profile of all suites, if one is wanted.
+    pub(crate) fn composite_name(&self) -> Option<&str> {
+        self.profile_name().filter(|_| !self.line.has("keep-separate-coverprofiles"))
+    }
 }
 
 /// `coverage: 75.0% of statements`.

@@ -2,7 +2,7 @@
 //! probe that finds its execution groups, the messages of its parallel protocol, and its reports.
 //!
 //! This crate only computes. It uses no clocks, files, processes, sockets, or async runtime. The worker
-//! starts the processes and serves HTTP, and asks this crate how to answer.
+//! starts the processes and serves their connections, and asks this crate how to answer.
 //!
 //! A suite goes through these modules: [`argv`] makes the command lines of the dry run and of the probe,
 //! [`dryrun`] reads the result of the first, [`probe`] answers the requests of the second, and [`catalog`]

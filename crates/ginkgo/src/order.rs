@@ -6,13 +6,20 @@
 //! groups by location and text, and shuffles them with the seed. So a guess about the serial groups is
 //! right if it results in the two lists that were reported.
 
+mod choices;
 mod shuffle;
+mod timings;
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
+use self::choices::choices;
 pub use self::shuffle::permutation;
+#[doc(hidden)]
+pub use self::timings::Timings;
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::serial::Neighbours;
 use crate::spec::{CodeLocation, SpecHeader};
@@ -29,7 +36,7 @@ pub struct Node<'a> {
 }
 
 /// What Ginkgo shuffles: a spec, or all specs of an Ordered container.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Group {
     /// Its position after sorting. It is the same for groups that only Ginkgo can distinguish.
     rank: usize,
@@ -335,26 +342,6 @@ fn shared_depth(specs: &[ListedSpec]) -> usize {
         specs.iter().all(node)
     };
     (1..=most).rev().find(shared).unwrap_or(usize::MAX)
-}
-
-/// All subsets of `count` things, the smallest first.
-fn choices(count: usize) -> impl Iterator<Item = Vec<usize>> {
-    let mut next = Some(Vec::new());
-    std::iter::from_fn(move || {
-        let choice = next.take()?;
-        next = following(&choice, count);
-        Some(choice)
-    })
-}
-
-fn following(choice: &[usize], count: usize) -> Option<Vec<usize>> {
-    let size = choice.len();
-    let Some(place) = (0..size).rev().find(|&place| choice[place] + size < count + place) else {
-        return (size < count).then(|| (0..=size).collect());
-    };
-    let from = choice[place] + 1;
-    let rest = from..from + size - place;
-    Some(choice[..place].iter().copied().chain(rest).collect())
 }
 
 impl<'a> Node<'a> {

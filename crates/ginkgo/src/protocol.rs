@@ -1,9 +1,12 @@
 //! The messages between a suite process and its server: plain HTTP with JSON bodies, which
-//! `internal/parallel_support` of Ginkgo uses with `GINKGO_PARALLEL_PROTOCOL=HTTP`.
+//! `internal/parallel_support` of Ginkgo uses with `GINKGO_PARALLEL_PROTOCOL=HTTP`. The module `rpc` translates
+//! Ginkgo's default protocol into these messages.
 
 mod body;
 mod header;
 mod peer;
+#[doc(hidden)]
+pub mod rpc;
 
 use std::str;
 

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use multibeam_compare::input::{Outcome, Target as Outcomes};
 use multibeam_evidence::message::fold;
-use multibeam_ginkgo::report::{GoTime, SpecSummary};
+use multibeam_ginkgo::render::MemorySource;
+use multibeam_ginkgo::report::{GoTime, ReportError, SpecSummary};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
@@ -16,7 +17,7 @@ use serde_json::value::RawValue;
 
 use crate::input::{Run, Target};
 use crate::junit::add_details;
-use crate::reading::{Failure, Reading, Reported};
+use crate::reading::{Failure, Reading, Reported, read_memory};
 
 /// Another tool's results.
 #[derive(Debug)]
@@ -62,6 +63,15 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Read, ReadError> {
     let (timeline, earlier) = (Timeline::default(), Vec::new());
     let run = Run { summary, timeline, targets: targets.collect(), earlier, commands: None };
     Ok(Read { run, directories, warnings: found.warnings })
+}
+
+/// What the page shows of one report of Ginkgo that is in memory.
+#[doc(hidden)]
+pub fn from_memory(report: &MemorySource) -> Result<Run, ReportError> {
+    let reported = read_memory(report)?;
+    let summary = summary("", 0, std::slice::from_ref(&reported));
+    let targets = vec![Target { reported, ..Target::default() }];
+    Ok(Run { summary, timeline: Timeline::default(), targets, earlier: Vec::new(), commands: None })
 }
 
 /// Adds the outcomes of a target, and those of its failures that no report of Ginkgo has.

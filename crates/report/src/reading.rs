@@ -6,6 +6,7 @@ use multibeam_compare::input::Target;
 use multibeam_compare::message::{normalise, without_colours};
 use multibeam_compare::report::{add, conclude, name};
 use multibeam_evidence::message::fold;
+use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
 use multibeam_ginkgo::report::{
     Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
 };
@@ -96,6 +97,22 @@ pub struct Failure {
     pub more_events: usize,
     /// What it printed.
     pub log: Log,
+}
+
+/// [`read`] for a report in memory.
+pub(crate) fn read_memory(report: &MemorySource) -> Result<Reported, ReportError> {
+    let mut reading = Reading::default();
+    for index in 0..report.len() {
+        let summary = report.summary(index);
+        add(&mut reading.reported.outcomes, summary);
+        reading.add(summary, index);
+        if summary.state.is_failure() {
+            let Ok(json) = report.load(index);
+            reading.add_failure(name(summary), &SpecReport::parse(&json)?);
+        }
+    }
+    conclude(&mut reading.reported.outcomes);
+    Ok(Reported { suite: Some(report.suite().clone()), ..reading.reported })
 }
 
 /// Reads a report. Only what failed stays in memory, and of long logs only the part around the failure.

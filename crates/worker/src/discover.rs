@@ -28,9 +28,10 @@ use multibeam_ginkgo::serial::Neighbours;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::redact_arguments;
 
+pub(crate) use self::binary::Traits;
 pub use self::binary::{Binary, inspect, inspect_blocking, look_at};
 #[doc(hidden)]
-pub use self::binary::{contains, may_be_asked};
+pub use self::binary::{KUBERNETES_SUITE, contains, may_be_asked};
 pub use self::error::DiscoverError;
 pub(crate) use self::remembered::{forget, is_worth_remembering};
 pub(crate) use self::shared::share_with_workers;
@@ -145,7 +146,7 @@ async fn compute(
     cache: &cache::Cache,
 ) -> Result<(Catalog, Bytes, bool), DiscoverError> {
     let scratch = cache.scratch()?;
-    let steps = Steps { guard, options, binary, scratch: scratch.path() };
+    let steps = Steps::new(guard, options, binary, scratch.path()).await;
     let (found, quiet) = match steps.look().await {
         Ok(found) => found,
         Err(error) => return Err(steps.explain(error, None).await),

@@ -2,5 +2,8 @@
 
 pub(crate) mod last_words;
 pub mod process;
+pub(crate) mod progress;
+pub(crate) mod rpc;
 pub(crate) mod secrets;
 pub mod server;
+mod socket;

@@ -45,6 +45,10 @@ func pause() time.Duration {
 }
 
 func TestMain(m *testing.M) {
+	if quirk == "own-version" && os.Args[len(os.Args)-1] == "--version" {
+		fmt.Println("v3.2.1")
+		return
+	}
 	tearDown := setUp()
 	code := m.Run()
 	tearDown()

@@ -125,7 +125,7 @@ impl Target {
     fn wants(&self, expected: Option<&str>, found: &Found) -> Result<(), String> {
         if self.admitted.as_ref().is_some_and(|admitted| admitted.digest != found.catalog) {
             return Err(format!(
-                "its suite is not the one that this run began with: the binary (SHA-256 {}) or its list of specs is another one (hint: put the old binary and its arguments back, or start a new run)",
+                "its suite is not the one that this run began with: the binary (SHA-256 {}) or its list of specs is another one (hint: put the old binary and its arguments back, or start a new run; a suite with its own --version may need MULTIBEAM_ASK_VERSION=1)",
                 short(&found.suite)
             ));
         }

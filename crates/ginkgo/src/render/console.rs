@@ -9,9 +9,12 @@ use std::io::{BufWriter, Write};
 
 pub use self::live::Console;
 use super::location::{self, ShownLocation, component_list};
+use super::palette::highlight;
 use super::printer::Printer;
 use super::timeline::{self, Detail, Moment};
-use super::{Dialect, RenderError, ReportSource, Settings, Verbosity, failure, order, source};
+use super::{
+    Dialect, Palette, RenderError, ReportSource, Settings, Verbosity, failure, order, source,
+};
 use crate::report::{EntryVisibility, NodeType, SpecReport, SuiteHeader, duration};
 use crate::spec::SpecState;
 
@@ -33,7 +36,7 @@ pub fn write<S: ReportSource + ?Sized>(
         let spec = source::load(source, index)?;
         print_spec(&mut out, &spec, dialect)?;
         // Rendered now, so that the report does not have to be loaded again for the summary.
-        failures.extend(summary_line(&spec, dialect));
+        failures.extend(summary_line(&spec, dialect, out.palette));
     }
     print_end(&mut out, &failures, source)?;
     out.into_inner().flush()?;
@@ -60,20 +63,26 @@ fn print_header<W: Write>(
     }
     let mut width = banner.len();
     for (title, list) in lines {
-        out.block(0, format!("[{title}{list}] "))?;
+        out.block(0, out.palette.paint("coral", format_args!("[{title}{list}]")) + " ")?;
         width = width.max(list.len() + 2);
     }
     out.block(0, "=".repeat(width))?;
     let all =
         if suite.suite_config.randomize_all_specs { " - will randomize all specs" } else { "" };
-    out.block(0, format!("Random Seed: {}{all}", suite.suite_config.random_seed))?;
+    let palette = out.palette;
+    let bold = |number: i64| palette.paint("bold", number);
+    out.block(0, format!("Random Seed: {}{all}", bold(suite.suite_config.random_seed)))?;
     out.run_on(0, "\n")?;
     let stats = &suite.pre_run_stats;
-    let will_run = format!("Will run {} of {} specs", stats.specs_that_will_run, stats.total_specs);
+    let will_run = format!(
+        "Will run {} of {} specs",
+        bold(stats.specs_that_will_run),
+        bold(stats.total_specs)
+    );
     out.block(0, will_run)?;
     let total = suite.suite_config.parallel_total;
     if total > 1 {
-        out.block(0, format!("Running in parallel across {total} processes"))?;
+        out.block(0, format!("Running in parallel across {} processes", bold(total)))?;
     }
     Ok(())
 }
@@ -117,15 +126,16 @@ fn print_spec<W: Write>(
     let mut heading = heading(spec, verbosity);
     // A heading that is more than one sign says something by itself.
     if !with_content && heading.chars().count() == 1 {
-        out.run_on(0, heading)?;
+        out.run_on(0, out.palette.paint(highlight(spec.state), heading))?;
         return Ok(out.run_on(0, if force_newlines { "\n" } else { "" })?);
     }
     if spec.state != SpecState::Pending && (!skipped || skip_message) {
         heading.push_str(&format!(" [{:.3} seconds]", duration::seconds(spec.run_time)));
     }
-    out.delimiter()?;
-    out.block(0, heading)?;
-    out.block(0, location::block(spec, ShownLocation::Node, dialect))?;
+    out.delimiter(0)?;
+    out.styled_block(0, highlight(spec.state), heading)?;
+    let place = if very_verbose { ShownLocation::Each } else { ShownLocation::Node };
+    out.block(0, location::block(spec, place, dialect, out.palette))?;
     if with_output {
         section(out, "Captured StdOut/StdErr Output", |out| {
             out.block(1, &spec.captured_std_out_err)
@@ -143,14 +153,12 @@ fn print_spec<W: Write>(
         out.block(0, "\n")?;
         failure::full(out, 1, spec.state, &spec.failure, true)?;
         if !spec.additional_failures.is_empty() {
-            out.block(
-                1,
-                "\nThere were additional failures detected.  \
-                 To view them in detail run ginkgo -vv",
-            )?;
+            let hint = "\nThere were {{bold}}{{red}}additional failures{{/}} detected.  \
+                        To view them in detail run {{bold}}ginkgo -vv{{/}}";
+            out.block(1, &*out.palette.apply(hint))?;
         }
     }
-    out.delimiter()?;
+    out.delimiter(0)?;
     Ok(())
 }
 
@@ -205,15 +213,16 @@ fn section<W: Write>(
         body(out)?;
         return Ok(out.command(1, "::endgroup::")?);
     }
-    out.block(1, format!("{title} >>"))?;
+    out.styled_block(1, "gray", format_args!("{title} >>"))?;
     body(out)?;
-    Ok(out.block(1, format!("<< {title}"))?)
+    Ok(out.styled_block(1, "gray", format_args!("<< {title}"))?)
 }
 
 /// The entry of a failed spec in the summary.
-fn summary_line(spec: &SpecReport, dialect: Dialect) -> Option<String> {
-    let block = || location::block(spec, ShownLocation::Failure, dialect);
-    spec.state.is_failure().then(|| format!("{} {}", summary_heading(spec.state), block()))
+fn summary_line(spec: &SpecReport, dialect: Dialect, palette: Palette) -> Option<String> {
+    let block = || location::block(spec, ShownLocation::Failure, dialect, palette);
+    let heading = || palette.paint(highlight(spec.state), summary_heading(spec.state));
+    spec.state.is_failure().then(|| format!("{} {}", heading(), block()))
 }
 
 fn summary_heading(state: SpecState) -> &'static str {
@@ -232,7 +241,7 @@ fn print_summary<W: Write>(out: &mut Printer<W>, failures: &[String]) -> Result<
     }
     out.block(0, "\n")?;
     let noun = if failures.len() == 1 { "Failure" } else { "Failures" };
-    out.block(0, format!("Summarizing {} {noun}:", failures.len()))?;
+    out.styled_block(0, "red bold", format_args!("Summarizing {} {noun}:", failures.len()))?;
     for failure in failures {
         out.block(1, failure)?;
     }
@@ -254,12 +263,20 @@ fn print_end<W: Write, S: ReportSource + ?Sized>(
     let seconds = duration::seconds(suite.run_time);
     let total = suite.pre_run_stats.total_specs;
     out.block(0, "\n")?;
-    out.block(0, format!("Ran {} of {total} Specs in {seconds:.3} seconds", passed + failed))?;
-    let status = if suite.suite_succeeded { "SUCCESS!" } else { "FAIL!" };
+    let palette = out.palette;
+    let (style, status) =
+        if suite.suite_succeeded { ("green bold", "SUCCESS!") } else { ("red bold", "FAIL!") };
+    out.styled_block(
+        0,
+        style,
+        format_args!("Ran {} of {total} Specs in {seconds:.3} seconds", passed + failed),
+    )?;
     match suite.special_suite_failure_reasons.as_slice() {
-        [] => out.run_on(0, format!("{status} -- "))?,
-        [reason] => out.run_on(0, format!("{status} - {reason} -- "))?,
-        reasons => out.block(0, format!("{status} - {}\n", reasons.join(", ")))?,
+        [] => out.run_on(0, palette.paint(style, status) + " -- ")?,
+        [reason] => {
+            out.run_on(0, palette.paint(style, format_args!("{status} - {reason}")) + " -- ")?
+        }
+        reasons => out.styled_line(0, style, format_args!("{status} - {}", reasons.join(", ")))?,
     }
     let before_suite_failed = summaries().any(|summary| {
         let before_suite = matches!(
@@ -269,18 +286,20 @@ fn print_end<W: Write, S: ReportSource + ?Sized>(
         before_suite && summary.state.is_failure()
     });
     if specs().next().is_none() && before_suite_failed {
-        out.run_on(0, "A BeforeSuite node failed so all tests were skipped.\n")?;
+        out.styled_line(0, "cyan bold", "A BeforeSuite node failed so all tests were skipped.")?;
         return Ok(());
     }
-    let mut counts = format!("{passed} Passed | {failed} Failed | ");
     let flaked = specs().filter(|summary| summary.is_flaked()).count();
     let repeated = specs().filter(|summary| summary.is_repeated()).count();
-    for (count, word) in [(flaked, "Flaked"), (repeated, "Repeated")] {
-        if count > 0 {
-            counts.push_str(&format!("{count} {word} | "));
-        }
-    }
-    let (pending, skipped) = (with_state(SpecState::Pending), with_state(SpecState::Skipped));
-    counts.push_str(&format!("{pending} Pending | {skipped} Skipped\n"));
-    Ok(out.run_on(0, counts)?)
+    let counts = [
+        Some(("green bold", passed, "Passed")),
+        Some(("red bold", failed, "Failed")),
+        (flaked > 0).then_some(("light-yellow bold", flaked, "Flaked")),
+        (repeated > 0).then_some(("light-yellow bold", repeated, "Repeated")),
+        Some(("yellow bold", with_state(SpecState::Pending), "Pending")),
+        Some(("cyan bold", with_state(SpecState::Skipped), "Skipped")),
+    ];
+    let paint = |(style, count, word)| palette.paint(style, format_args!("{count} {word}"));
+    let counts = Vec::from_iter(counts.into_iter().flatten().map(paint));
+    Ok(out.run_on(0, counts.join(" | ") + "\n")?)
 }

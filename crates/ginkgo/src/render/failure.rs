@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use super::palette::highlight;
 use super::printer::Printer;
 use super::progress;
 use crate::report::Failure;
@@ -20,11 +21,11 @@ pub(super) fn short<W: Write>(
     failure: &Failure,
 ) -> io::Result<()> {
     let line = format!(
-        "[{}] in [{}] - {} @ {}",
-        shouted(state),
+        "{} in [{}] - {} {}",
+        out.palette.paint(highlight(state), format_args!("[{}]", shouted(state))),
         failure.failure_node_type,
         failure.location,
-        failure.timeline_location.time.console()
+        out.palette.paint("gray", format_args!("@ {}", failure.timeline_location.time.console()))
     );
     out.block(levels, line)
 }
@@ -38,7 +39,8 @@ pub(super) fn full<W: Write>(
     failure: &Failure,
     with_additional: bool,
 ) -> io::Result<()> {
-    out.block(levels, format!("[{}] {}", shouted(state), failure.message))?;
+    let (palette, style) = (out.palette, highlight(state));
+    out.styled_block(levels, style, format_args!("[{}] {}", shouted(state), failure.message))?;
     let (node, location) = (failure.failure_node_type, &failure.location);
     let time = failure.timeline_location.time.console();
     if out.settings.github_output {
@@ -46,15 +48,21 @@ pub(super) fn full<W: Write>(
         let (file, line) = (&location.file_name, location.line_number);
         out.command(levels, &format!("::{level} file={file},line={line}::{node} {time}"))?;
     } else {
-        out.block(levels, format!("In [{node}] at: {location} @ {time}\n"))?;
+        let [on, bold, gray, off] = [style, "bold", "gray", "/"].map(|name| palette.codes(name));
+        out.block(
+            levels,
+            format!(
+                "{on}In {bold}[{node}]{off}{on} at: {bold}{location}{off} {gray}@ {time}{off}\n"
+            ),
+        )?;
     }
     if !failure.forwarded_panic.is_empty() {
         out.block(0, "\n")?;
-        out.block(levels, &failure.forwarded_panic)?;
+        out.styled_block(levels, style, &failure.forwarded_panic)?;
     }
     if out.settings.full_trace || !failure.forwarded_panic.is_empty() {
         out.block(0, "\n")?;
-        out.block(levels, "Full Stack Trace")?;
+        out.styled_block(levels, style, "Full Stack Trace")?;
         out.block(levels + 1, &location.full_stack_trace)?;
     }
     if !failure.progress_report.is_zero() {

@@ -2,51 +2,6 @@
 
 use std::borrow::Cow;
 
-/// The style tags of Ginkgo's formatter. Without colours, they are removed from every *format*, even if it
-/// contains text from the suite. Arguments are not changed.
-const STYLES: [&str; 15] = [
-    "/",
-    "bold",
-    "underline",
-    "red",
-    "orange",
-    "coral",
-    "magenta",
-    "green",
-    "dark-green",
-    "yellow",
-    "light-yellow",
-    "cyan",
-    "gray",
-    "light-gray",
-    "blue",
-];
-
-/// Removes the style tags once, from left to right.
-pub(super) fn unstyled(text: &str) -> Cow<'_, str> {
-    let Some(first) = text.find("{{") else {
-        return Cow::Borrowed(text);
-    };
-    let mut out = text[..first].to_owned();
-    let mut rest = &text[first..];
-    while let Some(start) = rest.find("{{") {
-        out.push_str(&rest[..start]);
-        rest = &rest[start..];
-        let tag = STYLES.iter().find_map(|style| {
-            rest[2..].strip_prefix(style).and_then(|after| after.strip_prefix("}}"))
-        });
-        match tag {
-            Some(after) => rest = after,
-            None => {
-                out.push('{');
-                rest = &rest[1..];
-            }
-        }
-    }
-    out.push_str(rest);
-    Cow::Owned(out)
-}
-
 /// Indents each line that is not empty by two spaces for each level.
 pub(super) fn indented(levels: usize, text: &[u8]) -> Cow<'_, [u8]> {
     if levels == 0 {
@@ -82,21 +37,6 @@ pub(super) fn shortest(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_known_tags_are_removed_and_only_once() {
-        for (text, plain) in [
-            ("plain", "plain"),
-            ("{{red}}a{{/}}b", "ab"),
-            ("{{purple}}a", "{{purple}}a"),
-            ("{{{bold}}", "{"),
-            ("{{{{/}}/}}", "{{/}}"),
-            ("{{", "{{"),
-            ("{{red", "{{red"),
-        ] {
-            assert_eq!(unstyled(text), plain);
-        }
-    }
 
     #[test]
     fn floats_are_as_short_as_in_go() {

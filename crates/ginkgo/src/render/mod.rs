@@ -17,6 +17,7 @@ pub mod junit;
 mod location;
 mod matrix;
 pub mod order;
+mod palette;
 mod printer;
 mod progress;
 mod settings;
@@ -27,5 +28,7 @@ mod xml;
 pub use dialect::Dialect;
 pub use error::RenderError;
 pub use matrix::{MatrixTarget, matrix_junit};
+#[doc(hidden)]
+pub use palette::Palette;
 pub use settings::{Settings, Verbosity};
 pub use source::{MemorySource, ReportSource};

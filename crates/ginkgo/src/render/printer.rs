@@ -1,11 +1,12 @@
 //! The output of Ginkgo's default reporter: text that continues the current line, blocks on lines of their
 //! own, and delimiters that are never repeated.
 
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::ops::Range;
 
-use super::Settings;
 use super::go_text::indented;
+use super::{Palette, Settings};
 
 /// Writes the output of the default reporter, and keeps track of line starts and delimiters.
 #[derive(Debug)]
@@ -14,6 +15,7 @@ pub(super) struct Printer<W> {
     at_line_start: bool,
     after_delimiter: bool,
     pub(super) settings: Settings,
+    pub(super) palette: Palette,
     /// How many bytes were written, and which of them are commands to GitHub.
     written: usize,
     commands: Vec<Range<usize>>,
@@ -31,8 +33,16 @@ impl Printer<Vec<u8>> {
 
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W) -> Self {
-        let (settings, written, commands) = Default::default();
-        Self { out, at_line_start: true, after_delimiter: false, settings, written, commands }
+        let (settings, palette, written, commands) = Default::default();
+        Self {
+            out,
+            at_line_start: true,
+            after_delimiter: false,
+            settings,
+            palette,
+            written,
+            commands,
+        }
     }
 
     pub(super) fn with(self, settings: Settings) -> Self {
@@ -66,6 +76,26 @@ impl<W: Write> Printer<W> {
         self.end_line()
     }
 
+    /// Writes a block in some styles.
+    pub(super) fn styled_block(
+        &mut self,
+        levels: usize,
+        styles: &str,
+        text: impl Display,
+    ) -> io::Result<()> {
+        self.block(levels, self.palette.paint(styles, text))
+    }
+
+    /// Continues the current line in some styles, and ends it.
+    pub(super) fn styled_line(
+        &mut self,
+        levels: usize,
+        styles: &str,
+        text: impl Display,
+    ) -> io::Result<()> {
+        self.run_on(levels, self.palette.paint(styles, text) + "\n")
+    }
+
     /// Writes a command to GitHub, on exactly one line.
     pub(super) fn command(&mut self, levels: usize, text: &str) -> io::Result<()> {
         self.end_line()?;
@@ -76,9 +106,9 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a line of dashes, unless there is one directly before.
-    pub(super) fn delimiter(&mut self) -> io::Result<()> {
+    pub(super) fn delimiter(&mut self, levels: usize) -> io::Result<()> {
         if !self.after_delimiter {
-            self.block(0, "-".repeat(30))?;
+            self.styled_block(levels, "gray", "-".repeat(30))?;
             self.after_delimiter = true;
         }
         Ok(())
@@ -104,10 +134,10 @@ mod tests {
         printer.run_on(0, "a").unwrap();
         printer.block(1, "b\nc").unwrap();
         printer.block(0, "").unwrap();
-        printer.delimiter().unwrap();
-        printer.delimiter().unwrap();
+        printer.delimiter(0).unwrap();
+        printer.delimiter(0).unwrap();
         printer.block(0, "\n").unwrap();
-        printer.delimiter().unwrap();
+        printer.delimiter(0).unwrap();
         let dashes = "-".repeat(30);
         let expected = format!("a\n  b\n  c\n{dashes}\n\n{dashes}\n");
         assert_eq!(String::from_utf8(printer.into_inner()).unwrap(), expected);

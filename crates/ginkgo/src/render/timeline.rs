@@ -2,7 +2,6 @@
 
 use std::io::{self, Write};
 
-use super::go_text::unstyled;
 use super::printer::Printer;
 use super::{Dialect, failure, go_value, progress};
 use crate::report::{
@@ -119,8 +118,8 @@ pub(super) fn print_entry<W: Write>(
     // The style tags matter, because a name can end with braces.
     let title =
         format!("{{{{bold}}}}{}{{{{gray}}}} - {} @ {time}{{{{/}}}}", entry.name, entry.location);
-    out.block(levels, &*unstyled(&title))?;
-    out.block(levels + 1, &*unstyled(&go_value::representation(&entry.value)))
+    out.block(levels, &*out.palette.apply(&title))?;
+    out.block(levels + 1, &*out.palette.apply(&go_value::representation(&entry.value)))
 }
 
 fn print_event<W: Write>(
@@ -131,21 +130,25 @@ fn print_event<W: Write>(
 ) -> io::Result<()> {
     let place = if with_place { format!("- {} ", event.code_location) } else { String::new() };
     let time = event.timeline_location.time.console();
-    let took = || duration::display(duration::round_to_millis(event.duration));
-    let message = &event.message;
+    let [bold, gray, off] = ["bold", "gray", "/"].map(|style| out.palette.codes(style));
+    let began = format!("{} {gray}{place}@ {time}", event.message);
+    let ended =
+        || format!("{began} ({})", duration::display(duration::round_to_millis(event.duration)));
+    let again = |style, outcome, verb| {
+        let (attempt, outcome) = (event.attempt, out.palette.paint(style, outcome));
+        format!(
+            "\n{bold}Attempt #{attempt} {outcome}{bold}.  {verb} ↺{off} {gray}@ {time}{off}\n\n"
+        )
+    };
     let node: NodeType = event.node_type;
     let text = match event.spec_event_type {
         SpecEventType::Invalid => return Ok(()),
-        SpecEventType::ByStart => format!("STEP: {message} {place}@ {time}"),
-        SpecEventType::ByEnd => format!("END STEP: {message} {place}@ {time} ({})", took()),
-        SpecEventType::NodeStart => format!("> Enter [{node}] {message} {place}@ {time}"),
-        SpecEventType::NodeEnd => format!("< Exit [{node}] {message} {place}@ {time} ({})", took()),
-        SpecEventType::SpecRepeat => {
-            format!("\nAttempt #{} Passed.  Repeating ↺ @ {time}\n\n", event.attempt)
-        }
-        SpecEventType::SpecRetry => {
-            format!("\nAttempt #{} Failed.  Retrying ↺ @ {time}\n\n", event.attempt)
-        }
+        SpecEventType::ByStart => format!("{bold}STEP:{off} {began}{off}"),
+        SpecEventType::ByEnd => format!("{bold}END STEP:{off} {}{off}", ended()),
+        SpecEventType::NodeStart => format!("> Enter {bold}[{node}]{off} {began}{off}"),
+        SpecEventType::NodeEnd => format!("< Exit {bold}[{node}]{off} {}{off}", ended()),
+        SpecEventType::SpecRepeat => again("green", "Passed", "Repeating"),
+        SpecEventType::SpecRetry => again("red", "Failed", "Retrying"),
     };
     out.block(levels, text)
 }

@@ -17,6 +17,9 @@ macro_rules! words {
         }
 
         impl $name {
+            /// The words of all values but zero, in Ginkgo's order.
+            pub(crate) const WORDS: &[&str] = &[$($word,)*];
+
             /// Ginkgo's word for it.
             pub fn as_str(self) -> &'static str {
                 match self {

@@ -10,6 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// The seconds from Go's zero time to the beginning of 1970.
+const SECONDS_BEFORE_1970: i64 = 62_135_596_800;
+
+/// The offset that stands for UTC in Go's binary form.
+const UTC_MINUTES: i16 = -1;
+
 /// An instant with nanoseconds, and its offset from UTC. Ginkgo prints times with the offset that they were
 /// recorded with, so the offset is part of the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -54,6 +60,30 @@ impl GoTime {
         };
         let wall = pieces.date().to_datetime(pieces.time()?);
         Some(Self { instant: offset.to_timestamp(wall).ok()?, offset })
+    }
+
+    /// Reads Go's binary form: a version, the seconds since the year 1, nanoseconds, and the offset in minutes.
+    pub(crate) fn from_binary(bytes: &[u8]) -> Option<Self> {
+        let (seconds, rest) = bytes.get(1..)?.split_first_chunk()?;
+        let (nanos, rest) = rest.split_first_chunk()?;
+        let seconds = i64::from_be_bytes(*seconds).checked_sub(SECONDS_BEFORE_1970)?;
+        let offset = match i16::from_be_bytes(*rest.first_chunk()?) {
+            UTC_MINUTES => Offset::UTC,
+            minutes => Offset::from_seconds(i32::from(minutes) * 60).ok()?,
+        };
+        Some(Self { offset, ..Self::from_unix(seconds, u32::from_be_bytes(*nanos))? })
+    }
+
+    /// Writes Go's binary form.
+    pub(crate) fn to_binary(self) -> Vec<u8> {
+        let (seconds, nanos) = self.to_unix();
+        let minutes =
+            i16::try_from(self.offset.seconds() / 60).ok().filter(|minutes| *minutes != 0);
+        let mut bytes = vec![1];
+        bytes.extend((seconds + SECONDS_BEFORE_1970).to_be_bytes());
+        bytes.extend(nanos.to_be_bytes());
+        bytes.extend(minutes.unwrap_or(UTC_MINUTES).to_be_bytes());
+        bytes
     }
 
     /// Whether this is Go's zero time.

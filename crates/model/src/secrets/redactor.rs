@@ -56,6 +56,18 @@ impl Redactor {
         Self::of_values(secrets)
     }
 
+    /// For the secrets in the arguments of a suite.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_arguments(args: &[String]) -> Self {
+        let mut secrets = Vec::new();
+        super::replace_in_arguments(&mut args.to_vec(), &mut |_, value: &str| {
+            secrets.push(value.to_owned());
+            String::new()
+        });
+        Self::of_values(secrets)
+    }
+
     /// For these secrets.
     #[must_use]
     pub fn of_values(secrets: Vec<String>) -> Self {

@@ -12,6 +12,7 @@ use multibeam_shards::{FORMAT, RecordError, Shard};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::cover::COVER_PROFILE;
 use crate::Outcome;
 use crate::clock::now;
 use crate::error::{Error, ErrorKind, OrFail as _};
@@ -36,6 +37,7 @@ pub struct Recorder {
     results: PathBuf,
     /// The names of the runs that have failed.
     failed: Vec<String>,
+    last_run: Option<String>,
 }
 
 impl Recorder {
@@ -48,7 +50,7 @@ impl Recorder {
         // Many jobs start in the same second, and their files may be put into one directory.
         let id = format!("{}-{}", multibeam_coordinator::new_run_id(), &key[..8]);
         let record = CommandRecord::new(id, key, shard, GoTime::from_unix_nanos(now().0));
-        let recorder = Self { record, results, failed: Vec::new() };
+        let recorder = Self { record, results, failed: Vec::new(), last_run: None };
         recorder.write(None).map(|()| recorder)
     }
 
@@ -64,7 +66,17 @@ impl Recorder {
         }
         self.failed.extend((!has_passed).then(|| name.clone()));
         self.record.runs.insert(id.clone(), has_passed);
+        self.last_run = Some(id.clone());
         self.write([id])
+    }
+
+    /// Keeps the coverage profile of the whole command for `merge`. It goes into the last run.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn add_profile(&self, profile: &str) -> Result<(), Error> {
+        let Some(run) = &self.last_run else { return Ok(()) };
+        write_listed(&self.results.join(run), COVER_PROFILE, profile.as_bytes())
     }
 
     /// Adds a failure that no run shows. The text goes into results, so it must not quote arguments or output.

@@ -1,6 +1,6 @@
 //! Makes one run of the results of several jobs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -15,6 +15,7 @@ use multibeam_shards::merge::{Summary, sort};
 use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
 use serde::Serialize;
 
+use super::cover::{COVER_PROFILE, merge_profiles};
 use super::find::{Found, find};
 use super::scratch::Scratch;
 use super::settings::{Settings, read_durations};
@@ -102,8 +103,17 @@ fn write_run(
         targets.iter().flat_map(|it| it.repeats.iter().map(|note| format!("{}: {note}", it.name)));
     summary.run.notes.extend(found.repeats.iter().cloned());
     let repeats = repeats.chain(found.repeats.iter().cloned());
-    let warnings =
+    let mut warnings: Vec<String> =
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
+    let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
+    let profiles = BTreeMap::from_iter(jobs)
+        .into_values()
+        .map(|job| found.directories[job].join(COVER_PROFILE));
+    match merge_profiles(&Vec::from_iter(profiles)) {
+        Ok(Some(sum)) => write_file(&to.join(COVER_PROFILE), sum.as_bytes())?,
+        Ok(None) => {}
+        Err(error) => warnings.push(error.to_string()),
+    }
     for (_, job) in &used {
         write::other_files(&found.jobs[*job], &found.directories[*job], to)?;
     }

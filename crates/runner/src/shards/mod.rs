@@ -3,6 +3,7 @@
 
 mod archive;
 mod command;
+mod cover;
 mod find;
 mod job;
 mod merge;
@@ -13,6 +14,8 @@ mod write;
 
 #[doc(hidden)]
 pub use command::Recorder;
+#[doc(hidden)]
+pub use cover::merge_profiles;
 pub use find::FAILED_MARK;
 pub(crate) use job::{Job, shared_durations};
 pub use merge::{Merge, is_merged, merge};

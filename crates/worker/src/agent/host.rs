@@ -8,10 +8,11 @@ use multibeam_kubernetes::host::Needs;
 use multibeam_model::run::SuiteSpec;
 
 use super::target::Target;
+use crate::discover::KUBERNETES_SUITE;
 
 /// Whether a suite is Kubernetes' own, whatever its file is called.
 pub(super) fn is_kubernetes(catalog: &Catalog) -> bool {
-    !catalog.required_tests.is_empty() || catalog.suite_description == "Kubernetes e2e suite"
+    !catalog.required_tests.is_empty() || catalog.suite_description == KUBERNETES_SUITE
 }
 
 /// Whether the text of a selected spec contains some words.

@@ -17,7 +17,7 @@ use super::cluster::ClusterLink;
 use super::host::{directory_of, missing_programs, unloadable};
 use super::target::{Target, options, suite_map};
 use crate::discover::{
-    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, discover, find, look_at,
+    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, Traits, discover, find, look_at,
     share_with_workers,
 };
 use crate::suite::process::GuardProgram;
@@ -148,6 +148,7 @@ async fn target(
         .map_err(|error| failed("compress the catalog", error))?;
     Ok(Target {
         name: order.target_name.clone(),
+        protocol: Traits::read(&found.suite).await.protocol,
         binary: found.suite,
         directory: wanted.directory,
         suite: order.suite.clone(),
@@ -160,6 +161,7 @@ async fn target(
         admission: admission.into(),
         dry_run: found.dry_run,
         is_looked_ahead: AtomicBool::new(false),
+        is_aborted: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
         last_probe: Default::default(),
         probed: Default::default(),

@@ -7,9 +7,13 @@ mod stop;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_ginkgo::dryrun::Selection;
 use multibeam_ginkgo::protocol::{Answer, Request};
+use multibeam_model::GroupId;
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use tokio::sync::{mpsc, oneshot};
@@ -18,12 +22,14 @@ use tracing::Instrument as _;
 
 use self::hung::HungWatch;
 use super::executions::Executions;
+use super::host::is_kubernetes;
 use super::start::{Context, Started, start};
 use super::starts::{self, Inbox, ToProcess, TurnRequest};
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::spool::Loss;
 use crate::suite::last_words::ErrorPipe;
 use crate::suite::process::Control;
+use crate::suite::progress;
 use crate::suite::server::Incoming;
 
 /// How long a process may take to notice that it should abort, after it has read that answer. It only has to
@@ -67,6 +73,9 @@ pub(super) async fn run(
     let cluster = context.cluster.as_ref().map(|cluster| cluster.name().to_owned());
     let mut driver = Driver::new(context.process, map, cluster)
         .started_with(&context.start.serial_share, context.target.admission.clone());
+    if context.process.number.is_first() {
+        driver.report_unselected(unselected_groups(&context.target.catalog));
+    }
     let mut nothing = Vec::new();
     for fact in &context.start.facts {
         driver.handle(Input::Fact(fact.clone()), &mut nothing);
@@ -79,6 +88,7 @@ pub(super) async fn run(
         checks: JoinSet::new(),
         killed: false,
         interrupted: false,
+        aborts: false,
         has_begun: false,
         hung: HungWatch::new(),
         errors: ErrorPipe::default(),
@@ -101,6 +111,16 @@ pub(super) async fn run(
     shell.live(driver, started, &mut inbox).await;
 }
 
+/// The parallel groups without a selected spec that reporting nodes get to see. Kubernetes' suite has thousands that are
+/// not selected, and no use for them.
+fn unselected_groups(catalog: &Catalog) -> impl Iterator<Item = GroupId> {
+    (0..).map(GroupId).zip(&catalog.groups).filter_map(|(id, specs)| {
+        let has = |wanted| specs.iter().any(|spec| catalog.spec(*spec).selection == wanted);
+        let is_seen = has(Selection::Pending) || !is_kubernetes(catalog);
+        (is_seen && !has(Selection::Selected)).then_some(id)
+    })
+}
+
 pub(super) async fn tell(context: &Context, news: ProcessNews) {
     let (run, process) = (context.run.clone(), context.process);
     // If nobody listens, the worker is ending.
@@ -121,6 +141,8 @@ pub(super) struct Shell {
     pub(super) killed: bool,
     /// Whether it was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
+    /// Whether it is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up under way.
+    aborts: bool,
     /// Whether Ginkgo has begun its suite, and so handles signals.
     has_begun: bool,
     hung: HungWatch,
@@ -153,9 +175,15 @@ impl Shell {
                     match &incoming.request {
                         Request::DidRun(report) => self.observe(report),
                         Request::SuiteWillBegin(_) => self.begin().await,
+                        Request::Abort => self.context.target.is_aborted.store(true, Relaxed),
+                        Request::ProgressReport(report) => progress::publish(report.clone()),
                         // Ginkgo asks before each node.
                         Request::ShouldAbort => self.errors.follow(started.handle.pid()),
                         _ => {}
+                    }
+                    if self.aborts && matches!(incoming.request, Request::ShouldAbort) {
+                        let _ = incoming.reply.send(Answer::Gone);
+                        continue;
                     }
                     if self.waits_for_probe(&incoming.request) {
                         let _ = incoming.reply.send(Answer::TooEarly);

@@ -29,7 +29,7 @@ use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
 use crate::suite::last_words;
 use crate::suite::process::{self, GuardProgram, Handle, Launch};
-use crate::suite::server::{Incoming, Server};
+use crate::suite::server::{Incoming, Protocol, Server};
 
 /// Tells a suite process its target's name, unless the run file sets it.
 const TARGET_VARIABLE: &str = "MULTIBEAM_TARGET";
@@ -93,8 +93,8 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
         .map_err(|error| format!("cannot open a port on the loopback interface: {error}"))?
         .with_secrets(context.target.redactor.clone());
     let refusals = server.refusals();
-    let number = context.process.number.0;
-    let mut args = arguments(context, &server.urls().of(number), &reports.to_string_lossy())?;
+    let host = server.expect_process(context.process.number.0, context.target.protocol);
+    let mut args = arguments(context, &host, &reports.to_string_lossy())?;
     if would_wait_for_lost_pods(context).await {
         args.insert(0, NO_WAIT_FOR_PODS.to_owned());
     }
@@ -103,6 +103,7 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let lease = *context.lease.borrow();
     let mut launch =
         Launch::new(&target.binary, &target.directory, &originals.output, lease).args(args);
+    launch = launch.env(Protocol::VARIABLE, target.protocol.name());
     launch.spool_limit = target.limits.spool;
     launch.name = context.mark.as_ref().map(|mark| mark.argv0(&target.binary).into());
     launch.alive = context.alive.clone();

@@ -14,6 +14,7 @@ use multibeam_model::run::{Limits, SuiteSpec};
 
 use crate::driver::{Expected, SuiteMap};
 use crate::suite::secrets::Secrets;
+use crate::suite::server::Protocol;
 
 /// Names the file that tells Kubernetes' suite where its images are.
 pub(super) const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
@@ -25,6 +26,8 @@ pub(super) struct Target {
     pub(super) name: String,
     /// The suite binary on this host.
     pub(super) binary: PathBuf,
+    /// How its processes talk to the worker.
+    pub(super) protocol: Protocol,
     /// The working directory of its processes.
     pub(super) directory: PathBuf,
     /// The suite as the run describes it.
@@ -37,6 +40,8 @@ pub(super) struct Target {
     pub(super) catalog: Catalog,
     /// What each group is expected to report.
     pub(super) map: Arc<SuiteMap>,
+    /// Whether a process of this worker has called `AbortSuite`, or has failed with Ginkgo's own `--fail-fast`.
+    pub(super) is_aborted: AtomicBool,
     /// The run's limits.
     pub(super) limits: Limits,
     /// The data for the ledger: the catalog and the reports of the dry run, compressed.

@@ -5,9 +5,11 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use multibeam_ginkgo::protocol::rpc::NewerFields;
 use sha2::{Digest as _, Sha256};
 
 use super::DiscoverError;
+use crate::suite::server::Protocol;
 
 /// A suite binary on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,15 +81,50 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     Ok(Binary { path: absolute, digest: hex::encode(digest.finalize()) })
 }
 
+/// The description that Kubernetes' suite and its copies have.
+#[doc(hidden)]
+pub const KUBERNETES_SUITE: &str = "Kubernetes e2e suite";
+
+/// What the words in a suite binary tell about it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Traits {
+    /// See [`may_be_asked`].
+    pub(crate) may_be_asked: bool,
+    /// HTTP for Kubernetes' suite, and if the user's environment asks Ginkgo for it.
+    pub(crate) protocol: Protocol,
+}
+
+impl Traits {
+    pub(crate) async fn read(path: &Path) -> Self {
+        let words = [
+            ".TestMain\0",
+            KUBERNETES_SUITE,
+            "Displays version information",
+            // A part of the type that Ginkgo before 2.33.1 makes the JSON of a spec report from.
+            "LeafNodeText string; State types.SpecState",
+        ];
+        let [has_main, is_kubernetes, has_version_flag, has_old_json] = contains(path, words).await;
+        let wants_http = std::env::var_os(Protocol::VARIABLE).is_some_and(|name| name == "HTTP");
+        let wants_version =
+            std::env::var_os("MULTIBEAM_ASK_VERSION").is_some_and(|value| value == "1");
+        let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
+        Self {
+            may_be_asked: !has_main || is_kubernetes || has_version_flag || wants_version,
+            protocol: if is_kubernetes || wants_http {
+                Protocol::Http
+            } else {
+                Protocol::Rpc(fields)
+            },
+        }
+    }
+}
+
 /// Whether a suite may be started with a flag that it may not know. Go ends a program at once when it meets such a flag.
 /// So whatever a `TestMain` has set up before would stay. Kubernetes' suite and its copies read their flags first.
+/// For another suite that has `--version`, the user sets `MULTIBEAM_ASK_VERSION=1`.
 #[doc(hidden)]
 pub async fn may_be_asked(path: &Path) -> bool {
-    let words = [".TestMain\0", "Kubernetes e2e suite", "Displays version information"];
-    match contains(path, words).await {
-        [true, is_kubernetes, has_its_flag] => is_kubernetes || has_its_flag,
-        [false, ..] => true,
-    }
+    Traits::read(path).await.may_be_asked
 }
 
 /// For each of some words, whether a program has it. One that cannot be read has none.

@@ -40,7 +40,7 @@ pub(super) async fn talk(
     let what = "open a port on the loopback interface";
     let mut server = Server::bind().await.map_err(DiscoverError::io(what))?;
     let refusals = server.refusals();
-    let host = server.urls().of(1);
+    let host = server.expect_process(1, steps.traits.protocol);
     let (incoming_tx, incoming) = mpsc::channel(1);
     let (stop, stopped) = oneshot::channel::<()>();
     let serving = server.run(incoming_tx, async {

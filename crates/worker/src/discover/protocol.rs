@@ -9,6 +9,7 @@ use multibeam_ginkgo::version::Version;
 use super::DiscoverError;
 use super::steps::Steps;
 use crate::suite::last_words::REPLACED_TRANSPORT;
+use crate::suite::server::Protocol;
 
 impl Steps<'_> {
     /// The error for a suite that said something unknown. Only a dry run can tell its version then.
@@ -37,7 +38,9 @@ impl Steps<'_> {
                     | ProbeError::Unexpected { .. }),
                 ..
             } => source.to_string(),
-            _ if is_unconnected => "it does not connect by HTTP".to_owned(),
+            _ if is_unconnected => {
+                format!("it does not connect by {}", self.traits.protocol.name())
+            }
             _ => return error,
         };
         let ginkgo = match ginkgo {
@@ -46,7 +49,7 @@ impl Steps<'_> {
         };
         if ginkgo.is_some_and(Version::is_newer_than_known) {
             self.unsupported(UnknownProtocol { ginkgo, detail })
-        } else if is_unconnected {
+        } else if is_unconnected && self.traits.protocol == Protocol::Http {
             self.replaced_transport()
         } else {
             error

@@ -24,7 +24,7 @@ use crate::suite::process::GuardProgram;
 const MAX_ALWAYS_LISTED: usize = 1000;
 
 /// The catalog, the path of the dry run's report, and whether both were remembered.
-pub(super) type Found = (Catalog, PathBuf, bool);
+pub(super) type Listed = (Catalog, PathBuf, bool);
 
 /// An earlier discovery.
 type Known = (Catalog, PathBuf);
@@ -48,7 +48,7 @@ pub(super) async fn discover(
     binary: &Binary,
     cache: &Cache,
     same_seed: Option<Known>,
-) -> Result<Found, DiscoverError> {
+) -> Result<Listed, DiscoverError> {
     let seeds = cache.seeds(&Key::of_any_seed(binary, options));
     let computable = seeds.as_ref().and_then(|seeds| seeds.computable);
     let (catalog, dry_run) = match same_seed.filter(|(catalog, _)| is_worth_remembering(catalog)) {
@@ -68,7 +68,7 @@ pub(super) async fn discover(
         }
     };
     let scratch = cache.scratch()?;
-    if (Steps { guard, options, binary, scratch: scratch.path() }).confirms(&catalog).await {
+    if Steps::new(guard, options, binary, scratch.path()).await.confirms(&catalog).await {
         return Ok((catalog, dry_run, true));
     }
     start(guard, options, binary, cache, None, ready(None)).await
@@ -122,7 +122,7 @@ async fn start(
     cache: &Cache,
     computable: Option<bool>,
     computed: impl Future<Output = Option<(Catalog, Bytes)>>,
-) -> Result<Found, DiscoverError> {
+) -> Result<Listed, DiscoverError> {
     let (computed, shown) = tokio::join!(computed, compute(guard, options, binary, cache));
     let (catalog, report, quiet) = shown?;
     let key = Key::of(binary, options);

@@ -6,10 +6,11 @@ use std::time::Duration;
 use anstream::adapter::strip_str;
 
 use super::error::Output;
-use super::{Binary, DiscoverError, DiscoverOptions, may_be_asked};
+use super::{Binary, DiscoverError, DiscoverOptions, Traits};
 use crate::guard::clock::BootMillis;
 use crate::guard::wire::Exit;
 use crate::suite::process::{GuardProgram, Handle, Launch, spawn};
+use crate::suite::server::Protocol;
 
 /// How many bytes of output are read.
 pub(super) const READ: u64 = 1 << 20;
@@ -25,9 +26,19 @@ pub(super) struct Steps<'a> {
     pub(super) options: &'a DiscoverOptions,
     pub(super) binary: &'a Binary,
     pub(super) scratch: &'a Path,
+    pub(super) traits: Traits,
 }
 
-impl Steps<'_> {
+impl<'a> Steps<'a> {
+    pub(super) async fn new(
+        guard: &'a GuardProgram,
+        options: &'a DiscoverOptions,
+        binary: &'a Binary,
+        scratch: &'a Path,
+    ) -> Self {
+        Self { guard, options, binary, scratch, traits: Traits::read(&binary.path).await }
+    }
+
     pub(super) async fn start(
         &self,
         spool: &str,
@@ -39,7 +50,8 @@ impl Steps<'_> {
         let options = self.options;
         let mut launch =
             Launch::new(&self.binary.path, &options.directory, &self.scratch.join(spool), lease)
-                .args(args);
+                .args(args)
+                .env(Protocol::VARIABLE, self.traits.protocol.name());
         launch.env.extend(options.env.iter().cloned());
         Ok(spawn(self.guard, launch.env(DISCOVERY.0, DISCOVERY.1)).await?)
     }
@@ -92,7 +104,7 @@ impl Steps<'_> {
 
     /// What `--version` prints, if it looks like a version.
     pub(super) async fn suite_version(&self) -> Option<String> {
-        if !may_be_asked(&self.binary.path).await {
+        if !self.traits.may_be_asked {
             return None;
         }
         let mut handle = self.ask("--version", "version.log", VERSION_TIMEOUT).await.ok()?;

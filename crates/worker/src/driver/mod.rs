@@ -151,6 +151,11 @@ impl Driver {
         Self { excluded, descriptions: Descriptions::new(admission), ..self }
     }
 
+    /// Lets the process go through these groups after its own, so that its reporting nodes see their specs.
+    pub(crate) fn report_unselected(&mut self, groups: impl Iterator<Item = GroupId>) {
+        self.parallel.unselected.extend(groups);
+    }
+
     /// Takes one input and appends what follows to `out`.
     pub fn handle(&mut self, input: Input, out: &mut Vec<Output>) {
         match input {

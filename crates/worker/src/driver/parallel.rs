@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_ginkgo::spec::SpecHeader;
-use multibeam_model::AttemptId;
+use multibeam_model::{AttemptId, GroupId};
 
 use super::convert::is_own_failure;
 use super::reports::{Placed, Running};
@@ -47,6 +47,10 @@ pub(super) struct Parallel {
     held: Option<Ticket>,
     no_more: bool,
     asked: bool,
+    /// Groups without a selected spec. The process goes through them last, so that its reporting nodes see them.
+    pub(super) unselected: VecDeque<GroupId>,
+    /// Whether it has begun with those.
+    is_at_unselected: bool,
 }
 
 impl Parallel {
@@ -58,6 +62,8 @@ impl Parallel {
             held: None,
             no_more: false,
             asked: false,
+            unselected: VecDeque::new(),
+            is_at_unselected: false,
         }
     }
 
@@ -121,7 +127,7 @@ impl Parallel {
             }
             None if self.no_more => {
                 self.current = None;
-                Counter::Answer(self.past_the_end(), None)
+                Counter::Answer(self.next_unselected(), None)
             }
             None => {
                 self.held = Some(ticket);
@@ -149,7 +155,13 @@ impl Parallel {
         self.no_more = true;
         let ticket = self.held.take()?;
         self.current = None;
-        Some((ticket, self.past_the_end()))
+        Some((ticket, self.next_unselected()))
+    }
+
+    fn next_unselected(&mut self) -> Answer {
+        let Some(group) = self.unselected.pop_front() else { return self.past_the_end() };
+        self.is_at_unselected = true;
+        Answer::counter(group.0)
     }
 
     /// Takes an attempt out of the queue. Returns whether it was there.
@@ -161,11 +173,15 @@ impl Parallel {
 
     /// Takes all attempts out of the queue.
     pub(super) fn drop_queue(&mut self) -> Vec<AttemptId> {
+        self.unselected.clear();
         self.queue.drain(..).collect()
     }
 
     /// Finds out where a spec report belongs.
     pub(super) fn place(&mut self, header: &SpecHeader) -> Placed {
+        if self.is_at_unselected && self.current.is_none() {
+            return Placed::ran_unselected(header).unwrap_or(Placed::Unselected);
+        }
         let Some(current) = self.current.as_mut() else {
             // After "no more" an interrupted process may still report skipped specs.
             return match header.was_passed_over() {
@@ -199,7 +215,9 @@ impl Parallel {
         if current.void {
             return Placed::Ignored;
         }
-        if let Some(mismatch) = Placed::ran_unselected(expected, header) {
+        if !expected.selected
+            && let Some(mismatch) = Placed::ran_unselected(header)
+        {
             return mismatch;
         }
         current.keeps_results |= is_own_failure(header);

@@ -1,13 +1,14 @@
 //! Reports and facts: where they belong, and what happens once they are durable.
 
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
+use multibeam_ginkgo::report::{FailedProcess, GoTime};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::command::{Reply, Report, SuiteNode};
 use multibeam_model::link::{ProcessNews, SessionFact, StopHow};
 use multibeam_model::outcome::LossCause;
 use multibeam_model::{AttemptId, SpecState};
 
-use super::convert::{first_lines, may_be_the_cluster, state_of};
+use super::convert::{first_lines, is_own_failure, may_be_the_cluster, state_of};
 use super::suite_map::SAME_SPECS;
 use super::{Driver, Expected, Output, Shipment, Ticket, Waiting};
 
@@ -18,7 +19,9 @@ pub(super) enum Placed {
     Report { attempt: AttemptId, ordinal: u32, expected: Expected },
     /// The suite skipped a selected spec, so its group did not run. There is only one of these for each attempt.
     NotRun { attempt: AttemptId, ordinal: u32 },
-    /// Nowhere: unselected specs that every process 1 skips, and the rest of a lost group.
+    /// To a spec that is pending or not selected. Only reporting nodes have run for it.
+    Unselected,
+    /// Nowhere: the serial specs of other processes, and the rest of a lost group.
     Ignored,
     /// The suite ran another spec.
     Mismatch(String),
@@ -26,9 +29,9 @@ pub(super) enum Placed {
 
 impl Placed {
     /// The mismatch if a spec has run in the place of one that is not selected. Its result must not be thrown away.
-    pub(super) fn ran_unselected(expected: &Expected, reported: &SpecHeader) -> Option<Self> {
+    pub(super) fn ran_unselected(reported: &SpecHeader) -> Option<Self> {
         let has_run = reported.run_time > 0 && !reported.was_passed_over();
-        (!expected.selected && has_run).then(|| {
+        has_run.then(|| {
             Self::Mismatch(format!(
                 "{} ran although it was not selected in the discovery {SAME_SPECS}",
                 reported.key()
@@ -104,12 +107,31 @@ impl Driver {
                 self.journal.tell(ProcessNews::NotRun { attempt }, out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
-            Placed::Ignored => out.push(Output::Answer(ticket, Answer::Ok)),
+            Placed::Unselected if is_own_failure(&report.header) => {
+                self.reporting_node_failed(ticket, &report.header, out);
+            }
+            Placed::Unselected | Placed::Ignored => out.push(Output::Answer(ticket, Answer::Ok)),
             Placed::Mismatch(message) => {
                 self.refuse(message, out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
         }
+    }
+
+    /// The ledger has no place for a spec that does not run. So the failure of its reporting node is one of the process.
+    fn reporting_node_failed(&mut self, ticket: Ticket, spec: &SpecHeader, out: &mut Vec<Output>) {
+        let (process, message) = (self.process, spec.failure_message().unwrap_or_default());
+        let failed = FailedProcess {
+            reason: format!(
+                "suite process {process} failed in a reporting node of {}: {message}",
+                spec.key()
+            ),
+            output: String::new(),
+            process: process.number.0,
+            ended: GoTime::parse(&spec.start_time).unwrap_or_default(),
+        };
+        let report = SpecReport::parse(failed.report().into()).expect("it is a spec report");
+        self.suite_node(ticket, report, out);
     }
 
     /// Returns the attempt of an interrupted spec, so that it does not count as one of its group's. If earlier

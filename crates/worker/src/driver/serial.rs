@@ -123,13 +123,17 @@ impl Serial {
                 header.key()
             ));
         }
-        if let Some(mismatch) = Placed::ran_unselected(expected, header) {
+        if !expected.selected
+            && let Some(mismatch) = Placed::ran_unselected(header)
+        {
             return mismatch;
         }
         self.cursor =
             if at + 1 < self.map.serial[group].len() { (group, at + 1) } else { (group + 1, 0) };
         let Some(share) = self.share.as_mut().and_then(|share| share.get_mut(&group)) else {
-            if header.was_passed_over() || !expected.selected || self.has_twin(expected) {
+            if !expected.selected {
+                return Placed::Unselected;
+            } else if header.was_passed_over() || self.has_twin(expected) {
                 return Placed::Ignored;
             } else if expected.key != header.key() && !is_own_failure(header) {
                 // No filter can exclude a spec whose name changes. Its failure is not ignored: it may be one of the share.

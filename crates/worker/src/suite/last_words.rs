@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read as _;
-use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 
 use multibeam_ginkgo::report::last_lines;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -25,7 +25,7 @@ pub(crate) const REPLACED_TRANSPORT: &str = "cannot report to Multibeam, most li
 
 /// The value of `GODEBUG` for a suite process that would have had `own`. With this setting, no goroutine wakes up once the
 /// program has crashed. Otherwise Ginkgo's reader would take the first lines of the panic out of the pipe.
-pub(crate) fn godebug(own: Option<OsString>) -> OsString {
+pub fn godebug(own: Option<OsString>) -> OsString {
     let mut value = OsString::from("dontfreezetheworld=1");
     if let Some(own) = own.filter(|own| !own.is_empty()) {
         value.extend([",".into(), own]);
@@ -35,26 +35,31 @@ pub(crate) fn godebug(own: Option<OsString>) -> OsString {
 
 /// The pipe that was the standard error of a process when it was last looked at.
 #[derive(Debug, Default)]
-pub(crate) struct ErrorPipe(Option<File>);
+pub struct ErrorPipe {
+    pipe: Option<File>,
+    inode: u64,
+}
 
 impl ErrorPipe {
     /// Opens the pipe that the process has now. Ginkgo makes a new one for each spec.
-    pub(crate) fn follow(&mut self, pid: i32) {
+    pub fn follow(&mut self, pid: i32) {
         let path = format!("/proc/{pid}/fd/2");
-        if std::fs::metadata(&path).is_ok_and(|file| file.file_type().is_fifo())
+        if let Ok(file) = std::fs::metadata(&path)
+            && file.file_type().is_fifo()
+            && file.ino() != self.inode
             && let Ok(pipe) =
                 File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&path)
         {
             // It keeps its usual size if the user has too many large ones.
             let _ = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(MAX_BYTES.cast_signed()));
-            self.0 = Some(pipe);
+            *self = Self { pipe: Some(pipe), inode: file.ino() };
         }
     }
 
     /// What the process has written and not read any more.
-    pub(crate) fn take_rest(&mut self) -> String {
+    pub fn take_rest(&mut self) -> String {
         let mut rest = Vec::new();
-        if let Some(pipe) = self.0.take() {
+        if let Some(pipe) = self.pipe.take() {
             // What was read before an error is kept.
             let _ = pipe.take(MAX_BYTES.into()).read_to_end(&mut rest);
         }
@@ -63,7 +68,7 @@ impl ErrorPipe {
 }
 
 /// Splits output into what comes before a crash of the Go program, and the crash with its stacks.
-pub(crate) fn split_at_crash(output: &str) -> (&str, &str) {
+pub fn split_at_crash(output: &str) -> (&str, &str) {
     let starts =
         ["panic: ", "fatal error: "].into_iter().flat_map(|words| output.match_indices(words));
     let has_stack = |at: &usize| output[*at..].contains("\ngoroutine ");
@@ -71,7 +76,7 @@ pub(crate) fn split_at_crash(output: &str) -> (&str, &str) {
 }
 
 /// The part of the output that is kept: its end, but of a crash the beginning.
-pub(crate) fn shorten(output: &str) -> String {
+pub fn shorten(output: &str) -> String {
     let (before, crash) = split_at_crash(output);
     [last_lines(before, KEPT_BYTES), &crash[..crash.floor_char_boundary(KEPT_BYTES)]].concat()
 }

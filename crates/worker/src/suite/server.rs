@@ -1,6 +1,7 @@
 //! The server for Ginkgo's parallel protocol, on the loopback interface.
 //!
-//! Every process has its own URL, `http://127.0.0.1:PORT/TOKEN/NUMBER`. The number is needed because `GET
+//! With RPC, a server has only one process (see `rpc`).
+//! With HTTP, every process has its own URL, `http://127.0.0.1:PORT/TOKEN/NUMBER`. The number is needed because `GET
 //! /counter` does not name the process. The token prevents other users of the host from posting results. The
 //! server makes no decisions: it turns requests into [`Incoming`], and writes the answers.
 //!
@@ -19,23 +20,49 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 
 use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body as _, Incoming as Body};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};
 use multibeam_ginkgo::protocol::{self, Answer, Message, MessageError, Peer, Received, Request};
 use multibeam_model::secrets::Redactor;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
+use super::rpc::Connection;
 use super::secrets::Secrets;
+use super::socket::accept;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
 /// output of its spec. A larger report is cut.
 pub const DEFAULT_BODY_LIMIT: usize = 256 << 20;
+
+/// How a suite process talks to its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Http,
+    /// Ginkgo's default. It does not pass through Go's `http.DefaultTransport`, which a suite may have replaced.
+    Rpc(NewerFields),
+}
+
+impl Protocol {
+    /// The variable by which Ginkgo chooses.
+    pub(crate) const VARIABLE: &str = "GINKGO_PARALLEL_PROTOCOL";
+
+    /// The value of [`Self::VARIABLE`].
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Http => "HTTP",
+            Self::Rpc(_) => "RPC",
+        }
+    }
+}
 
 /// A request of a suite process.
 #[derive(Debug)]
@@ -63,6 +90,8 @@ pub struct Server {
     refusals: Option<mpsc::Sender<MessageError>>,
     /// A server is promised to be unwind safe. A panic cannot leave its secrets half changed.
     redactor: AssertUnwindSafe<Secrets>,
+    /// The number of the only process, if that speaks RPC.
+    rpc: Option<(u32, NewerFields)>,
 }
 
 /// Makes the URLs for processes. It can still be used after the server was started.
@@ -89,7 +118,15 @@ impl Server {
         let address = listener.local_addr()?;
         let token = token()?.into();
         let (refusals, redactor) = Default::default();
-        Ok(Self { listener, address, token, body_limit: DEFAULT_BODY_LIMIT, refusals, redactor })
+        Ok(Self {
+            listener,
+            address,
+            token,
+            body_limit: DEFAULT_BODY_LIMIT,
+            refusals,
+            redactor,
+            rpc: None,
+        })
     }
 
     /// Sets the largest request body, in bytes.
@@ -123,6 +160,13 @@ impl Server {
         Urls { address: self.address, token: Arc::clone(&self.token) }
     }
 
+    /// Prepares the server for one process, and returns the `--ginkgo.parallel.host` of that process.
+    pub(crate) fn expect_process(&mut self, process: u32, protocol: Protocol) -> String {
+        let Protocol::Rpc(fields) = protocol else { return self.urls().of(process) };
+        self.rpc = Some((process, fields));
+        self.address.to_string()
+    }
+
     /// Serves until `shutdown` is ready, then drops all connections.
     pub async fn run(self, incoming: mpsc::Sender<Incoming>, shutdown: impl Future<Output = ()>) {
         let desk = Arc::new(Desk {
@@ -135,19 +179,19 @@ impl Server {
             unknown_notice: Once::new(),
         });
         let mut connections = JoinSet::new();
+        let mut listener = Some(self.listener);
+        if let Some((process, fields)) = self.rpc
+            && let Some(listener) = listener.take()
+        {
+            let codec = Codec::new(self.body_limit, fields);
+            connections.spawn(serve_rpc(listener, codec, process, Arc::clone(&desk)));
+        }
         tokio::pin!(shutdown);
         loop {
             tokio::select! {
-                accepted = self.listener.accept() => match accepted {
-                    Ok((stream, _)) => {
-                        connections.spawn(serve(stream, Arc::clone(&desk)));
-                    }
-                    Err(error) => {
-                        // Usually there are no file descriptors left. The clients of the processes wait.
-                        tracing::warn!(%error, "cannot accept a connection of a suite process");
-                        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-                    }
-                },
+                Some(stream) = async { Some(accept(listener.as_ref()?).await) } => {
+                    connections.spawn(serve_http(stream, Arc::clone(&desk)));
+                }
                 Some(ended) = connections.join_next() => {
                     if let Err(error) = ended && error.is_panic() {
                         std::panic::resume_unwind(error.into_panic());
@@ -178,11 +222,15 @@ struct Desk {
     unknown_notice: Once,
 }
 
-async fn serve(stream: TcpStream, desk: Arc<Desk>) {
-    // Without it each exchange waits 40 ms for a delayed acknowledgement.
-    if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "cannot set TCP_NODELAY");
+async fn serve_rpc(listener: TcpListener, codec: Codec, process: u32, desk: Arc<Desk>) {
+    let mut connection = Connection::accept(listener, codec).await;
+    if let Err(error) = desk.answer_calls(&mut connection, process).await {
+        // The connection stays open meanwhile, so that the process waits.
+        desk.refuse(process, error).await;
     }
+}
+
+async fn serve_http(stream: TcpStream, desk: Arc<Desk>) {
     let service = service_fn(move |request| {
         let desk = Arc::clone(&desk);
         async move { Ok::<_, Infallible>(desk.answer(request).await) }
@@ -202,25 +250,63 @@ impl Desk {
             return status(StatusCode::NOT_FOUND);
         };
         let (path, method) = (path.to_owned(), request.method().clone());
-        let Received { bytes, cut_at } = match self.receive(&path, request.into_body()).await {
-            Ok(Some(received)) => received,
+        let answer = match self.receive(&path, request.into_body()).await {
+            Ok(Some(body)) => self.decide(process, method.as_str(), &path, body).await,
             // The process is gone.
-            Ok(None) => return status(StatusCode::BAD_REQUEST),
-            Err(error) => return self.refuse(process, error).await,
+            Ok(None) => Ok(None),
+            Err(error) => Err(error),
         };
-        let has_reports = matches!(path.as_str(), "/did-run" | "/suite-did-end");
+        match answer {
+            Ok(answer) => answer.map_or_else(|| status(StatusCode::BAD_REQUEST), respond),
+            Err(error) => self.refuse(process, error).await,
+        }
+    }
+
+    /// Answers the calls of a process until it closes its connection. Several calls can wait at once.
+    async fn answer_calls(
+        &self,
+        connection: &mut Connection,
+        process: u32,
+    ) -> Result<(), MessageError> {
+        self.ask(process, Request::Up).await;
+        let mut waiting = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                // A call is passed on before the next one is read, so that they keep their order.
+                biased;
+                Some((call, answer)) = waiting.next() => {
+                    let answer: Result<Option<Answer>, MessageError> = answer;
+                    connection.answer(call, answer?.unwrap_or(Answer::Gone)).await?;
+                }
+                next = connection.next_call() => {
+                    let Some((call, body)) = next? else { return Ok(()) };
+                    let answer = self.decide(process, call.method, call.path, body);
+                    waiting.push(async move { (call, answer.await) });
+                }
+            }
+        }
+    }
+
+    /// The answer to a message; `None` if the message is unknown and cannot matter.
+    async fn decide(
+        &self,
+        process: u32,
+        method: &str,
+        path: &str,
+        Received { bytes, cut_at }: Received,
+    ) -> Result<Option<Answer>, MessageError> {
+        let has_reports = matches!(path, "/did-run" | "/suite-did-end" | "/progress-report");
         let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
         let mut peer = self.peers().get(&process).copied().unwrap_or_default();
-        let request = match peer.read(method.as_str(), &path, bytes) {
-            Ok(Message::Request(request)) => request,
-            Ok(Message::Notice) => return status(StatusCode::OK),
-            Ok(Message::UnknownNotice) => {
+        let request = match peer.read(method, path, bytes)? {
+            Message::Request(request) => request,
+            Message::Notice => return Ok(Some(Answer::Ok)),
+            Message::UnknownNotice => {
                 self.unknown_notice.call_once(|| {
                     tracing::info!(process, path, "ignoring an unknown message of a suite process");
                 });
-                return status(StatusCode::BAD_REQUEST);
+                return Ok(None);
             }
-            Err(error) => return self.refuse(process, error).await,
         };
         match (&request, cut_at) {
             (Request::SuiteWillBegin(_), _) => {
@@ -235,12 +321,18 @@ impl Desk {
             _ => {}
         }
         let is_counter = matches!(request, Request::Counter);
+        let answer = self.ask(process, request).await;
+        Ok(Some(if is_counter { peer.counter(answer) } else { answer }))
+    }
+
+    /// Passes a request on. Without an answer, this waits for ever.
+    async fn ask(&self, process: u32, request: Request) -> Answer {
         let (reply, answer) = oneshot::channel();
-        let sent = self.incoming.send(Incoming { process, request, reply }).await.is_ok();
+        // If nobody listens, `reply` is dropped.
+        let _ = self.incoming.send(Incoming { process, request, reply }).await;
         match answer.await {
-            Ok(answer) if sent && is_counter => respond(peer.counter(answer)),
-            Ok(answer) if sent => respond(answer),
-            _ => pending().await,
+            Ok(answer) => answer,
+            Err(_) => pending().await,
         }
     }
 

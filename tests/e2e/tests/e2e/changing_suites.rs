@@ -121,9 +121,24 @@ fn a_crash_in_the_last_parallel_spec_costs_the_serial_one_no_attempt() {
 }
 
 #[test]
-fn a_suite_that_has_replaced_the_http_transport_is_told_so() {
+fn a_suite_with_a_test_main_is_asked_for_its_version_only_on_request() {
+    for (value, version) in [("", None), ("1", Some("v3.2.1"))] {
+        let scratch = Scratch::new();
+        let mut command = command(&scratch, suites::KUBERNETES, "own-version", &[]);
+        command.env("MULTIBEAM_ASK_VERSION", value);
+        let _ = Program::start(command).wait().expect(0);
+        assert_eq!(scratch.results().summary()["targets"][0]["suite"]["version"].as_str(), version);
+    }
+}
+
+#[test]
+fn a_replaced_http_transport_matters_only_if_the_suite_has_to_use_it() {
     for (quirk, status) in [("mock-at-start", 3), ("mock-in-tree", 3), ("mock-in-spec", 1)] {
-        let ended = run(&Scratch::new(), quirk, &["--processes=1"]).expect(status);
+        let scratch = Scratch::new();
+        let _ = run(&scratch, quirk, &["--processes=2"]).expect(0);
+        let mut by_http = command(&scratch, suites::KUBERNETES, quirk, &["--processes=1"]);
+        by_http.env("GINKGO_PARALLEL_PROTOCOL", "HTTP");
+        let ended = Program::start(by_http).wait().expect(status);
         says(&ended, "the suite has replaced Go's http.DefaultTransport");
     }
 }

@@ -1,6 +1,9 @@
 //! `multibeam ginkgo` against the real `ginkgo`: the same command lines give the same specs, states, files, and exit
 //! status.
 
+mod other_commands;
+mod ways;
+
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -27,9 +30,11 @@ done
 exec "${0%/*}/shaped.test" "$@"
 "#;
 
-/// Stands in for `go test -c`: a package has its binary as the link `built`.
+/// Stands in for `go test -c`: a package has its binary as the link `built`. `go install` gives the program `$REAL`.
 const GO: &str = r#"#!/bin/sh
+[ "$1" = install ] && [ -n "$REAL" ] && exec ln -sf "$REAL" "$GOBIN/ginkgo"
 [ "$1" = test ] || exit 1
+echo "${PWD##*/}" >> "${0%/*}/builds"
 for arg; do
   case $last$arg in -o/*) out=$arg ;; --o=*) out=${arg#*=} ;; *-tags=e2e) tagged=1 ;; esac
   last=; [ "$arg" != -o ] || last=-o
@@ -105,8 +110,9 @@ fn seen(project: &Scratch, ended: &Ended) -> Seen {
     let mut open = vec![project.path().to_owned()];
     while let Some(path) = open.pop() {
         let name = path.strip_prefix(project.path()).unwrap().to_owned();
-        let is_other =
-            ["cache", "state", "meet", "tools", "all.trace"].iter().any(|it| name.ends_with(it));
+        let is_other = ["cache", "state", "kept", "meet", "tools", "all.trace"]
+            .iter()
+            .any(|it| name.ends_with(it));
         if path.is_dir() && !is_other {
             open.extend(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
         } else if !is_other && !path.is_symlink() {
@@ -246,6 +252,7 @@ fn flags_and_binaries() {
         (1, "--nope bin/quirks.test"),
     ] {
         let _ = both(suites::NEWEST, status, line);
+        let _ = both(suites::NEWEST, status, &format!("MULTIBEAM_RESULTS=kept {line}"));
     }
 }
 
@@ -265,7 +272,7 @@ fn packages() {
 
 #[test]
 fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
-    let line = "--seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
+    let line = "MULTIBEAM_RESULTS=kept --seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
     let [theirs, ours] = both(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
             project.trace("all").into_iter().filter(|it| it.event == "start").map(|it| it.text),
@@ -280,7 +287,7 @@ fn the_console_has_the_same_blocks() {
     for flags in ["", "--succinct --silence-skips --trace", "-v --github-output --show-node-events"]
     {
         let line = format!(
-            "--procs=2 --no-color --force-newlines --skip=report.progress {flags} bin/zoo.test"
+            "MULTIBEAM_RESULTS=kept --procs=2 --no-color --force-newlines --skip=report.progress {flags} bin/zoo.test"
         );
         let [theirs, ours] = both(suites::NEWEST, 1, &line).map(|(project, ended)| {
             let text = ended.stdout.replace(project.path().to_str().unwrap(), "");
@@ -319,8 +326,7 @@ fn the_console_has_the_same_blocks() {
 #[test]
 fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
     let project = project(suites::NEWEST);
-    let line =
-        "ZOO_HANG_POLITE=1 ginkgo --procs=2 --label-filter=!red --json-report=r.json bin/zoo.test";
+    let line = "MULTIBEAM_RESULTS=kept ZOO_HANG_POLITE=1 ginkgo --procs=2 --label-filter=!red --json-report=r.json bin/zoo.test";
     let mut command = command(&program_path(), &project, line);
     command.process_group(0);
     let program = Program::start(command);

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use multibeam_e2e::{Program, RunFile, Scratch, assert_rendered_as_by_ginkgo, suites};
+use multibeam_e2e::{Ended, Program, RunFile, Scratch, assert_rendered_as_by_ginkgo, suites};
 use serde_json::json;
 
 /// A run of the quirks with one cluster.
@@ -156,22 +156,26 @@ fn assert_names_the_versions(message: &str) {
 #[test]
 fn a_suite_with_an_unknown_protocol_is_refused_with_its_version() {
     for change in ["begin", "begin-path", "report", "report-path", "counter"] {
-        let scratch = Scratch::new();
-        scratch
-            .run_file("run.yaml", quirk(&scratch, suites::NEWEST, &format!("protocol-{change}")));
-        assert_names_the_versions(&scratch.run(["list", "-f", "run.yaml"]).expect(3).stderr);
+        let ended = with_other_protocol(&Scratch::new(), "list", change);
+        assert_names_the_versions(&ended.expect(3).stderr);
     }
+}
+
+/// Runs a command on a suite that changes its messages. It can do that only with HTTP.
+fn with_other_protocol(scratch: &Scratch, command: &str, change: &str) -> Ended {
+    scratch.run_file("run.yaml", quirk(scratch, suites::NEWEST, &format!("protocol-{change}")));
+    let mut command = scratch.multibeam([command, "-f", "run.yaml"]);
+    command.env("GINKGO_PARALLEL_PROTOCOL", "HTTP");
+    Program::start(command).wait()
 }
 
 #[test]
 fn an_unknown_message_stops_a_run_only_if_it_matters() {
-    let scratch = Scratch::new();
-    let _ = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "protocol-more")).0.expect(0);
+    let _ = with_other_protocol(&Scratch::new(), "run", "more").expect(0);
 
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "protocol-later"));
-    let _ = ended.expect(2);
-    assert_names_the_versions(results.target("t")["cause"].as_str().unwrap());
+    let _ = with_other_protocol(&scratch, "run", "later").expect(2);
+    assert_names_the_versions(scratch.results().target("t")["cause"].as_str().unwrap());
 }
 
 #[test]

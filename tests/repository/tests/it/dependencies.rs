@@ -92,7 +92,20 @@ const TABLE: &[(&str, &[&str])] = &[
     ),
     ("multibeam-view", &["model", "ginkgo", "results", "pages", "reader", "runner"]),
     ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner", "view"]),
-    ("multibeam-ginkgo-cli", &["model", "ginkgo", "runfile", "results", "kubernetes", "runner"]),
+    (
+        "multibeam-ginkgo-cli",
+        &[
+            "model",
+            "ginkgo",
+            "runfile",
+            "results",
+            "report",
+            "redact",
+            "kubernetes",
+            "worker",
+            "runner",
+        ],
+    ),
     ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
     (
         "multibeam-switching",

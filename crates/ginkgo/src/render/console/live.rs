@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use super::{Settings, Verbosity, print_end, print_header, print_spec, summary_line};
 use crate::render::printer::Printer;
-use crate::render::{Dialect, RenderError, ReportSource};
-use crate::report::{SpecReport, SuiteHeader, duration};
+use crate::render::{Dialect, Palette, RenderError, ReportSource, progress};
+use crate::report::{ProgressReport, SpecReport, SuiteHeader, duration};
 
-/// Collects what Ginkgo's default reporter prints for a parallel run, without colours.
+/// Collects what Ginkgo's default reporter prints for a parallel run.
 #[derive(Debug)]
 pub struct Console {
     out: Printer<Vec<u8>>,
@@ -16,7 +16,7 @@ pub struct Console {
 }
 
 impl Console {
-    /// Begins with the banner of a suite.
+    /// Begins with the banner of a suite, without colours.
     ///
     /// # Errors
     /// If it cannot be printed.
@@ -25,9 +25,21 @@ impl Console {
         dialect: Dialect,
         settings: Settings,
     ) -> Result<Self, RenderError> {
+        Self::with_palette(suite, dialect, settings, Palette::Plain)
+    }
+
+    /// [`Self::new`] with a choice of colours.
+    #[doc(hidden)]
+    pub fn with_palette(
+        suite: &SuiteHeader,
+        dialect: Dialect,
+        settings: Settings,
+        palette: Palette,
+    ) -> Result<Self, RenderError> {
         let mut out = Printer::new(Vec::new()).with(settings);
+        out.palette = palette;
         if settings.verbosity == Verbosity::Succinct {
-            out.run_on(0, succinct_header(suite))?;
+            out.run_on(0, succinct_header(suite, palette))?;
         } else {
             print_header(&mut out, suite, dialect)?;
         }
@@ -41,8 +53,22 @@ impl Console {
     pub fn spec(&mut self, json: &[u8]) -> Result<(), RenderError> {
         let spec =
             SpecReport::parse(json).map_err(|source| RenderError::Spec { index: 0, source })?;
-        self.failures.extend(summary_line(&spec, self.dialect));
+        self.failures.extend(summary_line(&spec, self.dialect, self.out.palette));
         print_spec(&mut self.out, &spec, self.dialect)
+    }
+
+    /// Adds the progress report of a spec that still runs. One that was dropped for its size shows nothing.
+    #[doc(hidden)]
+    pub fn progress(&mut self, json: &[u8]) -> Result<(), RenderError> {
+        #[derive(serde::Deserialize)]
+        struct Sent {
+            #[serde(rename = "ParallelProcess", default)]
+            process: u32,
+            #[serde(flatten)]
+            report: ProgressReport,
+        }
+        let Ok(Sent { process, report }) = serde_json::from_slice(json) else { return Ok(()) };
+        Ok(progress::print_live(&mut self.out, &report, process)?)
     }
 
     /// Adds the summary.
@@ -52,7 +78,8 @@ impl Console {
     pub fn end<S: ReportSource + ?Sized>(&mut self, source: &S) -> Result<(), RenderError> {
         let suite = source.suite();
         if self.out.settings.verbosity == Verbosity::Succinct && suite.suite_succeeded {
-            self.out.run_on(0, format!(" SUCCESS! {} ", duration::display(suite.run_time)))?;
+            let success = self.out.palette.paint("green", "SUCCESS!");
+            self.out.run_on(0, format!(" {success} {} ", duration::display(suite.run_time)))?;
         } else {
             print_end(&mut self.out, &self.failures, source)?;
         }
@@ -72,11 +99,15 @@ impl Console {
     }
 }
 
-fn succinct_header(suite: &SuiteHeader) -> String {
+fn succinct_header(suite: &SuiteHeader, palette: Palette) -> String {
     let (config, stats) = (&suite.suite_config, &suite.pre_run_stats);
-    let mut line = format!("[{}] {} ", config.random_seed, suite.suite_description);
+    let mut line =
+        format!("[{}] {} ", config.random_seed, palette.paint("bold", &suite.suite_description));
     for list in [&suite.suite_labels, &suite.suite_sem_ver_constraints] {
-        line.extend((!list.is_empty()).then(|| format!("[{}] ", list.join(", "))));
+        line.extend(
+            (!list.is_empty())
+                .then(|| palette.paint("coral", format_args!("[{}]", list.join(", "))) + " "),
+        );
     }
     line += &format!("- {}/{} specs ", stats.specs_that_will_run, stats.total_specs);
     line.extend((config.parallel_total > 1).then(|| format!("- {} procs ", config.parallel_total)));

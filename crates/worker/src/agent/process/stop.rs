@@ -1,5 +1,7 @@
 //! The signals with which a suite process is stopped, the times between them, and the end of its probes.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use multibeam_ginkgo::protocol::{MessageError, Request, UnknownProtocol};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
@@ -16,6 +18,9 @@ impl Shell {
         match how {
             // The answers that the process gets bring it to its end. A hung spec is interrupted when it is late here too.
             StopHow::Recall | StopHow::Hung => {}
+            StopHow::Interrupt if self.context.target.is_aborted.load(Relaxed) => {
+                self.aborts |= !std::mem::replace(&mut self.interrupted, true);
+            }
             StopHow::Interrupt => self.interrupt().await,
             StopHow::Kill => {
                 self.killed = true;
@@ -27,7 +32,7 @@ impl Shell {
     /// Sends an interrupt that was ordered before the suite began. It would have ended the process in the middle of its
     /// `TestMain`, without any clean-up.
     pub(super) async fn begin(&mut self) {
-        if !std::mem::replace(&mut self.has_begun, true) && self.interrupted {
+        if !std::mem::replace(&mut self.has_begun, true) && self.interrupted && !self.aborts {
             self.control.signal(Signal::Interrupt).await;
         }
     }

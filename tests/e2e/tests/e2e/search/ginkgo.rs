@@ -26,27 +26,38 @@ const PADDING: u32 = 1000;
 
 #[test]
 fn generated_suites_give_what_ginkgo_gives() {
-    search("ginkgo", CASES, |rng| {
-        let is_like_kubernetes = one_in(rng, 8);
-        let version = pick(rng, &[suites::KUBERNETES, suites::NEWEST]);
-        let mut session = Session::new(version, is_like_kubernetes);
-        let mut generator = Generator::new(rng.fork());
-        let (mut suite, names) = (generator.suite(), generator.names());
-        suite.padding = if is_like_kubernetes { PADDING } else { 0 };
-        let mut options = Options::new(rng, names);
-        let mut remembered = Vec::new();
-        for step in 0..pick(rng, &[1, 2, 2, 2, 3]) {
-            if step > 0 && one_in(rng, 4) {
-                options.change(rng, names);
-            }
-            if step > 0 && !one_in(rng, 8) {
-                generator.change(&mut suite);
-            }
-            session.describe(&suite, step > 0 && one_in(rng, 3));
-            let counts = compare(&mut session, &suite, names, &options, &remembered);
-            remembered.extend(is_like_kubernetes.then_some(counts));
+    search("ginkgo", CASES, |rng| check_case(rng, false));
+}
+
+/// Direct runs take less time, so they get more cases.
+#[test]
+fn generated_suites_give_what_ginkgo_gives_without_the_engine() {
+    search("ginkgo, direct", 3 * CASES, |rng| check_case(rng, true));
+}
+
+fn check_case(rng: &mut Rng, is_direct: bool) {
+    let is_like_kubernetes = one_in(rng, 8) && !is_direct;
+    let version = pick(rng, &[suites::KUBERNETES, suites::NEWEST]);
+    let mut session = Session::new(version, is_like_kubernetes);
+    let mut generator = Generator::new(rng.fork());
+    let (mut suite, names) = (generator.suite(), generator.names());
+    suite.padding = if is_like_kubernetes { PADDING } else { 0 };
+    let mut options = Options::new(rng, names);
+    let mut remembered = Vec::new();
+    for step in 0..pick(rng, &[1, 2, 2, 2, 3]) {
+        if step > 0 && one_in(rng, 4) {
+            options.change(rng, names);
         }
-    });
+        if step > 0 && !one_in(rng, 8) {
+            generator.change(&mut suite);
+        }
+        if is_direct {
+            (options.way, options.shards) = (Way::Ginkgo, None);
+        }
+        session.describe(&suite, step > 0 && one_in(rng, 3));
+        let counts = compare(&mut session, &suite, names, &options, &remembered);
+        remembered.extend(is_like_kubernetes.then_some(counts));
+    }
 }
 
 /// Runs and judges one step. Returns the numbers of selected and of all specs.
@@ -65,6 +76,10 @@ fn compare(
     // No filter can exclude a serial spec whose name changes, so it would run in each shard and on each cluster.
     if suite.has_serial_spec_with_random_name() {
         options.use_one_session();
+    }
+    // Like the newest `ginkgo`, a direct run refuses names that change if it has several processes.
+    if names == Names::Random && options.is_direct() {
+        options.processes = 1;
     }
     let calm = suite.can_end_early() || options.has("fail-fast");
     let calm = calm.then(|| session.run_calm(&suite.calm(), &options.calm()));

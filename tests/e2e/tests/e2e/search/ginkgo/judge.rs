@@ -53,7 +53,7 @@ impl Step<'_> {
     /// Whether only the run can show that the list of specs is wrong: each process has its own order, or the list is
     /// a remembered one with the right numbers. We may fail then, but a pass has to be right.
     fn may_give_up(&self) -> bool {
-        self.names == Names::RandomOrder || self.may_be_stale()
+        !self.options.is_direct() && (self.names == Names::RandomOrder || self.may_be_stale())
     }
 
     /// Whether a remembered list has the right numbers. Reports then describe the specs that do not run as it does.
@@ -77,6 +77,10 @@ impl Step<'_> {
         } else if !self.options.has("repeat") && !self.may_repeat_serial_specs() {
             let calm = self.calm.as_ref().unwrap();
             self.check_no_more_than(calm);
+            // Without the engine, as under `ginkgo`, no process takes the place of one that has crashed.
+            if self.options.is_direct() {
+                return;
+            }
             self.check_crashed_specs();
             if !self.has_stopped() && self.crashes().all(|crash| !crash.spec.is_empty()) {
                 self.check_specs_beside_crashes(calm);
@@ -200,7 +204,7 @@ impl Step<'_> {
         if self.has_same_order() {
             let [theirs, ours] = both.map(|seen| {
                 let mut bodies = Vec::from_iter(seen.bodies());
-                bodies.sort_by_key(|event| event.is_serial);
+                bodies.sort_by_key(|event| event.is_serial && !self.options.is_direct());
                 Vec::from_iter(bodies.iter().map(|event| event.node))
             });
             assert_eq!(ours, theirs, "one process has run the specs in another order");
@@ -331,6 +335,10 @@ impl Step<'_> {
     }
 
     fn check_discovery(&self) {
+        assert!(
+            self.ours.discovery.is_empty() || !self.options.is_direct(),
+            "a direct run has a discovery"
+        );
         // docs/run-file.md warns of reporting nodes in a suite that sets options in its code.
         let may_run = |kind: &str| {
             matches!(kind, "TestMain" | "Describe")

@@ -29,7 +29,7 @@ const FLAGS_OF_RUN: [&str; 6] =
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
-    /// `multibeam ginkgo`.
+    /// `multibeam ginkgo`, which runs the suite directly unless it is a shard.
     Ginkgo,
     /// `multibeam ginkgo` with `MULTIBEAM_RESULTS`.
     GinkgoWithResults,
@@ -111,6 +111,11 @@ impl Options {
         let mut calm = Self { processes: 1, ..self.clone() };
         calm.flags.retain(|flag| *flag != "fail-fast");
         calm
+    }
+
+    /// Whether the suite runs without the engine.
+    pub(super) fn is_direct(&self) -> bool {
+        self.way == Way::Ginkgo && self.shards.is_none()
     }
 
     pub(super) fn has(&self, wanted: &str) -> bool {

@@ -1,0 +1,29 @@
+//! The directories of `multibeam ginkgo` in the user's cache. Anything in them may be deleted at any time.
+
+use std::fs;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::path::{Path, PathBuf};
+
+use multibeam_runner::Notices;
+use multibeam_runner::suites::cache;
+
+/// How many runs of a suite are kept.
+const KEPT_RUNS: usize = 5;
+
+/// The directory in `section` for a module or suite at `path`. It may not exist yet.
+pub(crate) fn directory_for(section: &str, path: &Path, notices: &Notices) -> PathBuf {
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(path) >> 32;
+    let name = path.file_name().unwrap_or_default().display();
+    cache::directory(notices).join(section).join(format!("{name}-{hash:08x}"))
+}
+
+/// Makes room for a new run in a directory of runs. Only runs that are over are removed.
+pub(crate) fn remove_old_runs(directory: &Path, is_over: impl Fn(&Path) -> bool) {
+    let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut runs = Vec::from_iter(paths.filter(|path| path.is_dir()));
+    runs.sort();
+    for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_over(run)) {
+        // Another command may remove it at the same time.
+        let _ = fs::remove_dir_all(run);
+    }
+}

@@ -1,0 +1,162 @@
+//! Starts processes as `ginkgo` does, waits for them, and passes interrupts on.
+//!
+//! The processes stay in this program's process group, so that they can use the terminal and get Ctrl-C from it. A signal
+//! to this program alone has to be passed on. One to the whole group must not, because Ginkgo skips the clean-up at the
+//! second interrupt. A small shell in the same group tells the two cases apart: only a signal to the group ends it.
+//! That watchdog also kills the processes if this program is killed.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read as _, Write as _};
+use std::process::{Child, ExitStatus, Stdio};
+use std::time::Duration;
+
+use multibeam_runner::error::OrFail as _;
+use multibeam_runner::{Error, ErrorKind};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::process::Command;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+/// Answers `?` with an empty line. Any other line lists the processes to kill when the input ends.
+const WATCHDOG: &str = r#"trap '' HUP QUIT USR1
+while read -r line; do if [ "$line" = '?' ]; then echo; else pids=$line; fi; done
+kill -9 $pids"#;
+
+/// Signals within this time count as one: `timeout` sends one to its command, and then one to the group.
+const SIGNAL_WINDOW: Duration = Duration::from_millis(30);
+
+/// How long processes may take to write their reports after the second interrupt.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The processes of one suite. Those that still run are killed when this is dropped.
+pub(crate) struct Children {
+    /// The processes that run, by the order of their start.
+    pids: BTreeMap<usize, Pid>,
+    exits: JoinSet<(usize, io::Result<ExitStatus>)>,
+    /// `None` on a host without a shell. Every interrupt is passed on then.
+    watchdog: Option<Watchdog>,
+    interrupts: watch::Receiver<u32>,
+    was_interrupted: bool,
+    interrupt_at: Option<Instant>,
+    kill_at: Option<Instant>,
+}
+
+impl Children {
+    /// Starts the commands.
+    pub(crate) fn start(
+        commands: impl IntoIterator<Item = Command>,
+        interrupts: watch::Receiver<u32>,
+    ) -> Result<Self, Error> {
+        // After Ctrl-\, Go prints its stacks and ends. This program stays to show them. The handler outlives the listener.
+        drop(signal(SignalKind::quit()));
+        let (mut pids, mut exits) = (BTreeMap::new(), JoinSet::new());
+        for (index, mut command) in commands.into_iter().enumerate() {
+            let mut child = command.kill_on_drop(true).spawn().map_err(|error| {
+                let program = command.as_std().get_program().display();
+                Error::input(format!("cannot start {program}: {error}"))
+            })?;
+            pids.extend(child.id().map(|pid| (index, Pid::from_raw(pid.cast_signed()))));
+            exits.spawn(async move { (index, child.wait().await) });
+        }
+        let (watchdog, interrupt_at, kill_at) = (Watchdog::start(), None, None);
+        let mut children = Self {
+            pids,
+            exits,
+            watchdog,
+            interrupts,
+            was_interrupted: false,
+            interrupt_at,
+            kill_at,
+        };
+        children.update_watchdog();
+        Ok(children)
+    }
+
+    /// The ids of the processes that run.
+    pub(crate) fn pids(&self) -> impl Iterator<Item = Pid> {
+        self.pids.values().copied()
+    }
+
+    /// Waits until a process ends, and returns its index and status. It waits for ever if none is left. Nothing is lost
+    /// if the future is dropped.
+    pub(crate) async fn next_exit(&mut self) -> Result<(usize, ExitStatus), Error> {
+        loop {
+            tokio::select! {
+                Some(exit) = self.exits.join_next() => {
+                    let (index, status) = exit.or_fail(ErrorKind::Environment)?;
+                    self.pids.remove(&index);
+                    self.update_watchdog();
+                    return Ok((index, status.or_fail(ErrorKind::Environment)?));
+                }
+                Ok(()) = self.interrupts.changed() => {
+                    self.interrupt_at.get_or_insert(Instant::now() + SIGNAL_WINDOW);
+                }
+                () = alarm(&mut self.interrupt_at) => self.interrupt(),
+                () = alarm(&mut self.kill_at) => self.signal(Signal::SIGKILL),
+            }
+        }
+    }
+
+    fn interrupt(&mut self) {
+        if self.watchdog.as_mut().is_none_or(Watchdog::is_alive) {
+            self.signal(Signal::SIGINT);
+        } else {
+            self.watchdog = Watchdog::start();
+            self.update_watchdog();
+        }
+        if std::mem::replace(&mut self.was_interrupted, true) {
+            self.kill_at.get_or_insert(Instant::now() + REPORT_TIMEOUT);
+        }
+    }
+
+    fn signal(&self, signal: Signal) {
+        for pid in self.pids() {
+            // The process may have ended a moment ago.
+            let _ = kill(pid, signal);
+        }
+    }
+
+    fn update_watchdog(&mut self) {
+        let pids: String = self.pids().map(|pid| format!("{pid} ")).collect();
+        if let Some(watchdog) = &mut self.watchdog {
+            watchdog.send(&pids);
+        }
+    }
+}
+
+/// Waits until the time that is set, and clears it.
+async fn alarm(time: &mut Option<Instant>) {
+    let Some(due) = *time else { return std::future::pending().await };
+    sleep_until(due).await;
+    *time = None;
+}
+
+struct Watchdog(Child);
+
+impl Watchdog {
+    fn start() -> Option<Self> {
+        let mut shell = std::process::Command::new("/bin/sh");
+        shell.args(["-c", WATCHDOG]).env_clear().stdin(Stdio::piped()).stdout(Stdio::piped());
+        shell.stderr(Stdio::null()).spawn().ok().map(Self)
+    }
+
+    fn send(&mut self, line: &str) {
+        // A signal may have ended the shell.
+        let _ = self.0.stdin.as_mut().map(|input| input.write_all(format!("{line}\n").as_bytes()));
+    }
+
+    fn is_alive(&mut self) -> bool {
+        self.send("?");
+        self.0.stdout.as_mut().is_some_and(|output| output.read_exact(&mut [0]).is_ok())
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        // This closes the input of the shell, which then ends.
+        let _ = self.0.wait();
+    }
+}

@@ -1,0 +1,95 @@
+//! Keeps the secrets in a suite's arguments out of its console and its reports, and keeps CI runners from obeying its output.
+
+use std::borrow::Cow;
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use multibeam_ginkgo::argv::given::take;
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::Cleaner;
+use multibeam_runner::Error;
+use multibeam_runner::files::write_whole;
+use multibeam_text::ci::as_text;
+
+use crate::suite::Suite;
+
+/// The results of Go's `testing`. Scripts look for them, and the most that a runner does with them is to fold its log.
+const GO_RESULTS: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
+
+/// The commands that Ginkgo prints with `--github-output`.
+const GITHUB_COMMANDS: [&str; 4] = ["::group::", "::endgroup::", "::error file=", "::notice file="];
+
+#[derive(Clone, Default)]
+pub(super) struct Filter {
+    pub(super) redactor: Redactor,
+    has_github_output: bool,
+}
+
+impl Filter {
+    pub(super) fn new(suite: &Suite<'_>) -> Self {
+        let has_github_output = suite.has_switch(&["ginkgo.github-output"]);
+        Self { redactor: Redactor::from_arguments(&suite.args), has_github_output }
+    }
+
+    /// Output of the suite, ready to be printed. The bytes stay as they are unless something has to go.
+    pub(super) fn output<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+        let text = String::from_utf8_lossy(bytes);
+        let mut safe = String::with_capacity(text.len());
+        for line in self.redactor.redact(&text).split_inclusive('\n') {
+            let (allowed, rest) = line.split_at(self.allowed_start(line));
+            safe.extend([allowed, &as_text(rest)]);
+        }
+        if safe == text { bytes.into() } else { safe.into_bytes().into() }
+    }
+
+    /// How many bytes at the start of a line are a command of Go or Ginkgo.
+    fn allowed_start(&self, line: &str) -> usize {
+        let commands = GITHUB_COMMANDS.iter().filter(|_| self.has_github_output);
+        let rest =
+            commands.chain(&GO_RESULTS).find_map(|start| line.trim_start().strip_prefix(start));
+        rest.map_or(0, |rest| line.len() - rest.len())
+    }
+
+    /// Takes the secrets out of the report files that the arguments of the suite have asked for.
+    pub(super) fn clean_reports(&self, suite: &Suite<'_>) -> Result<(), Error> {
+        for name in
+            take(&mut suite.args.clone(), &["ginkgo.teamcity-report", "ginkgo.gojson-report"])
+        {
+            self.clean_file(&suite.package.directory.join(name), "txt")?;
+        }
+        suite
+            .reports()
+            .iter()
+            .try_for_each(|(format, path)| self.clean_file(path, format.extension()))
+    }
+
+    /// Takes the secrets out of one file. `extension` names its format.
+    pub(super) fn clean_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
+        let cleaner = Cleaner::new(&self.redactor);
+        if cleaner.is_idle() || !path.is_file() {
+            return Ok(());
+        }
+        write_whole(path, |out| {
+            let copied =
+                cleaner.copy_file(&format!("report.{extension}"), File::open(path)?, out)?;
+            Ok(copied.map_err(io::Error::other)?)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_commands_of_go_and_ginkgo_stay() {
+        let printed = b"--- FAIL: T ##[a]\n  ::group::x\n::add-mask::y\n";
+        for (has_github_output, group) in [(true, "::group"), (false, r"\::group")] {
+            let filter = Filter { has_github_output, ..Filter::default() };
+            let expected = format!("--- FAIL: T #\\u0023[a]\n  {group}::x\n\\::add-mask::y\n");
+            assert_eq!(filter.output(printed), expected.as_bytes());
+            assert_eq!(*filter.output(b"caf\xe9"), *b"caf\xe9");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Passes the output of a single process on to the console, and watches it for Ginkgo's banner and verdict.
+
+use std::borrow::Cow;
+use std::io::Read as _;
+use std::time::{Duration, Instant};
+
+use multibeam_ginkgo::argv::given::duration;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::unix::pipe;
+
+use super::filter::Filter;
+use crate::surroundings::Surroundings;
+
+/// How long the start of a line waits for its end, so that the filter sees the whole line.
+const LINE_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// The pause after a small read. Without it, each dot of the console would wake this program.
+const READ_PAUSE: Duration = Duration::from_millis(2);
+
+/// How much of the last output is kept for the page.
+const TAIL_BYTES: usize = 256 << 10;
+
+/// The most that a pipe can hold.
+const MAX_PIPE_BYTES: u64 = 1 << 20;
+
+/// The longest part of a line that is held back because it may end in half a secret.
+const MAX_LINE_BYTES: usize = 64 << 20;
+
+/// Ends a colour.
+const RESET: &str = "\x1b[0m";
+
+/// The output of the process on its way to the console.
+#[derive(Default)]
+pub(super) struct Output {
+    filter: Filter,
+    /// What is read and not printed yet.
+    waiting: Vec<u8>,
+    /// The end of what was printed.
+    tail: Vec<u8>,
+    /// What the console has said of the suite.
+    has_begun: bool,
+    has_succeeded: bool,
+}
+
+impl Output {
+    pub(super) fn new(filter: Filter) -> Self {
+        Self { filter, ..Self::default() }
+    }
+
+    pub(super) fn tail(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(&self.tail)
+    }
+
+    /// Whether a suite has begun, and has not said that it succeeded.
+    pub(super) fn lacks_success(&self) -> bool {
+        self.has_begun && !self.has_succeeded
+    }
+
+    /// Prints output as it comes. Nothing is lost if the future is dropped.
+    pub(super) async fn follow(
+        &mut self,
+        pipe: &mut pipe::Receiver,
+        around: &mut Surroundings<'_>,
+    ) -> std::convert::Infallible {
+        let mut line_began = Instant::now();
+        loop {
+            self.waiting.reserve(64 << 10);
+            let has_partial_line = !self.waiting.is_empty();
+            let read = tokio::select! {
+                biased;
+                () = tokio::time::sleep_until((line_began + LINE_TIMEOUT).into()), if has_partial_line && self.may_cut_line() => {
+                    self.print(self.waiting.len(), around);
+                    continue;
+                }
+                read = pipe.read_buf(&mut self.waiting) => read,
+            };
+            let Ok(length @ 1..) = read else { return std::future::pending().await };
+            let after_line_end =
+                self.waiting.iter().rev().take(length).position(|byte| *byte == b'\n');
+            if let Some(rest) = after_line_end {
+                self.print(self.waiting.len() - rest, around);
+            }
+            if after_line_end.is_some() || !has_partial_line {
+                line_began = Instant::now();
+            }
+            if length < 1024 {
+                tokio::time::sleep(READ_PAUSE).await;
+            }
+        }
+    }
+
+    /// Prints the rest when the process has ended. It does not wait: a program that is left may keep the pipe open.
+    pub(super) fn finish(&mut self, pipe: pipe::Receiver, around: &mut Surroundings<'_>) {
+        let pipe = pipe.into_nonblocking_fd().map(std::fs::File::from);
+        // What was read before an error is kept.
+        let _ = pipe.and_then(|pipe| pipe.take(MAX_PIPE_BYTES).read_to_end(&mut self.waiting));
+        self.print(self.waiting.len(), around);
+    }
+
+    /// Whether the start of a line can be printed without cutting through a secret.
+    fn may_cut_line(&self) -> bool {
+        self.filter.redactor.secrets().is_empty()
+            || ["•", RESET].iter().any(|mark| self.waiting.ends_with(mark.as_bytes()))
+            || self.waiting.len() > MAX_LINE_BYTES
+    }
+
+    /// Prints so many of the waiting bytes.
+    fn print(&mut self, length: usize, around: &mut Surroundings<'_>) {
+        let text = self.filter.output(&self.waiting[..length]);
+        around.print(&text);
+        self.tail.extend_from_slice(&text);
+        // The words may have begun in the text before.
+        let new =
+            String::from_utf8_lossy(&self.tail[self.tail.len().saturating_sub(text.len() + 64)..]);
+        self.has_begun = self.has_begun || has_banner(&new);
+        self.has_succeeded = self.has_succeeded || self.has_begun && has_success(&new);
+        if self.tail.len() > 2 * TAIL_BYTES {
+            self.tail.drain(..self.tail.len() - TAIL_BYTES);
+        }
+        self.waiting.drain(..length);
+    }
+}
+
+/// Whether a text has `Random Seed: `, or the `- 3/4 specs ` of `--succinct`.
+fn has_banner(text: &str) -> bool {
+    let has_counts = |before: &str| {
+        let before = before.trim_end_matches(char::is_numeric).strip_suffix('/');
+        before.is_some_and(|before| before.trim_end_matches(char::is_numeric).ends_with(" - "))
+    };
+    text.contains("Random Seed: ")
+        || text.match_indices(" specs ").any(|(at, _)| has_counts(&text[..at]))
+}
+
+/// Whether a text has `SUCCESS! -- `, the same with a reason, or the `SUCCESS! 1.5s ` of `--succinct`.
+fn has_success(text: &str) -> bool {
+    let mut words = text.split("SUCCESS!").skip(1).filter_map(|after| {
+        Some(after.trim_start_matches(RESET).strip_prefix(' ')?.split_once(' ')?.0)
+    });
+    words.any(|word| word == "--" || word == "-" || word.ends_with('s') && duration(word).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_ginkgos_own_words_count() {
+        assert!(has_banner("[7] S - 3/14 specs •") && !has_banner("3 specs are left"));
+        for text in [
+            "SUCCESS!\x1b[0m -- 1",
+            "SUCCESS! - Suite skipped",
+            " SUCCESS! 81.2µs ",
+            " SUCCESS! 1m2.5s ",
+            " SUCCESS! 90ns ",
+        ] {
+            assert!(has_success(text), "{text}");
+        }
+        assert!(!has_success("login SUCCESS!\nSUCCESS! 3 users "));
+    }
+}

@@ -1,0 +1,337 @@
+//! The server of a parallel run, without any I/O: it answers the processes, and collects their console and their reports.
+
+use std::collections::BTreeMap;
+use std::process::ExitStatus;
+
+use bytes::Bytes;
+use multibeam_ginkgo::order::Timings;
+use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
+use multibeam_ginkgo::protocol::{Answer, Request, SpecReport, SuiteReport};
+use multibeam_ginkgo::render::console::Console;
+use multibeam_ginkgo::render::{
+    Dialect, MemorySource, Palette, RenderError, ReportSource as _, Settings,
+};
+use multibeam_ginkgo::report::{
+    FailedProcess, GoTime, Report, ReportError, Substitute, SuiteHeader,
+};
+use multibeam_ginkgo::spec::SpecState;
+use multibeam_text::ci::as_text;
+use multibeam_worker::internal::{shorten, split_at_crash};
+use serde_json::value::RawValue;
+
+use super::counter::{Counter, MIN_LONG};
+use crate::suite::Ended;
+
+/// An index that no suite has. A process that gets it runs no more groups.
+const NO_GROUP: u32 = i32::MAX.cast_unsigned();
+
+/// Ginkgo's words for processes that do not agree.
+const DIFFERENT_TREES: &str = "Parallel processes built different spec trees";
+
+/// A process has sent a report that cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SessionError {
+    #[error(transparent)]
+    Report(#[from] ReportError),
+    #[error(transparent)]
+    Render(#[from] RenderError),
+}
+
+/// How a process has ended.
+#[derive(Clone, Debug)]
+pub(super) struct Exit {
+    pub(super) status: ExitStatus,
+    /// The end of what it has printed outside of its reports.
+    pub(super) output: String,
+    pub(super) time: GoTime,
+}
+
+impl Exit {
+    pub(super) fn ended(&self) -> Ended {
+        Ended::from_process(self.status, &self.output)
+    }
+}
+
+#[derive(Debug, Default)]
+struct Process {
+    has_begun: bool,
+    /// Its reports so far. They are needed if its final report has none, or never comes.
+    specs: Vec<Bytes>,
+    /// The spec or suite node that it runs. Ginkgo announces that since 2.37.
+    running: Option<Bytes>,
+    report: Option<Report>,
+    exit: Option<Exit>,
+}
+
+impl Process {
+    fn take_specs(&mut self) -> Vec<Box<RawValue>> {
+        // The console has parsed each of them.
+        self.specs.drain(..).filter_map(|json| serde_json::from_slice(&json).ok()).collect()
+    }
+}
+
+/// What all processes have reported.
+pub(super) struct Outcome {
+    pub(super) report: MemorySource,
+    pub(super) dialect: Dialect,
+    /// Whether process 1 could not write true report files.
+    pub(super) lacks_files: bool,
+    /// The timings for the next run, if there is anything new to remember.
+    pub(super) timings: Option<Timings>,
+}
+
+/// One parallel run. Processes are named by their index, which is one less than their number.
+#[derive(Default)]
+pub(super) struct Session {
+    processes: Vec<Process>,
+    settings: Settings,
+    palette: Palette,
+    earlier: Timings,
+    /// The first report of the first process that began, and the console that it has opened.
+    begun: Option<(SuiteReport, Console)>,
+    /// Text that is ready to be printed.
+    text: Vec<u8>,
+    counter: Counter,
+    /// The specs of each group, and those that ran after all groups.
+    groups: BTreeMap<u32, Vec<ListedSpec>>,
+    serial: Option<Vec<ListedSpec>>,
+    report_before_suite: Option<Answer>,
+    before_suite: Option<Answer>,
+    is_aborted: bool,
+    has_different_trees: bool,
+    is_first_lost: bool,
+}
+
+impl Session {
+    pub(super) fn new(
+        processes: u32,
+        settings: Settings,
+        palette: Palette,
+        earlier: Timings,
+    ) -> Self {
+        let processes = (0..processes).map(|_| Process::default()).collect();
+        Self { processes, settings, palette, earlier, ..Self::default() }
+    }
+
+    /// Answers a request. After [`Answer::TooEarly`], ask again when another process has got further.
+    pub(super) fn answer(
+        &mut self,
+        index: usize,
+        request: Request,
+    ) -> Result<Answer, SessionError> {
+        let others_have_ended = || self.processes[1..].iter().all(|other| other.report.is_some());
+        let unknown =
+            if self.processes[0].exit.is_some() { Answer::Gone } else { Answer::TooEarly };
+        match request {
+            Request::ShouldAbort if self.is_aborted => return Ok(Answer::Gone),
+            Request::Up | Request::ShouldAbort => {}
+            Request::Abort => self.is_aborted = true,
+            Request::SuiteWillBegin(suite) => self.begin(index, suite)?,
+            Request::Counter => return Ok(self.next_group(index)),
+            Request::DidRun(spec) => self.did_run(index, spec)?,
+            Request::SuiteDidEnd(suite) => {
+                self.counter.stop_guessing();
+                let (process, mut report) =
+                    (&mut self.processes[index], Report::parse(&suite.raw)?);
+                let kept = process.take_specs();
+                if report.specs.is_empty() {
+                    report.specs = kept;
+                }
+                process.report = Some(report);
+            }
+            Request::EmitOutput(output) => self.text = [&self.take_text(), &*output].concat(),
+            Request::ProgressReport(report) => self.show(|console| console.progress(&report))?,
+            Request::ReportBeforeSuiteCompleted(state) => {
+                self.report_before_suite = Some(Answer::state(state))
+            }
+            Request::ReportBeforeSuiteState => {
+                return Ok(self.report_before_suite.clone().unwrap_or(unknown));
+            }
+            Request::BeforeSuiteCompleted(outcome) => self.before_suite = Some(outcome.answer()),
+            Request::BeforeSuiteState => return Ok(self.before_suite.clone().unwrap_or(unknown)),
+            Request::HaveNonprimaryProcsFinished => {
+                self.counter.stop_guessing();
+                self.serial.get_or_insert_default();
+                if self.processes[1..].iter().any(|other| other.exit.is_none()) {
+                    return Ok(Answer::TooEarly);
+                }
+            }
+            Request::AggregatedNonprimaryProcsReport if !others_have_ended() => {
+                return Ok(Answer::TooEarly);
+            }
+            Request::AggregatedNonprimaryProcsReport => {
+                let reports = self.processes[1..].iter().filter_map(|other| other.report.clone());
+                return Ok(Answer::Json(sum(reports).to_json()?.into()));
+            }
+        }
+        Ok(Answer::Ok)
+    }
+
+    /// A process announces a spec or suite node.
+    pub(super) fn will_run(&mut self, index: usize, spec: Bytes) {
+        self.processes[index].running = Some(spec);
+    }
+
+    /// A process is gone, and all its requests are handled.
+    pub(super) fn exited(&mut self, index: usize, exit: Exit) -> Result<(), SessionError> {
+        self.counter.stop_guessing();
+        self.processes[index].exit = Some(exit);
+        self.report_lost_processes()
+    }
+
+    /// Takes what the console has to show.
+    pub(super) fn take_text(&mut self) -> Vec<u8> {
+        if let Some((_, console)) = &mut self.begun {
+            self.text.extend(console.take(as_text).into_bytes());
+        }
+        std::mem::take(&mut self.text)
+    }
+
+    /// Ends the console when all processes are gone. `None` if none of them has begun a suite.
+    pub(super) fn finish(&mut self) -> Result<Option<Outcome>, SessionError> {
+        let Some((suite, console)) = &mut self.begun else { return Ok(None) };
+        let run = ProbeOutcome {
+            parallel: std::mem::take(&mut self.groups).into_values().collect(),
+            serial: self.serial.take().unwrap_or_default(),
+            suite: suite.clone(),
+        };
+        let reports =
+            Vec::from_iter(self.processes.iter_mut().filter_map(|process| process.report.take()));
+        let total = reports.iter().map(|report| report.suite.pre_run_stats.total_specs).max();
+        let (reported, total) = (run.specs().count() as i64, total.unwrap_or_default());
+        let mut report = sum(reports);
+        let own_reason = if self.has_different_trees {
+            Some(DIFFERENT_TREES.to_owned())
+        } else {
+            let has_gaps = report.suite.suite_succeeded && reported < total;
+            has_gaps.then(|| format!("The processes reported only {reported} of {total} specs"))
+        };
+        let lacks_files = self.is_first_lost || own_reason.is_some();
+        report.suite.suite_succeeded &= own_reason.is_none();
+        report.suite.special_suite_failure_reasons.extend(own_reason);
+        let report = MemorySource::try_from(report)?;
+        console.end(&report)?;
+
+        let is_long = |group: &Vec<ListedSpec>| {
+            group.iter().map(|spec| i128::from(spec.header.run_time)).sum::<i128>()
+                >= MIN_LONG.as_nanos().cast_signed()
+        };
+        // After an interrupt or an abort, the durations say little.
+        let is_useful = reported == total
+            && !self.is_aborted
+            && report.suite().special_suite_failure_reasons.is_empty()
+            && run.parallel.iter().any(is_long);
+        let timings = is_useful.then(|| Timings::from_run(&run, &self.earlier));
+        Ok(Some(Outcome { report, dialect: dialect(suite), lacks_files, timings }))
+    }
+
+    fn begin(&mut self, index: usize, suite: SuiteReport) -> Result<(), SessionError> {
+        self.processes[index].has_begun = true;
+        if let Some((first, _)) = &self.begun {
+            self.has_different_trees |= first.spec_identities() != suite.spec_identities();
+            return Ok(());
+        }
+        self.counter = Counter::new(&self.earlier.expected(&suite.header), self.processes.len());
+        let header = SuiteHeader::parse(&suite.raw)?;
+        let console = Console::with_palette(&header, dialect(&suite), self.settings, self.palette)?;
+        self.begun = Some((suite, console));
+        self.report_lost_processes()
+    }
+
+    fn next_group(&mut self, index: usize) -> Answer {
+        // Since Ginkgo 2.37, processes name their specs, and none runs before all have been compared.
+        let compares =
+            self.begun.as_ref().is_some_and(|(suite, _)| !suite.spec_identities().is_empty());
+        let is_starting = |process: &Process| !process.has_begun && process.exit.is_none();
+        if compares && self.processes.iter().any(is_starting) {
+            Answer::TooEarly
+        } else if self.has_different_trees {
+            // This keeps process 1 from its serial specs.
+            self.is_aborted = true;
+            Answer::counter(NO_GROUP)
+        } else {
+            Answer::counter(self.counter.next(index))
+        }
+    }
+
+    fn did_run(
+        &mut self,
+        index: usize,
+        SpecReport { header, raw }: SpecReport,
+    ) -> Result<(), SessionError> {
+        self.show(|console| console.spec(&raw))?;
+        self.processes[index].running = None;
+        self.processes[index].specs.push(raw);
+        if header.is_spec() {
+            let spec = ListedSpec { header, raw: Bytes::new(), selected: true, questions: 0 };
+            if let Some(serial) = self.serial.as_mut().filter(|_| index == 0) {
+                serial.push(spec);
+            } else if let Some(group) = self.counter.confirm(index) {
+                self.groups.entry(group).or_default().push(spec);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the final report for each process that has ended without one. It has the specs so far, and one failure.
+    fn report_lost_processes(&mut self) -> Result<(), SessionError> {
+        let Some((suite, console)) = &mut self.begun else { return Ok(()) };
+        for (number, process) in (1..).zip(&mut self.processes) {
+            let (Some(exit), None) = (&process.exit, &process.report) else { continue };
+            self.is_first_lost |= number == 1;
+            self.counter.stop_guessing();
+            let reason = format!(
+                "Parallel process {number} exited before reporting its results ({})",
+                exit.status
+            );
+            let failure = failure_report(number, exit, &reason, process.running.as_deref())?;
+            console.spec(&failure)?;
+            let mut header = SuiteHeader::parse(&suite.raw)?;
+            (header.suite_succeeded, header.end_time) = (false, exit.time);
+            header.special_suite_failure_reasons.push(reason);
+            process.specs.push(failure.into());
+            let specs = process.take_specs();
+            process.report = Some(Report { suite: header, specs });
+        }
+        Ok(())
+    }
+
+    fn show(
+        &mut self,
+        add: impl FnOnce(&mut Console) -> Result<(), RenderError>,
+    ) -> Result<(), RenderError> {
+        self.begun.as_mut().map_or(Ok(()), |(_, console)| add(console))
+    }
+}
+
+/// The report of the spec that a lost process was `running`, or else of the process itself.
+fn failure_report(
+    number: u32,
+    exit: &Exit,
+    reason: &str,
+    running: Option<&[u8]>,
+) -> Result<Vec<u8>, ReportError> {
+    let output = shorten(&exit.output);
+    let (printed, panic) = split_at_crash(&output);
+    let (message, output) =
+        (format!("{reason}\n{panic}").trim_end().to_owned(), printed.to_owned());
+    let Some(spec) = running else {
+        return Ok(
+            FailedProcess { reason: message, output, process: number, ended: exit.time }.report()
+        );
+    };
+    let (start_time, end_time, parallel_process) = (exit.time, exit.time, number.into());
+    Substitute { state: SpecState::Failed, message, start_time, end_time, parallel_process, output }
+        .report(spec)
+}
+
+fn dialect(suite: &SuiteReport) -> Dialect {
+    Dialect::new(suite.header.ginkgo.effective())
+}
+
+fn sum(reports: impl IntoIterator<Item = Report>) -> Report {
+    let mut reports = reports.into_iter();
+    let mut sum = reports.next().unwrap_or_default();
+    reports.for_each(|report| sum.add(report));
+    sum
+}

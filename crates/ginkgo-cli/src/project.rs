@@ -1,0 +1,137 @@
+//! The Go module of the user, and the real `ginkgo` of its version, which gets what this program does not do itself.
+
+use std::fs::{self, File};
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::version::Version;
+use multibeam_runner::files::{read_text, unwritten};
+use multibeam_runner::{Error, ErrorKind};
+use tokio::process::Command;
+
+use crate::cache::directory_for;
+use crate::children::Children;
+use crate::surroundings::Surroundings;
+
+const GINKGO: &str = "github.com/onsi/ginkgo/v2";
+
+/// A directory with a go.mod.
+pub(crate) struct Module {
+    pub(crate) root: PathBuf,
+    pub(crate) go_mod: String,
+}
+
+impl Module {
+    /// The module that a directory belongs to.
+    pub(crate) fn around(directory: &Path) -> Option<Self> {
+        directory.ancestors().find_map(|root| {
+            Some(Self { root: root.to_owned(), go_mod: read_text(&root.join("go.mod")).ok()? })
+        })
+    }
+
+    /// The version of Ginkgo that the module is built with, without the `v`. A fork counts as the release that it replaces.
+    pub(crate) fn ginkgo_version(&self) -> Option<&str> {
+        let (mut block, mut required, mut replaced) = (None, None, Vec::new());
+        for line in self.go_mod.lines().filter_map(|line| line.split("//").next()) {
+            let words = line.split_whitespace().map(|word| word.trim_matches('"'));
+            match Vec::from_iter(block.into_iter().chain(words))[..] {
+                [verb, "("] => block = Some(verb),
+                [_, ")"] => block = None,
+                ["require", GINKGO, version] => required = Some(version),
+                ["replace", GINKGO, "=>", GINKGO, new] => replaced.push((None, new)),
+                ["replace", GINKGO, old, "=>", GINKGO, new] => replaced.insert(0, (Some(old), new)),
+                _ => {}
+            }
+        }
+        let replaced = replaced.into_iter().find(|(old, _)| old.is_none() || *old == required);
+        replaced.map(|(_, new)| new).or(required)?.strip_prefix('v')
+    }
+}
+
+/// The `go` command, as Ginkgo finds it.
+pub(crate) fn go() -> Command {
+    let program = std::env::var_os("GINKGO_GOBINARY").filter(|program| !program.is_empty());
+    let mut go = Command::new(program.unwrap_or_else(|| "go".into()));
+    go.kill_on_drop(true);
+    go
+}
+
+/// Runs a command line with the `ginkgo` of the module around `directory`. `what` is the command or flag that needs it.
+pub(crate) async fn hand_over(
+    what: &str,
+    args: &[String],
+    directory: &Path,
+    around: &Surroundings<'_>,
+) -> Result<u8, Error> {
+    let refusal = |why: &str| {
+        Error::input(format!("{what} needs Ginkgo's own command, {why}"))
+            .hint(format!("run `go get {GINKGO}/ginkgo` in the module of your tests"))
+    };
+    let module = Module::around(directory).ok_or_else(|| refusal("and there is no go.mod here"))?;
+    around.notices.note(format_args!(
+        "{what} is handed to the ginkgo of {}",
+        module.root.join("go.mod").display()
+    ));
+    let bin = directory_for("ginkgo-commands", &module.root, &around.notices);
+    // A new project gets its first test files before it requires Ginkgo.
+    let is_first_step = args.first().is_some_and(|name| name == "bootstrap" || name == "generate");
+    let newest = is_first_step.then(|| Version::NEWEST.to_string());
+    let version = module.ginkgo_version().or(newest.as_deref());
+    let mut interrupts = around.interrupts.clone();
+    tokio::select! {
+        built = build_ginkgo(&module, version, &bin) => {
+            built.map_err(|error| refusal(&format!("which cannot be built: {}", error.message())))?;
+        }
+        Ok(_) = interrupts.wait_for(|count| *count > 0) => {
+            return Err(Error::new(ErrorKind::Interrupted, "interrupted while ginkgo was built"));
+        }
+    }
+    let mut ginkgo = Command::new(bin.join("ginkgo"));
+    ginkgo.args(args);
+    let (_, status) = Children::start([ginkgo], around.interrupts.clone())?.next_exit().await?;
+    let code = status.code().or(status.signal().map(|signal| 128 + signal));
+    Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+}
+
+/// Brings `ginkgo` in the directory `bin` up to date.
+async fn build_ginkgo(module: &Module, version: Option<&str>, bin: &Path) -> Result<(), Error> {
+    // Go may write the program in place, so two commands must not build it at once.
+    let lock = fs::create_dir_all(bin).and_then(|()| File::create(bin.join("lock")));
+    let lock = lock.map_err(|error| unwritten(bin, error))?;
+    let _lock = tokio::task::spawn_blocking(move || lock.lock().map(|()| lock)).await;
+    let install = async |mut go: Command, version: &str| {
+        go.arg("install").arg(format!("{GINKGO}/ginkgo{version}")).current_dir(&module.root);
+        match go.env("GOBIN", bin).env_remove("GOOS").env_remove("GOARCH").output().await {
+            Ok(output) if output.status.success() => Ok(()),
+            Ok(output) => Err(Error::input(String::from_utf8_lossy(&output.stderr).trim())),
+            Err(error) => Err(Error::input(format!("cannot start go: {error}"))),
+        }
+    };
+    let Err(error) = install(go(), "").await else { return Ok(()) };
+    // The vendor directory or go.sum may lack what only the command needs.
+    let Some(version) = version else { return Err(error) };
+    let mut go = go();
+    go.env("GOFLAGS", "-mod=mod").env("GOWORK", "off");
+    install(go, &format!("@v{version}")).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_is_the_one_that_go_builds_with() {
+        for (go_mod, version) in [
+            ("require G v2.1.0", Some("2.1.0")),
+            ("require (\r\n\ta v1.0.0\r\n\t\"G\" v2.2.0 // indirect\r\n)\r\n", Some("2.2.0")),
+            ("require G v2.1.0\nexclude (\nG v2.9.0\n)", Some("2.1.0")),
+            ("replace (\nG => G v2.3.0\n)\nrequire G v2.1.0", Some("2.3.0")),
+            ("require G v2.1.0\nreplace G v2.0.0 => G v2.3.0", Some("2.1.0")),
+            ("require G v2.1.0\nreplace G => example.test/fork v2.6.1", Some("2.1.0")),
+            ("// require G v2.1.0", None),
+        ] {
+            let module = Module { root: PathBuf::new(), go_mod: go_mod.replace('G', GINKGO) };
+            assert_eq!(module.ginkgo_version(), version, "{go_mod}");
+        }
+    }
+}

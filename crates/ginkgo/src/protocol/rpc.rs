@@ -1,0 +1,272 @@
+//! Ginkgo's default protocol: Go's `net/rpc` with gob, on one connection for each process.
+//!
+//! It has the same requests as the HTTP protocol. So [`Codec`] turns each call into the method, path, and JSON body that
+//! the process would have sent by HTTP, and each [`Answer`] back into gob. Calls can be answered in any order.
+
+mod from_json;
+mod gob;
+mod schema;
+mod to_json;
+
+use std::collections::BTreeSet;
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use thiserror::Error;
+
+use self::gob::{BOOL, BYTES, INT, Kind, Reader, STRING, TypeId, Types, UINT, Writer};
+use self::to_json::JsonWriter;
+use super::{Answer, Body, MessageError, Peer, Received};
+
+/// What a client sends first.
+pub const CONNECT: &[u8] = b"CONNECT / HTTP/1.0\n\n";
+
+/// The answer to [`CONNECT`]. Only gob follows.
+pub const CONNECTED: &[u8] = b"HTTP/1.0 200 Connected to Go RPC\n\n";
+
+/// The largest message. It is in memory as a whole, as in the process that has sent it.
+const MAX_MESSAGE_BYTES: usize = 3 << 30;
+
+/// The ids of the types that only answers have. Clients count theirs from 64.
+const RESPONSE: TypeId = 1 << 30;
+const BEFORE_SUITE: TypeId = RESPONSE + 1;
+
+/// Each method of Ginkgo's server, with the same endpoint in HTTP.
+const METHODS: [(&str, &str, &str); 15] = [
+    ("Server.ShouldAbort", "GET", "/abort"),
+    ("Server.Counter", "GET", "/counter"),
+    ("Server.DidRun", "POST", "/did-run"),
+    ("Server.SpecWillRun", "POST", "/spec-will-run"),
+    ("Server.SpecSuiteWillBegin", "POST", "/suite-will-begin"),
+    ("Server.SpecSuiteDidEnd", "POST", "/suite-did-end"),
+    ("Server.EmitOutput", "POST", "/emit-output"),
+    ("Server.EmitProgressReport", "POST", "/progress-report"),
+    ("Server.ReportBeforeSuiteCompleted", "POST", "/report-before-suite-completed"),
+    ("Server.ReportBeforeSuiteState", "GET", "/report-before-suite-state"),
+    ("Server.BeforeSuiteCompleted", "POST", "/before-suite-completed"),
+    ("Server.BeforeSuiteState", "GET", "/before-suite-state"),
+    ("Server.HaveNonprimaryProcsFinished", "GET", "/have-nonprimary-procs-finished"),
+    ("Server.AggregatedNonprimaryProcsReport", "GET", "/aggregated-nonprimary-procs-report"),
+    ("Server.Abort", "POST", "/abort"),
+];
+
+/// Why a connection cannot go on.
+#[derive(Debug, Error)]
+pub enum RpcError {
+    /// The bytes are not what a known Ginkgo sends.
+    #[error("it sends gob of an unknown form")]
+    Malformed,
+    /// The method is unknown, or its argument is too large.
+    #[error(transparent)]
+    Message(#[from] MessageError),
+}
+
+impl From<RpcError> for MessageError {
+    fn from(error: RpcError) -> Self {
+        match error {
+            RpcError::Malformed => Self::Form { path: "the RPC server".to_owned() },
+            RpcError::Message(error) => error,
+        }
+    }
+}
+
+/// Whether the JSON of spec reports has `IsSerial` and the other fields that Ginkgo 2.33.1 has added to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NewerFields {
+    /// With every version that sends them.
+    Always,
+    /// Since 2.32. The types of a stream do not tell that release from later ones.
+    IfRecent,
+    /// The suite is known to have an older Ginkgo.
+    Never,
+}
+
+/// A call that waits for its answer.
+#[derive(Clone, Copy, Debug)]
+pub struct Call {
+    /// The HTTP method of the same request.
+    pub method: &'static str,
+    /// The HTTP path of the same request.
+    pub path: &'static str,
+    sequence: u64,
+    /// How many bytes of output the call has.
+    output_bytes: usize,
+}
+
+/// Reads the calls of one connection, and writes their answers.
+#[derive(Debug)]
+pub struct Codec {
+    types: Types,
+    /// The types that answers have defined.
+    sent: BTreeSet<TypeId>,
+    /// A call whose argument has not arrived yet.
+    begun: Option<Call>,
+    body_limit: usize,
+    newer_fields: NewerFields,
+    omits_specs: bool,
+}
+
+impl Codec {
+    /// A codec whose JSON is cut at `body_limit` bytes, as by [`Body`].
+    #[must_use]
+    pub fn new(body_limit: usize, newer_fields: NewerFields) -> Self {
+        let mut types = Types::default();
+        // A `Response` with no field set also stands for an answer without content: any struct fits Ginkgo's `Void`.
+        for (id, name, fields) in [
+            (RESPONSE, "Response", [("Seq", UINT), ("Error", STRING)]),
+            (BEFORE_SUITE, "BeforeSuiteState", [("Data", BYTES), ("State", UINT)]),
+        ] {
+            types.define(id, &gob::define_struct(id, name, &fields)).expect("it is a valid struct");
+        }
+        Self {
+            types,
+            sent: BTreeSet::new(),
+            begun: None,
+            body_limit,
+            newer_fields,
+            omits_specs: false,
+        }
+    }
+
+    /// Whether the last report of the process comes without its specs. That saves time for a server that has kept them.
+    pub fn omit_specs(&mut self, omits_specs: bool) {
+        self.omits_specs = omits_specs;
+    }
+
+    /// Takes the next call and its body out of `input`. `None` if more bytes are needed.
+    ///
+    /// # Errors
+    /// [`RpcError`].
+    pub fn read(&mut self, input: &mut BytesMut) -> Result<Option<(Call, Received)>, RpcError> {
+        while let Some(message) = next_message(input)? {
+            let mut reader = Reader(&message);
+            let id = reader.int()?;
+            if id < 0 {
+                self.types.define(id.saturating_neg(), reader.0)?;
+            } else if self.types.get(id).is_ok_and(|known| known.name == "Request") {
+                // If the client could not encode the argument of a call, the next call follows at once.
+                self.begun = Some(read_call(reader)?);
+            } else {
+                let call = self.begun.take().ok_or(RpcError::Malformed)?;
+                return self.read_argument(call, id, reader).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    fn read_argument(
+        &self,
+        call: Call,
+        id: TypeId,
+        mut reader: Reader<'_>,
+    ) -> Result<(Call, Received), RpcError> {
+        let mut body = Body::new(call.path, self.body_limit, 0)?;
+        if call.method == "GET" {
+            return Ok((call, body.finish()));
+        }
+        // A value that is not a struct has a zero in front.
+        if !self.is_struct(id) && reader.uint()? != 0 {
+            return Err(RpcError::Malformed);
+        }
+        if id == BYTES {
+            let output = reader.bytes()?;
+            body.push(output)?;
+            return Ok((Call { output_bytes: output.len(), ..call }, body.finish()));
+        }
+        let mut writer = JsonWriter::new(&self.types, self.has_newer_fields(), body);
+        writer.omits_specs = self.omits_specs;
+        Ok((call, writer.write(id, reader)?))
+    }
+
+    /// The bytes that answer a call. The client does not repeat `/counter`, so that must not get [`Answer::TooEarly`].
+    ///
+    /// # Errors
+    /// [`RpcError::Malformed`] if the answer does not fit the types of the process.
+    pub fn answer(&mut self, call: Call, answer: Answer) -> Result<Vec<u8>, RpcError> {
+        let value = |id, json: &str| ("", id, Bytes::copy_from_slice(json.as_bytes()));
+        let void = |error| (error, RESPONSE, Bytes::from_static(b"{}"));
+        let (error, id, json) = match (call.path, answer) {
+            ("/abort", answer) if call.method == "GET" => {
+                value(BOOL, if answer == Answer::Gone { "true" } else { "false" })
+            }
+            (_, Answer::TooEarly) => void("early"),
+            (_, Answer::Gone) => void("gone"),
+            ("/emit-output", _) => value(INT, &call.output_bytes.to_string()),
+            (_, Answer::Ok) => void(""),
+            ("/counter", answer) => ("", INT, Peer::Since2_37.counter(answer).into_body()),
+            ("/report-before-suite-state", Answer::Json(json)) => ("", UINT, json),
+            ("/before-suite-state", Answer::Json(json)) => ("", BEFORE_SUITE, json),
+            (_, Answer::Json(json)) => {
+                ("", self.types.find_struct("Report").ok_or(RpcError::Malformed)?.0, json)
+            }
+        };
+        let (mut out, mut response, mut content) = <(Writer, Writer, Writer)>::default();
+        if self.sent.is_empty() || self.is_struct(id) && id != RESPONSE {
+            for (id, known) in self.types.iter().filter(|(id, _)| self.sent.insert(*id)) {
+                out.message(-id, &known.definition);
+            }
+        }
+        response.uint(1).uint(call.sequence).uint(1).bytes(error.as_bytes()).uint(0);
+        if !self.is_struct(id) {
+            content.uint(0);
+        }
+        let json = serde_json::from_slice(&json).map_err(|_| RpcError::Malformed)?;
+        from_json::write(&mut content, &self.types, id, "State", json)?;
+        out.message(RESPONSE, &response.0).message(id, &content.0);
+        Ok(out.0)
+    }
+
+    fn is_struct(&self, id: TypeId) -> bool {
+        self.types.get(id).is_ok_and(|known| matches!(known.kind, Kind::Struct(_)))
+    }
+
+    fn has_newer_fields(&self) -> bool {
+        match self.newer_fields {
+            NewerFields::Always => true,
+            NewerFields::Never => false,
+            NewerFields::IfRecent => self
+                .types
+                .find_struct("SuiteConfig")
+                .is_some_and(|config| config.1.iter().any(|field| field.name == "SleepOnFailure")),
+        }
+    }
+}
+
+/// Takes a message out of `input`, if all of it has arrived.
+fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
+    let mut reader = Reader(input);
+    let length = match reader.uint() {
+        Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
+        // A number has at most nine bytes.
+        Err(_) if input.len() < 9 => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    if length > MAX_MESSAGE_BYTES {
+        let path = "the RPC server".to_owned();
+        return Err(MessageError::TooLarge { path, limit: MAX_MESSAGE_BYTES }.into());
+    } else if length > reader.0.len() {
+        return Ok(None);
+    }
+    input.advance(input.len() - reader.0.len());
+    Ok(Some(input.split_to(length)))
+}
+
+/// Reads an `rpc.Request`.
+fn read_call(mut reader: Reader<'_>) -> Result<Call, RpcError> {
+    let (mut name, mut sequence) = (&b""[..], 0);
+    reader.each_field(|index, reader| {
+        match index {
+            0 => name = reader.bytes()?,
+            _ => sequence = reader.uint()?,
+        }
+        Ok(())
+    })?;
+    let Some((_, method, path)) = METHODS.iter().find(|(known, ..)| known.as_bytes() == name)
+    else {
+        let path = name[..name.len().min(100)].escape_ascii().to_string();
+        return Err(MessageError::Endpoint { method: "a call of".to_owned(), path }.into());
+    };
+    Ok(Call { method, path, sequence, output_bytes: 0 })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,259 @@
+//! Go's `encoding/gob`: numbers, type definitions, and the layout of values.
+//!
+//! A stream is a list of messages, each with its length in front. A message defines a type, or has one value of a type
+//! that was defined before. Floats, arrays, and interfaces are not supported, because Ginkgo sends none.
+
+use std::collections::BTreeMap;
+
+use super::RpcError;
+
+/// The ids of Go's built-in types.
+pub(super) const BOOL: TypeId = 1;
+pub(super) const INT: TypeId = 2;
+pub(super) const UINT: TypeId = 3;
+pub(super) const BYTES: TypeId = 5;
+pub(super) const STRING: TypeId = 6;
+
+/// The most types of one stream. Ginkgo has about 35.
+const MAX_TYPES: usize = 256;
+
+/// The largest definition of a type. That of `SpecReport` has about 800 bytes.
+const MAX_DEFINITION_BYTES: usize = 4096;
+
+/// The deepest nesting of values.
+pub(super) const MAX_DEPTH: usize = 32;
+
+pub(super) type TypeId = i64;
+
+/// A type that a stream has defined.
+#[derive(Debug)]
+pub(super) struct Type {
+    pub(super) name: String,
+    pub(super) kind: Kind,
+    /// The definition as it was sent. An answer of this type sends it back.
+    pub(super) definition: Vec<u8>,
+}
+
+#[derive(Debug)]
+pub(super) enum Kind {
+    Struct(Vec<Field>),
+    /// With the type of its items.
+    Slice(TypeId),
+    /// With the type of its values. The keys are strings.
+    Map(TypeId),
+    /// A type that encodes itself as bytes, such as `time.Time`.
+    Opaque,
+}
+
+#[derive(Debug)]
+pub(super) struct Field {
+    pub(super) name: String,
+    pub(super) id: TypeId,
+}
+
+/// The bytes of a message that are not read yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reader<'a>(pub(super) &'a [u8]);
+
+impl<'a> Reader<'a> {
+    pub(super) fn uint(&mut self) -> Result<u64, RpcError> {
+        let first = *self.0.split_off_first().ok_or(RpcError::Malformed)?;
+        match first {
+            0..0x80 => Ok(first.into()),
+            0xf8.. => {
+                let bytes = self.take(first.wrapping_neg().into())?;
+                Ok(bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
+            }
+            _ => Err(RpcError::Malformed),
+        }
+    }
+
+    pub(super) fn int(&mut self) -> Result<i64, RpcError> {
+        let bits = self.uint()?;
+        Ok(if bits & 1 == 0 { bits >> 1 } else { !(bits >> 1) }.cast_signed())
+    }
+
+    /// Reads a string, a `[]byte`, or an opaque value.
+    pub(super) fn bytes(&mut self) -> Result<&'a [u8], RpcError> {
+        let length = self.uint()?;
+        self.take(length)
+    }
+
+    /// Reads a struct. `read` gets the index of each field that is not zero, and has to read its value.
+    pub(super) fn each_field(
+        &mut self,
+        mut read: impl FnMut(usize, &mut Self) -> Result<(), RpcError>,
+    ) -> Result<(), RpcError> {
+        let mut next = 0usize;
+        loop {
+            match usize::try_from(self.uint()?).unwrap_or(usize::MAX) {
+                0 => return Ok(()),
+                step => next = next.saturating_add(step),
+            }
+            read(next - 1, self)?;
+        }
+    }
+
+    fn take(&mut self, length: u64) -> Result<&'a [u8], RpcError> {
+        let length = usize::try_from(length).unwrap_or(usize::MAX);
+        self.0.split_off(..length).ok_or(RpcError::Malformed)
+    }
+
+    /// Reads a name and a type id. Both a field and the head of a definition have this form.
+    fn field(&mut self) -> Result<Field, RpcError> {
+        let mut field = Field { name: String::new(), id: 0 };
+        self.each_field(|index, reader| {
+            match index {
+                0 => field.name = String::from_utf8_lossy(reader.bytes()?).into_owned(),
+                _ => field.id = reader.int()?,
+            }
+            Ok(())
+        })?;
+        Ok(field)
+    }
+}
+
+/// The types of a stream.
+#[derive(Debug, Default)]
+pub(super) struct Types(BTreeMap<TypeId, Type>);
+
+impl Types {
+    /// Adds a type. Its definition is a struct in which one field is set: that for the kind of the type.
+    pub(super) fn define(&mut self, id: TypeId, definition: &[u8]) -> Result<(), RpcError> {
+        if self.0.len() >= MAX_TYPES || definition.len() > MAX_DEFINITION_BYTES {
+            return Err(RpcError::Malformed);
+        }
+        let mut reader = Reader(definition);
+        let mut kind = match reader.uint()? {
+            2 => Kind::Slice(0),
+            3 => Kind::Struct(Vec::new()),
+            4 => Kind::Map(0),
+            5..=7 => Kind::Opaque,
+            _ => return Err(RpcError::Malformed),
+        };
+        let mut name = String::new();
+        reader.each_field(|index, reader| {
+            match (index, &mut kind) {
+                (0, _) => name = reader.field()?.name,
+                (1, Kind::Slice(item)) | (2, Kind::Map(item)) => *item = reader.int()?,
+                (1, Kind::Struct(fields)) => {
+                    *fields =
+                        (0..reader.uint()?).map(|_| reader.field()).collect::<Result<_, _>>()?;
+                }
+                (1, Kind::Map(_)) if reader.int()? == STRING => {}
+                _ => return Err(RpcError::Malformed),
+            }
+            Ok(())
+        })?;
+        self.0.insert(id, Type { name, kind, definition: definition.to_vec() });
+        Ok(())
+    }
+
+    pub(super) fn get(&self, id: TypeId) -> Result<&Type, RpcError> {
+        self.0.get(&id).ok_or(RpcError::Malformed)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (TypeId, &Type)> {
+        self.0.iter().map(|(id, known)| (*id, known))
+    }
+
+    /// The id and the fields of the struct with this name.
+    pub(super) fn find_struct(&self, name: &str) -> Option<(TypeId, &[Field])> {
+        self.iter().find_map(|(id, known)| match &known.kind {
+            Kind::Struct(fields) if known.name == name => Some((id, &fields[..])),
+            _ => None,
+        })
+    }
+
+    /// Reads a struct, and returns where the value of each field begins. A field that is zero has none.
+    pub(super) fn split<'a>(
+        &self,
+        fields: &[Field],
+        reader: &mut Reader<'a>,
+    ) -> Result<Vec<Option<Reader<'a>>>, RpcError> {
+        let mut values = vec![None; fields.len()];
+        reader.each_field(|index, reader| {
+            *values.get_mut(index).ok_or(RpcError::Malformed)? = Some(*reader);
+            self.skip(fields[index].id, reader, MAX_DEPTH)
+        })?;
+        Ok(values)
+    }
+
+    /// Reads past a value with at most `depth` levels. Each value has at least one byte, so no count can make this slow.
+    pub(super) fn skip(
+        &self,
+        id: TypeId,
+        reader: &mut Reader<'_>,
+        depth: usize,
+    ) -> Result<(), RpcError> {
+        let depth = depth.checked_sub(1).ok_or(RpcError::Malformed)?;
+        match id {
+            BOOL | INT | UINT => return reader.uint().map(drop),
+            BYTES | STRING => return reader.bytes().map(drop),
+            _ => {}
+        }
+        match &self.get(id)?.kind {
+            Kind::Opaque => reader.bytes().map(drop),
+            Kind::Slice(item) => {
+                (0..reader.uint()?).try_for_each(|_| self.skip(*item, reader, depth))
+            }
+            Kind::Map(item) => (0..reader.uint()?).try_for_each(|_| {
+                reader.bytes()?;
+                self.skip(*item, reader, depth)
+            }),
+            Kind::Struct(fields) => reader.each_field(|index, reader| {
+                self.skip(fields.get(index).ok_or(RpcError::Malformed)?.id, reader, depth)
+            }),
+        }
+    }
+}
+
+/// A message that is being written.
+#[derive(Debug, Default)]
+pub(super) struct Writer(pub(super) Vec<u8>);
+
+impl Writer {
+    pub(super) fn uint(&mut self, value: u64) -> &mut Self {
+        let length = (8 - value.leading_zeros() as usize / 8).max(1);
+        if value >= 0x80 {
+            self.0.push((length as u8).wrapping_neg());
+        }
+        self.raw(&value.to_be_bytes()[8 - length..])
+    }
+
+    pub(super) fn int(&mut self, value: i64) -> &mut Self {
+        self.uint((value << 1 ^ value >> 63).cast_unsigned())
+    }
+
+    /// Writes bytes with their length in front.
+    pub(super) fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
+        self.uint(bytes.len() as u64).raw(bytes)
+    }
+
+    pub(super) fn raw(&mut self, bytes: &[u8]) -> &mut Self {
+        self.0.extend_from_slice(bytes);
+        self
+    }
+
+    /// Writes a whole message with a value of the type `id`. With `-id`, the content is the definition of that type.
+    pub(super) fn message(&mut self, id: TypeId, content: &[u8]) -> &mut Self {
+        let mut head = Self::default();
+        head.int(id);
+        self.uint((head.0.len() + content.len()) as u64).raw(&head.0).raw(content)
+    }
+}
+
+/// The definition of a struct with at least one field.
+pub(super) fn define_struct(id: TypeId, name: &str, fields: &[(&str, TypeId)]) -> Vec<u8> {
+    let field = |out: &mut Writer, name: &str, id| {
+        out.uint(1).bytes(name.as_bytes()).uint(1).int(id).uint(0);
+    };
+    let mut out = Writer::default();
+    field(out.uint(3).uint(1), name, id);
+    out.uint(1).uint(fields.len() as u64);
+    for (name, id) in fields {
+        field(&mut out, name, *id);
+    }
+    out.uint(0).uint(0);
+    out.0
+}

@@ -1,0 +1,220 @@
+//! Turns a gob value into the JSON that Ginkgo would have sent by HTTP, byte for byte.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::io::Write as _;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+use super::RpcError;
+use super::gob::{BOOL, BYTES, Field, INT, Kind, MAX_DEPTH, Reader, STRING, TypeId, Types, UINT};
+use super::schema::{Enumeration, NEWER_FIELDS, omits_empty};
+use crate::protocol::{Body, Received};
+use crate::report::GoTime;
+
+/// How much JSON is collected before the body gets it.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// The zero value of every type: a number 0, a length of 0, or the end of a struct.
+const ZERO: Reader<'static> = Reader(&[0]);
+
+/// The value of `types.NodeTypeIt`.
+const NODE_TYPE_IT: u64 = 4;
+
+/// Writes the JSON of one value into a body, which cuts it if it is too large.
+pub(super) struct JsonWriter<'a> {
+    types: &'a Types,
+    has_newer_fields: bool,
+    /// Whether the report of a suite is written without its specs.
+    pub(super) omits_specs: bool,
+    chunk: Vec<u8>,
+    body: Body,
+}
+
+impl<'a> JsonWriter<'a> {
+    pub(super) fn new(types: &'a Types, has_newer_fields: bool, body: Body) -> Self {
+        Self { types, has_newer_fields, omits_specs: false, chunk: Vec::with_capacity(2048), body }
+    }
+
+    pub(super) fn write(mut self, id: TypeId, mut value: Reader<'_>) -> Result<Received, RpcError> {
+        // This limits the depth of the recursion below.
+        self.types.skip(id, &mut { value }, MAX_DEPTH)?;
+        // The only number that Ginkgo sends by itself is a state.
+        self.value(id, "State", &mut value)?;
+        self.body.push(&self.chunk)?;
+        Ok(self.body.finish())
+    }
+
+    fn value(&mut self, id: TypeId, field: &str, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+        match id {
+            BOOL => self.display(reader.uint()? != 0),
+            INT => self.display(reader.int()?),
+            UINT => self.unsigned(field, reader.uint()?),
+            STRING => self.string(reader.bytes()?),
+            BYTES => match reader.bytes()? {
+                [] => self.raw(b"null"),
+                bytes => self.string(BASE64_STANDARD.encode(bytes).as_bytes()),
+            },
+            _ => {
+                let known = self.types.get(id)?;
+                match &known.kind {
+                    Kind::Struct(fields) => self.object(&known.name, fields, reader),
+                    Kind::Slice(item) => self.list(*item, reader),
+                    Kind::Map(item) => self.map(*item, reader),
+                    Kind::Opaque => self.opaque(&known.name, reader.bytes()?),
+                }
+            }
+        }
+    }
+
+    fn unsigned(&mut self, field: &str, number: u64) -> Result<(), RpcError> {
+        let Some(enumeration) = Enumeration::from_field(field) else { return self.display(number) };
+        match enumeration.values().find(|(value, _)| *value == number) {
+            Some((_, word)) => self.string(word.as_bytes()),
+            // A state that a later Ginkgo has added may be a failure.
+            None if field == "State" && number != 0 => Err(RpcError::Malformed),
+            None => self.raw(b"null"),
+        }
+    }
+
+    fn opaque(&mut self, type_name: &str, bytes: &[u8]) -> Result<(), RpcError> {
+        match (type_name, bytes) {
+            ("Time", []) => self.raw(br#""0001-01-01T00:00:00Z""#),
+            ("Time", bytes) => {
+                let time = GoTime::from_binary(bytes).ok_or(RpcError::Malformed)?;
+                self.display(format_args!("\"{time}\""))
+            }
+            ("ReportEntryValue", []) => self.raw(br#"{"AsJSON":"null","Representation":""}"#),
+            ("ReportEntryValue", json) => self.raw(json),
+            _ => self.raw(b"null"),
+        }
+    }
+
+    fn list(&mut self, item: TypeId, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+        self.chunk.push(b'[');
+        for index in 0..reader.uint()? {
+            self.chunk.extend((index > 0).then_some(b','));
+            self.value(item, "", reader)?;
+        }
+        self.raw(b"]")
+    }
+
+    /// Go's JSON sorts the keys of a map.
+    fn map(&mut self, item: TypeId, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+        let mut entries = BTreeMap::new();
+        for _ in 0..reader.uint()? {
+            entries.insert(reader.bytes()?, *reader);
+            self.types.skip(item, reader, MAX_DEPTH)?;
+        }
+        self.chunk.push(b'{');
+        for (index, (key, mut value)) in entries.into_iter().enumerate() {
+            self.key(index == 0, key)?;
+            self.value(item, "", &mut value)?;
+        }
+        self.raw(b"}")
+    }
+
+    fn object(
+        &mut self,
+        owner: &str,
+        fields: &[Field],
+        reader: &mut Reader<'_>,
+    ) -> Result<(), RpcError> {
+        let mut members = Vec::from_iter(fields.iter().zip(self.types.split(fields, reader)?));
+        let is_spec = owner == "SpecReport" && self.arrange_spec_report(&mut members);
+        self.chunk.push(b'{');
+        let mut is_first = true;
+        for (Field { name, id }, value) in members {
+            let missing = value.is_none().then(|| self.types.get(*id).map(|known| &known.kind));
+            let is_null = match missing {
+                None if self.omits_specs && name == "SpecReports" => true,
+                None | Some(Ok(Kind::Opaque)) => false,
+                Some(_) if omits_empty(owner, name) => continue,
+                // Gob does not tell an empty list from none. Ginkgo makes empty ones for specs and for the suite's labels.
+                Some(Ok(Kind::Slice(_))) => !is_spec && !name.starts_with("Suite"),
+                Some(Ok(Kind::Map(_) | Kind::Struct(_))) => true,
+                Some(Err(_)) => false,
+            };
+            self.key(std::mem::take(&mut is_first), name.as_bytes())?;
+            if is_null {
+                self.raw(b"null")?;
+            } else {
+                self.value(*id, name, &mut value.unwrap_or(ZERO))?;
+            }
+        }
+        self.raw(b"}")
+    }
+
+    /// Chooses and orders the fields as `SpecReport.MarshalJSON` does. Returns whether the report is that of an `It`.
+    fn arrange_spec_report(&self, members: &mut Vec<(&Field, Option<Reader<'_>>)>) -> bool {
+        let position = |name: &str| members.iter().position(|(field, _)| field.name == name);
+        let node_type = position("LeafNodeType").and_then(|index| members[index].1?.uint().ok());
+        if let Some((state, start)) = position("State").zip(position("StartTime"))
+            && state < start
+        {
+            members[state..start].rotate_left(1);
+        }
+        members.retain(|(field, value)| match field.name.as_str() {
+            // No message, and an empty struct for the second field, which is the location.
+            "Failure" => value.is_some_and(|failure| !failure.0.starts_with(&[2, 0])),
+            name => self.has_newer_fields || !NEWER_FIELDS.contains(&name),
+        });
+        node_type == Some(NODE_TYPE_IT)
+    }
+
+    fn key(&mut self, is_first: bool, name: &[u8]) -> Result<(), RpcError> {
+        self.chunk.extend((!is_first).then_some(b','));
+        self.string(name)?;
+        self.raw(b":")
+    }
+
+    /// Writes a string with the escapes of Go's JSON.
+    fn string(&mut self, bytes: &[u8]) -> Result<(), RpcError> {
+        self.chunk.push(b'"');
+        if bytes.iter().all(|byte| {
+            matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'<' | b'>' | b'&')
+        }) {
+            return self.raw(bytes).map(|()| self.chunk.push(b'"'));
+        }
+        for part in bytes.utf8_chunks() {
+            let (text, mut done) = (part.valid(), 0);
+            for (index, character) in text.char_indices() {
+                let letter = match character {
+                    '"' | '\\' => character,
+                    '\n' => 'n',
+                    '\r' => 'r',
+                    '\t' => 't',
+                    '\x08' => 'b',
+                    '\x0c' => 'f',
+                    '\0'..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => 'u',
+                    _ => continue,
+                };
+                self.raw(&text.as_bytes()[done..index])?;
+                self.chunk.extend([b'\\', letter as u8]);
+                if letter == 'u' {
+                    self.display(format_args!("{:04x}", u32::from(character)))?;
+                }
+                done = index + character.len_utf8();
+            }
+            self.raw(&text.as_bytes()[done..])?;
+            part.invalid().iter().try_for_each(|_| self.raw(br"\ufffd"))?;
+        }
+        self.raw(b"\"")
+    }
+
+    fn display(&mut self, value: impl Display) -> Result<(), RpcError> {
+        // Writing to a vector cannot fail.
+        let _ = write!(self.chunk, "{value}");
+        self.raw(b"")
+    }
+
+    fn raw(&mut self, bytes: &[u8]) -> Result<(), RpcError> {
+        if self.chunk.len() + bytes.len() <= CHUNK_BYTES {
+            self.chunk.extend_from_slice(bytes);
+            return Ok(());
+        }
+        self.body.push(&self.chunk)?;
+        self.chunk.clear();
+        Ok(self.body.push(bytes)?)
+    }
+}

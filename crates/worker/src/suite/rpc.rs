@@ -1,0 +1,85 @@
+//! The connection of a suite process that speaks Ginkgo's default protocol.
+//!
+//! That protocol has no place for a token or a process number. So each process has a port of its own, which takes one
+//! client and then closes. If another program came first, the process could not connect, and its run would fail.
+
+use std::io;
+
+use bytes::BytesMut;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use multibeam_ginkgo::protocol::rpc::{CONNECT, CONNECTED, Call, Codec};
+use multibeam_ginkgo::protocol::{Answer, MessageError, Received};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::socket::accept;
+
+/// The free space of the input buffer before each read.
+const READ_BYTES: usize = 16 << 10;
+
+/// A connected suite process.
+#[derive(Debug)]
+pub struct Connection {
+    stream: TcpStream,
+    input: BytesMut,
+    /// Translates its messages.
+    pub codec: Codec,
+}
+
+impl Connection {
+    /// Waits for the first client that greets as Go's RPC does. Other connections are ignored.
+    pub async fn accept(listener: TcpListener, codec: Codec) -> Self {
+        let mut greetings = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                stream = accept(&listener) => greetings.push(greet(stream)),
+                Some(greeted) = greetings.next() => if let Ok(stream) = greeted {
+                    return Self { stream, input: BytesMut::new(), codec };
+                },
+            }
+        }
+    }
+
+    /// The next call and its body, or `None` once the process has closed the connection. Nothing is lost if the future is
+    /// dropped.
+    ///
+    /// # Errors
+    /// [`MessageError`] if no known Ginkgo sends this.
+    pub async fn next_call(&mut self) -> Result<Option<(Call, Received)>, MessageError> {
+        loop {
+            if let Some(call) = self.codec.read(&mut self.input)? {
+                return Ok(Some(call));
+            }
+            self.input.reserve(READ_BYTES);
+            if self.input.is_empty() && self.input.capacity() > 64 * READ_BYTES {
+                // Give back the memory of a large message.
+                self.input = BytesMut::with_capacity(READ_BYTES);
+            }
+            if !matches!(self.stream.read_buf(&mut self.input).await, Ok(1..)) {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Answers a call.
+    ///
+    /// # Errors
+    /// [`MessageError`] if the answer does not fit the types of the process.
+    pub async fn answer(&mut self, call: Call, answer: Answer) -> Result<(), MessageError> {
+        let bytes = self.codec.answer(call, answer)?;
+        // If the process is gone, the next read says so.
+        let _ = self.stream.write_all(&bytes).await;
+        Ok(())
+    }
+}
+
+async fn greet(mut stream: TcpStream) -> io::Result<TcpStream> {
+    let mut greeting = [0; CONNECT.len()];
+    stream.read_exact(&mut greeting).await?;
+    if greeting != CONNECT {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    stream.write_all(CONNECTED).await?;
+    Ok(stream)
+}

@@ -1,0 +1,59 @@
+//! Builds, `version`, what is handed to the real `ginkgo`, and the coverage of shards.
+
+use std::fs;
+
+use multibeam_e2e::suites;
+
+use super::project;
+use super::ways::start;
+
+const GO_MOD: &str = "module m\n\nrequire github.com/onsi/ginkgo/v2 v2.21.0\n";
+
+#[test]
+fn build_leaves_binaries_and_repeat_builds_once() {
+    let project = project(suites::NEWEST);
+    let _ = start(&project, "--repeat=2 pkg/a").wait().expect(0);
+    assert_eq!(fs::read_to_string(project.path().join("tools/builds")).unwrap(), "a\n");
+    for (line, status, binary) in [
+        ("build pkg/broken pkg/a", 1, "pkg/a/a.test"),
+        ("build -o bin pkg/a", 0, "bin/a.test"),
+        ("build -o x.test pkg/a", 0, "x.test"),
+    ] {
+        let said = start(&project, line).wait().expect(status).stdout;
+        assert!(said.ends_with(&format!("Compiled {binary}\n")), "{said}");
+        assert!(project.path().join(binary).is_file());
+    }
+}
+
+#[test]
+fn the_go_mod_gives_the_version_and_the_command_for_all_else() {
+    let project = project(suites::NEWEST);
+    let line = "--teamcity-report=r.txt bin/zoo-focused.test";
+    let refusal = |line: &str| start(&project, line).wait().expect(1).stderr;
+    assert!(refusal(line).contains("--teamcity-report needs Ginkgo's own command"));
+    project.write("go.mod", GO_MOD);
+    assert_eq!(start(&project, "version").wait().expect(0).stdout, "Ginkgo Version 2.21.0\n");
+    assert!(refusal(line).contains("cannot be built"));
+    let line = format!("REAL='{}' {line}", suites::built(suites::NEWEST, "ginkgo").display());
+    assert!(refusal(&format!("MULTIBEAM_SHARD=1/2 {line}")).contains("not supported in a shard"));
+    assert!(
+        start(&project, &line).wait().expect(197).stderr.contains("is handed to the ginkgo of")
+    );
+    assert!(project.path().join("r.txt").is_file());
+}
+
+#[test]
+fn merge_adds_up_the_coverage_of_the_last_try_of_each_shard() {
+    let project = project(suites::NEWEST);
+    let _ = start(&project, "--procs=2 --coverprofile=whole.out bin/covered.test").wait().expect(0);
+    for shard in [1, 2, 2] {
+        let line =
+            format!("MULTIBEAM_SHARD={shard}/2 MULTIBEAM_RESULTS=jobs --cover bin/covered.test");
+        let _ = start(&project, &line).wait().expect(0);
+    }
+    let _ = project.run(["merge", "jobs"]).expect(0);
+    let [whole, last] = ["whole.out", "coverprofile.out"]
+        .map(|name| fs::read_to_string(project.path().join(name)).unwrap());
+    assert_ne!(last, whole);
+    assert_eq!(project.results().read("coverprofile.out"), whole);
+}

@@ -1,0 +1,228 @@
+//! The ways in which `multibeam ginkgo` runs a suite: directly in one process or in several, and with the engine.
+
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+
+use multibeam_e2e::{Ended, Program, Scratch, assert_same, suites, wait_for};
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+
+use super::{command, content, project};
+
+const SINGLE: &str = "--procs=1";
+const PARALLEL: &str = "--procs=2";
+const ENGINE: &str = "MULTIBEAM_RESULTS=results --procs=2";
+
+pub(super) fn start(project: &Scratch, line: &str) -> Program {
+    let mut command = command(&project.path().join("tools/ginkgo"), project, line);
+    command.env("QUIRK_NOTES", project.path().join("notes")).process_group(0);
+    Program::start(command)
+}
+
+/// Runs the quirks in a new project.
+fn run(quirk: &str, flags: &str) -> (Scratch, Ended) {
+    let project = project(suites::KUBERNETES);
+    let ended = start(&project, &format!("QUIRK={quirk} {flags} bin/quirks.test")).wait();
+    (project, ended)
+}
+
+fn read(project: &Scratch, name: &str) -> String {
+    fs::read_to_string(project.path().join(name)).unwrap_or_default()
+}
+
+fn page(project: &Scratch, ended: &Ended) -> String {
+    let path = ended.stderr.split("the page of the run is ").nth(1).expect(&ended.stderr);
+    read(project, path.lines().next().unwrap())
+}
+
+#[test]
+fn one_process_is_alone_and_its_page_costs_it_nothing() {
+    let (project, ended) = run("counts-processes", SINGLE);
+    assert!(page(&project, &ended.expect(0)).contains("quirks"));
+    assert_eq!(read(&project, "notes"), "processes: 1\n");
+    let _ = run("entry-without-json", SINGLE).1.expect(0);
+}
+
+#[test]
+fn a_mocked_transport_does_not_matter() {
+    for way in [SINGLE, PARALLEL, "MULTIBEAM_SHARD=1/1 --procs=2"] {
+        let _ = run("mock-at-start", way).1.expect(0);
+    }
+}
+
+#[test]
+fn a_process_that_ends_early_fails_the_suite_its_report_and_its_page() {
+    for (quirk, words) in
+        [("goroutine", "assignment to entry in nil map"), ("exits-well", "exit status: 0")]
+    {
+        for way in [SINGLE, PARALLEL] {
+            let (project, ended) = run(quirk, &format!("{way} --json-report=r.json"));
+            let ended = ended.expect(1);
+            assert!(ended.stdout.contains(words), "{}", ended.stdout);
+            assert!(page(&project, &ended).contains(words), "{quirk} {way}");
+            assert!(content(&project.path().join("r.json")).pop().unwrap().ends_with(" false"));
+        }
+    }
+}
+
+#[test]
+fn a_failure_outside_of_the_specs_is_shown() {
+    for way in [SINGLE, PARALLEL] {
+        let (project, ended) = run("test", way);
+        assert!(page(&project, &ended).contains("something is left behind"), "{way}");
+        let ended = ended.expect(1);
+        assert!((ended.stdout + &ended.stderr).contains("something is left behind"), "{way}");
+    }
+}
+
+#[test]
+fn progress_reports_come_while_the_spec_runs() {
+    for way in [SINGLE, PARALLEL, ENGINE] {
+        let project = project(suites::NEWEST);
+        let program = start(
+            &project,
+            &format!("QUIRK=waits {way} --poll-progress-after=50ms --focus=waits bin/quirks.test"),
+        );
+        program.wait_for_output("(Spec Runtime: ");
+        project.write("bin/gate", "");
+        let _ = program.wait().expect(0);
+    }
+}
+
+#[test]
+fn fail_fast_and_abort_interrupt_the_other_process() {
+    for (quirk, flag) in [("fails-beside", "--fail-fast"), ("aborts-beside", "")] {
+        for way in [PARALLEL, ENGINE] {
+            let (project, ended) = run(quirk, &format!("{way} {flag} --focus=Runner"));
+            let said = ended.expect(1).stdout;
+            assert!(said.contains("[INTERRUPTED] Interrupted by Other Ginkgo Process"), "{said}");
+            assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
+        }
+    }
+}
+
+#[test]
+fn reporting_nodes_see_specs_that_do_not_run_and_can_fail_for_them() {
+    for (quirk, status) in [("pending", 0), ("pending-fails", 1)] {
+        for way in [PARALLEL, ENGINE] {
+            let (project, ended) = run(quirk, &format!("{way} --skip=left.out"));
+            let said = ended.expect(status).stdout;
+            assert_eq!(said.contains("no spec may be pending"), status == 1, "{said}");
+            let notes = read(&project, "notes");
+            assert_same(
+                way,
+                vec!["pending is for later", "skipped is left out"],
+                notes.lines().collect(),
+            );
+        }
+    }
+}
+
+#[test]
+fn timings_of_a_suite_that_has_changed_lose_no_spec() {
+    let project = project(suites::KUBERNETES);
+    for (seed, quirk) in ["long", "long", "long-regrouped", "long"].into_iter().enumerate() {
+        project.write("notes", "");
+        let line = format!("QUIRK={quirk} --procs=3 --seed={seed} bin/quirks.test");
+        let _ = start(&project, &line).wait().expect(0);
+        let all = (1..=40).map(|number| number.to_string()).chain(["long".to_owned()]);
+        assert_same(
+            &line,
+            all.collect(),
+            read(&project, "notes").lines().map(str::to_owned).collect(),
+        );
+    }
+}
+
+#[test]
+fn secrets_and_commands_for_runners_do_not_get_through() {
+    for way in [SINGLE, PARALLEL] {
+        let project = project(suites::NEWEST);
+        let line = format!(
+            "QUIRK=prints {way} --json-report=r.json --junit-report=r.xml bin/quirks.test -- -ginkgo.teamcity-report=r.txt -login-token=hunter2hunter2"
+        );
+        let ended = start(&project, &line).wait().expect(1);
+        assert!(ended.stdout.contains(r"\::add-mask::x [redacted]"), "{}", ended.stdout);
+        assert!(!fs::read_to_string(project.path().join("bin/r.txt")).unwrap().contains("hunter2"));
+        for text in [
+            page(&project, &ended),
+            read(&project, "r.json"),
+            read(&project, "r.xml"),
+            ended.stdout,
+        ] {
+            assert!(text.contains("log in with [redacted]") && !text.contains("hunter2"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_signal_to_the_command_or_to_its_group_is_one_interrupt() {
+    for way in [SINGLE, PARALLEL] {
+        for is_to_group in [false, true] {
+            let project = project(suites::NEWEST);
+            let program =
+                start(&project, &format!("QUIRK=fails-beside {way} --focus=never bin/quirks.test"));
+            wait_for("the spec", || read(&project, "notes").pop());
+            if is_to_group {
+                killpg(Pid::from_raw(program.pid()), Signal::SIGINT).unwrap();
+            } else {
+                program.signal(Signal::SIGTERM);
+            }
+            let said = program.wait().expect(1).stdout;
+            assert!(
+                said.contains("First interrupt") && !said.contains("Second interrupt"),
+                "{said}"
+            );
+            assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
+        }
+    }
+}
+
+#[test]
+fn sigquit_shows_the_stacks_of_the_suite() {
+    let project = project(suites::NEWEST);
+    let program = start(&project, "QUIRK=fails-beside --focus=never bin/quirks.test");
+    wait_for("the spec", || read(&project, "notes").pop());
+    killpg(Pid::from_raw(program.pid()), Signal::SIGQUIT).unwrap();
+    assert!(program.wait().expect(1).stdout.contains("direct_test.go"));
+}
+
+#[test]
+fn no_process_outlives_a_killed_command() {
+    let project = project(suites::NEWEST);
+    let program = start(&project, "QUIRK=fails-beside --procs=2 --focus=never bin/quirks.test");
+    wait_for("the spec", || read(&project, "notes").pop());
+    program.wait_for_output("Will run");
+    let is_alive = || {
+        let mut processes = fs::read_dir("/proc").unwrap().flatten();
+        processes.any(|process| {
+            process
+                .path()
+                .join("cwd")
+                .read_link()
+                .is_ok_and(|cwd| cwd == project.path().join("bin"))
+        })
+    };
+    assert!(is_alive());
+    program.signal(Signal::SIGKILL);
+    wait_for("the processes to end", || (!is_alive()).then_some(()));
+}
+
+#[test]
+fn on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
+    let project = project(suites::NEWEST);
+    for flags in ["", "-vv"] {
+        let [theirs, ours] = [suites::built(suites::NEWEST, "ginkgo"), "tools/ginkgo".into()].map(|program| {
+            let line = format!("-qec '{} --procs=2 --force-newlines {flags} --skip=progress bin/zoo.test 2>/dev/null' /dev/null", program.display());
+            let mut script = command(Path::new("script"), &project, &line);
+            script.env_remove("GINKGO_NO_COLOR").env_remove("NO_COLOR");
+            let text = Program::start(script).wait().expect(1).stdout;
+            // What is left of a line is its colours. Texts have times and addresses, and other tests compare them.
+            let colours = |line: &str| Vec::from_iter(line.split('\x1b').skip(1).map(|rest| rest.split('m').next().unwrap())).concat();
+            std::collections::BTreeSet::from_iter(text.lines().map(colours))
+        });
+        assert!(theirs.len() > 30, "{theirs:?}");
+        assert_same(flags, Vec::from_iter(theirs), Vec::from_iter(ours));
+    }
+}
