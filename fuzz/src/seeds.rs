@@ -50,6 +50,8 @@ fn main() -> io::Result<()> {
     write("snapshot", snapshots())?;
     write("link_message", link_messages())?;
     write("spec_report", reports())?;
+    // What process 1 of the suite `quirks` has sent to the real `ginkgo`.
+    write("rpc", vec![include_bytes!("rpc-calls.gob").into()])?;
     write("junit", vec![JUNIT.into()])?;
     let event = |action| json!({"Action": action, "Package": "p", "Test": "TestA"}).to_string();
     write("results", vec![JUNIT.into(), ["run", "fail"].map(event).join("\n").into()])?;
