@@ -1,3 +1,3 @@
 module multibeam/bench
 
-go 1.21
+go 1.22.0

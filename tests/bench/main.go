@@ -51,7 +51,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "runs of each runner in each scenario")
 	flag.IntVar(&o.scale, "scale", 60, "divides the real durations of the specs")
 	flag.IntVar(&o.extra, "extra", 7500, "unselected specs in the scenario that has some")
-	flag.StringVar(&o.only, "only", "", "one scenario, by the beginning of its name")
+	flag.StringVar(&o.only, "only", "", "one scenario, by the beginning of its name; command is the table of multibeam ginkgo")
 	flag.Parse()
 	if o.multibeam == "" || o.suites == "" || o.durations == "" {
 		fail(fmt.Errorf("expected -multibeam, -suites, and -durations (hint: use tests/bench/run)"))
@@ -115,11 +115,13 @@ func bench(o options) error {
 			}
 		}
 	}
-	print(o, scenarios, work, results, time.Since(begin))
-	if !matches("tiny", o.only) {
+	if len(results) > 0 {
+		print(o, scenarios, work, results, time.Since(begin))
+	}
+	if !matches("command", o.only) {
 		return nil
 	}
-	return tiny(o, scratch)
+	return compareCommands(o, scratch)
 }
 
 // alone is a scenario on one cluster.
