@@ -20,6 +20,17 @@ pub use self::header::{PreRunStats, SuiteHeader};
 pub use self::peer::{Message, MessageError, Peer, UnknownProtocol};
 use crate::spec::{SpecHeader, SpecState};
 
+/// The index that says that there are no more groups. It also does so to a process with more groups than were discovered.
+#[doc(hidden)]
+pub const NO_GROUP: u32 = i32::MAX.cast_unsigned();
+
+/// Whether the body of a request to `path` is a report with what specs have printed, and so may have secrets.
+#[doc(hidden)]
+#[must_use]
+pub fn carries_report(path: &str) -> bool {
+    matches!(path, "/did-run" | "/suite-did-end" | "/progress-report")
+}
+
 /// All requests of a suite process.
 #[derive(Debug, Clone)]
 pub enum Request {

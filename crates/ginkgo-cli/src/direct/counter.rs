@@ -6,7 +6,7 @@
 //! so each group runs exactly once, whatever the durations say.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A group that takes less is never moved.
@@ -19,7 +19,7 @@ const PARTS: u32 = 50;
 pub(super) struct Counter {
     processes: usize,
     /// The long groups that are still to run, the longest first.
-    long: VecDeque<u32>,
+    long: Vec<u32>,
     /// The last of the short groups. It is the first guess, because its report soon proves that those before it exist.
     scout: Option<u32>,
     /// Every index below this one is handed out.
@@ -41,7 +41,7 @@ impl Counter {
             (0..expected.len() as u32).partition(|index| expected[*index as usize] >= limit);
         long.sort_by_key(|index| Reverse(expected[*index as usize]));
         let scout = short.last().copied().filter(|_| !long.is_empty());
-        Self { processes, long: long.into(), scout, ..Self::default() }
+        Self { processes, long, scout, ..Self::default() }
     }
 
     /// The next index for a process.

@@ -13,7 +13,7 @@ use futures::TryStreamExt as _;
 use futures::stream::FuturesUnordered;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::protocol::rpc::{Call, Codec, NewerFields};
-use multibeam_ginkgo::protocol::{Answer, Message, MessageError, Peer, Request, UnknownProtocol};
+use multibeam_ginkgo::protocol::{Answer, Message, MessageError, Peer, Request, carries_report};
 use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_redact::Cleaner;
@@ -264,7 +264,7 @@ impl Process {
         let cleaner = Cleaner::new(&filter.redactor);
         let body = match call.path {
             "/emit-output" => filter.output(&body).into_owned().into(),
-            "/did-run" | "/suite-did-end" | "/progress-report" if !cleaner.is_idle() => {
+            path if carries_report(path) && !cleaner.is_idle() => {
                 cleaner.report(&body).into_owned().into()
             }
             _ => body,
@@ -289,10 +289,7 @@ impl Process {
 }
 
 fn unknown_protocol(error: MessageError) -> Error {
-    let why = match error {
-        MessageError::TooLarge { .. } => error.to_string(),
-        _ => UnknownProtocol { ginkgo: None, detail: error.to_string() }.to_string(),
-    };
+    let why = error.explain(None);
     Error::input(format!("a suite process cannot go on: {why}"))
 }
 

@@ -6,7 +6,7 @@ use std::process::ExitStatus;
 use bytes::Bytes;
 use multibeam_ginkgo::order::Timings;
 use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
-use multibeam_ginkgo::protocol::{Answer, Request, SpecReport, SuiteReport};
+use multibeam_ginkgo::protocol::{Answer, NO_GROUP, Request, SpecReport, SuiteReport};
 use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{
     Dialect, MemorySource, Palette, RenderError, ReportSource as _, Settings,
@@ -21,9 +21,6 @@ use serde_json::value::RawValue;
 
 use super::counter::{Counter, MIN_LONG};
 use crate::suite::Ended;
-
-/// An index that no suite has. A process that gets it runs no more groups.
-const NO_GROUP: u32 = i32::MAX.cast_unsigned();
 
 /// Ginkgo's words for processes that do not agree.
 const DIFFERENT_TREES: &str = "Parallel processes built different spec trees";
@@ -139,7 +136,11 @@ impl Session {
                 }
                 process.report = Some(report);
             }
-            Request::EmitOutput(output) => self.text = [&self.take_text(), &*output].concat(),
+            Request::EmitOutput(output) => {
+                // What the console has so far comes first.
+                self.text = self.take_text();
+                self.text.extend_from_slice(&output);
+            }
             Request::ProgressReport(report) => self.show(|console| console.progress(&report))?,
             Request::ReportBeforeSuiteCompleted(state) => {
                 self.report_before_suite = Some(Answer::state(state))

@@ -142,7 +142,8 @@ async fn run_process(
     });
     let mut pipe = pipe.or_fail(ErrorKind::Environment)?;
     let mut children = Children::start([command], around.interrupts.clone())?;
-    let (filter, mut output) = (Filter::new(suite), Output::new(Filter::new(suite)));
+    let filter = Filter::new(suite);
+    let mut output = Output::new(filter.clone());
     let (_, status) = tokio::select! {
         exit = children.next_exit() => exit?,
         never = output.follow(&mut pipe, around) => match never {},

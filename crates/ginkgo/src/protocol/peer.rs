@@ -66,6 +66,18 @@ pub enum MessageError {
     },
 }
 
+impl MessageError {
+    /// Why the process cannot go on, for users. `ginkgo` is the version that its suite reports.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn explain(&self, ginkgo: Option<Version>) -> String {
+        match self {
+            Self::TooLarge { .. } => self.to_string(),
+            _ => UnknownProtocol { ginkgo, detail: self.to_string() }.to_string(),
+        }
+    }
+}
+
 /// A suite does not speak a known protocol. The text follows the name of the suite.
 #[derive(Debug, Error)]
 #[error(

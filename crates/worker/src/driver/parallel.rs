@@ -3,16 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use multibeam_ginkgo::protocol::Answer;
+use multibeam_ginkgo::protocol::{Answer, NO_GROUP};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::{AttemptId, GroupId};
 
 use super::convert::is_own_failure;
 use super::reports::{Placed, Running};
 use super::{Expected, SuiteMap, Ticket};
-
-/// The index that says that there are no more groups. It also does so to a process with more groups than were discovered.
-pub(super) const NO_GROUP: u32 = i32::MAX.cast_unsigned();
 
 /// How `/counter` is answered.
 #[derive(Debug)]

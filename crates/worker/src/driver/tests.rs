@@ -13,8 +13,8 @@ use multibeam_model::{
 };
 
 use super::convert::state_of;
-use super::parallel::NO_GROUP;
 use super::{Driver, Expected, Input, Output, Shipment, SuiteMap, Ticket};
+use multibeam_ginkgo::protocol::NO_GROUP;
 
 /// A driver with short commands for tests. Keeps all outputs.
 struct Bench {

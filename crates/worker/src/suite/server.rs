@@ -295,7 +295,7 @@ impl Desk {
         path: &str,
         Received { bytes, cut_at }: Received,
     ) -> Result<Option<Answer>, MessageError> {
-        let has_reports = matches!(path, "/did-run" | "/suite-did-end" | "/progress-report");
+        let has_reports = protocol::carries_report(path);
         let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
         let mut peer = self.peers().get(&process).copied().unwrap_or_default();
         let request = match peer.read(method, path, bytes)? {

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use multibeam_ginkgo::protocol::{MessageError, Request, UnknownProtocol};
+use multibeam_ginkgo::protocol::{MessageError, Request};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
 use super::{Done, Inbox, Shell, ToProcess, tell};
@@ -46,11 +46,7 @@ impl Shell {
 
     /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
     pub(super) async fn refuse(&mut self, error: &MessageError) {
-        let ginkgo = self.context.target.catalog.ginkgo.exact;
-        let why = match error {
-            MessageError::TooLarge { .. } => error.to_string(),
-            _ => UnknownProtocol { ginkgo, detail: error.to_string() }.to_string(),
-        };
+        let why = error.explain(self.context.target.catalog.ginkgo.exact);
         let message = format!("suite process {} cannot go on: {why}", self.context.process);
         tell(&self.context, ProcessNews::Mismatch { message }).await;
         self.control.kill().await;
