@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
+use multibeam_probe::state::has_ended;
 use multibeam_text::shorten;
 use serde_json::{Value, json};
 
@@ -47,7 +48,7 @@ impl System {
 
     pub(crate) fn put_pod(&mut self, pod: &Value, now: Timestamp) {
         let node = text(&pod["spec"]["nodeName"]);
-        let is_over = ["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]));
+        let is_over = has_ended(text(&pod["status"]["phase"]));
         let waiting = containers(pod).find_map(|it| it["state"]["waiting"]["reason"].as_str());
         let is_down = !is_over && condition(pod, "Ready")["status"] != "True";
         let problem = is_down.then(|| waiting.unwrap_or_default());

@@ -13,41 +13,20 @@ mod incidents;
 pub mod message;
 pub mod obstacle;
 pub mod record;
+pub mod signs;
 pub mod snapshot;
 pub mod store;
 pub mod titles;
 
+use multibeam_probe::state::{condition, containers, items, text};
 use serde_json::Value;
 
 /// Nanoseconds in a second.
 pub const SECOND: i64 = 1_000_000_000;
 
-/// A text of an object; empty if it has none there.
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// The items of a list; none if there is no list.
-fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
 /// The name of an object.
 fn name(object: &Value) -> &str {
     text(&object["metadata"]["name"])
-}
-
-/// A condition of a pod or node; null if it has none of this type.
-fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
-    let mut all = items(&object["status"]["conditions"]).iter();
-    all.find(|it| it["type"] == kind).unwrap_or(&Value::Null)
-}
-
-/// The states of a pod's containers, those for its start first.
-fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    items(&pod["status"]["initContainerStatuses"])
-        .iter()
-        .chain(items(&pod["status"]["containerStatuses"]))
 }
 
 fn pattern(text: &str) -> regex::Regex {

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use multibeam_probe::state::{Wait, has_ended, is_node_full, is_start_error, lacks_sandbox_image};
 use multibeam_text::shorten;
 use regex::Regex;
 use serde_json::Value;
@@ -79,17 +80,17 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
     let (status, node) = (&pod["status"], snapshot.nodes.get(text(&pod["spec"]["nodeName"])));
     let (phase, reason) = (text(&status["phase"]), text(&status["reason"]));
     let ready = node.map(|node| condition(node, "Ready"));
-    if phase == "Failed" && (reason == "Evicted" || reason.starts_with("OutOf")) {
+    if phase == "Failed" && (reason == "Evicted" || is_node_full(reason)) {
         return Some((Kind::Evicted, format!("{reason}: {}", text(&status["message"]))));
     }
     // A container that cannot be started ends its pod at once.
     let ended = containers(pod).filter(|it| it["state"]["running"].is_null());
     let mut ends =
         ended.flat_map(|it| [&it["state"]["terminated"], &it["lastState"]["terminated"]]);
-    if let Some(end) = ends.find(|it| it["reason"] == "StartError") {
+    if let Some(end) = ends.find(|end| is_start_error(text(&end["reason"]))) {
         return Some(cannot_start(text(&end["message"])));
     }
-    if age < LASTING || phase == "Succeeded" || phase == "Failed" {
+    if age < LASTING || has_ended(phase) {
         return None;
     }
     if let Some(ready) = ready.filter(|it| it["status"] != "True") {
@@ -118,8 +119,8 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
     let is_network = ["network", "cni"].iter().any(|word| message.to_lowercase().contains(word));
     let kind = match reason {
         "NetworkNotReady" => Kind::Network,
+        "FailedCreatePodSandBox" if lacks_sandbox_image(message) => Kind::Image,
         "FailedCreatePodSandBox" if is_network => Kind::Network,
-        "FailedCreatePodSandBox" if message.contains("pull") => Kind::Image,
         "FailedCreatePodSandBox" | "FailedCreatePodContainer" => Kind::Runtime,
         // Specs leave these out on purpose.
         "FailedMount" if message.ends_with("not found") || message.contains("non-existent") => {
@@ -155,12 +156,8 @@ fn unscheduled(pod: &Value, age: i64) -> Option<(Kind, String)> {
 fn of_container(container: &Value, events: &[&Value]) -> Option<(Kind, String)> {
     let (waiting, image) = (&container["state"]["waiting"], text(&container["image"]));
     let (reason, message) = (text(&waiting["reason"]), text(&waiting["message"]));
-    Some(match reason {
-        "ErrImagePull"
-        | "ImagePullBackOff"
-        | "ErrImageNeverPull"
-        | "ImageInspectError"
-        | "RegistryUnavailable" => {
+    Some(match Wait::from_reason(reason) {
+        Wait::PullFailed | Wait::ImageUnusable => {
             let mut said = events.iter().rev().map(|it| text(&it["message"]));
             let why = said.find(|it| it.starts_with("Failed to pull image")).unwrap_or(message);
             // It may be the image of a volume.
@@ -172,8 +169,8 @@ fn of_container(container: &Value, events: &[&Value]) -> Option<(Kind, String)> 
             let kind = if MISSING_IMAGE.is_match(image) { Kind::Other } else { Kind::Image };
             (kind, format!("cannot pull {}: {why}", image.rsplit('/').next().unwrap_or(image)))
         }
-        "CreateContainerError" | "RunContainerError" => cannot_start(message),
-        "CrashLoopBackOff" => {
+        Wait::RuntimeFailed => cannot_start(message),
+        Wait::Crashing => {
             let end = &container["lastState"]["terminated"];
             let (its, why) = (text(&container["name"]), text(&end["reason"]));
             (
@@ -181,8 +178,8 @@ fn of_container(container: &Value, events: &[&Value]) -> Option<(Kind, String)> 
                 format!("container {its} keeps ending: {why}, exit status {}", end["exitCode"]),
             )
         }
-        "" | "ContainerCreating" | "PodInitializing" => return None,
-        _ => (Kind::Other, format!("{reason}: {message}")),
+        Wait::Starting => return None,
+        Wait::BadConfig | Wait::Other => (Kind::Other, format!("{reason}: {message}")),
     })
 }
 

@@ -50,7 +50,6 @@ mod session;
 pub mod snapshot;
 mod tls;
 mod transport;
-mod waiting;
 pub mod watch;
 
 pub use cleanup::{Baseline, CleanupReport, Scope};

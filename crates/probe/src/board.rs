@@ -10,9 +10,10 @@ use multibeam_text::{clean, shorten};
 use serde_json::Value;
 
 use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
-use crate::pod::{State, condition, failing_probe, items, words};
+use crate::pod::{State, failing_probe, words};
 use crate::script::{Answer, Command, answers, script};
 use crate::site::{Role, Service, Site};
+use crate::state::{condition, items};
 use plan::Pods;
 
 /// How much of the time between two answers of the API server counts. The rest is the cluster being slow.
@@ -139,13 +140,14 @@ impl Board {
         let name = self.site.nodes[index].name.clone();
         let at = |check| Path::at(check, &name);
         let node = nodes.iter().find(|node| node["metadata"]["name"] == name.as_str());
-        let lost = node.and_then(|it| condition(it, "Ready")).filter(|it| it["status"] != "True");
+        let lost = node
+            .map(|node| condition(node, "Ready"))
+            .filter(|ready| !ready.is_null() && ready["status"] != "True");
         let stuck = match (pods.map(|pod| State::of(pod, events)), lost) {
             ([State::Running(_), State::Running(server)], _) => {
                 self.pass(at(Check::Start));
                 self.runs(index, server);
-                let is_ready =
-                    |pod: &&Value| condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
+                let is_ready = |pod: &&Value| condition(pod, "Ready")["status"] == "True";
                 if pods.iter().all(is_ready) {
                     self.serving.insert(name.clone());
                     return self.pass(at(Check::Ready));
@@ -191,9 +193,9 @@ impl Board {
         let path = Path::at(Check::Schedule, "");
         match condition(pod, "PodScheduled") {
             _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
+            Value::Null => self.fail(path, Some("nothing happens to a new pod")),
             // The scheduler works, and may find room later.
-            Some(refusal) => self.wait(path, &words(refusal)),
-            None => self.fail(path, Some("nothing happens to a new pod")),
+            refusal => self.wait(path, &words(refusal)),
         }
     }
 

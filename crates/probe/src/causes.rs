@@ -3,6 +3,7 @@
 use crate::fault::Kind;
 use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
 use crate::script::WRONG_ANSWER;
+use crate::state::{Wait, lacks_sandbox_image};
 
 /// The kind of fault that an observation shows by itself; `None` if it shows none.
 pub(crate) fn kind(seen: &Observations, it: &Observation) -> Option<Kind> {
@@ -48,8 +49,10 @@ fn of_start(said: &str) -> Kind {
     let (reason, message) = said.split_once(':').unwrap_or((said, ""));
     match reason {
         "NodeNotReady" => Kind::Kubelet,
-        _ if reason.contains("Image") || message.contains("pull image") => Kind::Image,
-        "FailedCreatePodSandBox" if message.contains("sandbox image") => Kind::Image,
+        _ if Wait::from_reason(reason).lacks_image() || message.contains("pull image") => {
+            Kind::Image
+        }
+        "FailedCreatePodSandBox" if lacks_sandbox_image(message) => Kind::Image,
         "FailedCreatePodSandBox" => Kind::PodSandbox,
         _ => Kind::PodStart,
     }

@@ -16,6 +16,8 @@ mod observation;
 mod pod;
 mod script;
 mod site;
+#[doc(hidden)]
+pub mod state;
 mod words;
 
 pub use board::{Board, Round};

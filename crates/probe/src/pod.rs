@@ -4,9 +4,7 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-/// The kubelet's reasons for waiting that are no trouble, or none that it may not get over.
-const PASSING: [&str; 5] =
-    ["", "ContainerCreating", "ErrImagePull", "ImagePullBackOff", "RegistryUnavailable"];
+use crate::state::{Wait, is_node_full, items, text};
 
 /// How often the kubelet has to fail at the start of a pod. Once happens in healthy clusters.
 const FAILED_STARTS: u64 = 2;
@@ -27,24 +25,10 @@ pub(crate) enum State {
     Running(Vec<IpAddr>),
 }
 
-/// The items of a JSON array; none if it is something else.
-pub(crate) fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 /// The reason and the message of a state, a condition, or an event.
 pub(crate) fn words(of: &Value) -> String {
     let words = format!("{}: {}", text(&of["reason"]), text(&of["message"]));
     words.trim_end_matches([':', ' ']).to_owned()
-}
-
-/// A condition of a pod or node.
-pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(&object["status"]["conditions"]).iter().find(|it| it["type"] == kind)
 }
 
 /// Those events of a pod that have a reason.
@@ -66,11 +50,15 @@ fn times(events: &[&Value]) -> u64 {
 impl State {
     pub(crate) fn of(pod: &Value, events: &[Value]) -> Self {
         let status = &pod["status"];
-        let state = &status["containerStatuses"][0]["state"];
+        // Admission may have added containers beside the probe's own.
+        let all = &status["containerStatuses"];
+        let own = items(all).iter().find(|container| container["name"] == "agnhost");
+        let state = &own.unwrap_or(&all[0])["state"];
+        let wait = Wait::from_reason(text(&state["waiting"]["reason"]));
         let addresses =
             items(&status["podIPs"]).iter().filter_map(|it| text(&it["ip"]).parse().ok());
         let addresses: Vec<IpAddr> = addresses.collect();
-        if text(&status["reason"]).starts_with("OutOf") {
+        if is_node_full(text(&status["reason"])) {
             return Self::NoRoom(words(status));
         } else if status["reason"].is_string() && status["phase"] == "Failed" {
             return Self::Stuck(words(status));
@@ -79,7 +67,7 @@ impl State {
             return Self::Stuck(format!("{} (exit status {})", words(ended), ended["exitCode"]));
         } else if state["running"].is_object() && !addresses.is_empty() {
             return Self::Running(addresses);
-        } else if !PASSING.contains(&text(&state["waiting"]["reason"])) {
+        } else if !matches!(wait, Wait::Starting | Wait::PullFailed) {
             return Self::Stuck(words(&state["waiting"]));
         }
         let pulls = times(&events_of(pod, events, "Pulling"));

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use multibeam_compare::input::Outcome;
 use multibeam_compare::message::normalise;
 use multibeam_evidence::cause::{Failed, Proven, cause};
+use multibeam_evidence::signs;
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::outcomes::lost_specs;
@@ -17,7 +18,7 @@ use multibeam_results::TargetJson;
 use crate::evidence::Found;
 use crate::input::Run;
 use crate::reading::Failure;
-use crate::signs::{self, Sign, in_message, sign};
+use crate::signs::{Sign, in_message, sign};
 
 /// More lines of proof say nothing new.
 const MOST_PROOF: usize = 3;

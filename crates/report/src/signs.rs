@@ -1,195 +1,28 @@
-//! Causes that show in messages and events, whatever the spec says about them. They bring together failures that
-//! have different messages but the same origin. No cause is better than a false one.
+//! The causes that the text of a failure shows. The rules are in [`multibeam_evidence::signs`].
 
-use std::sync::LazyLock;
-
-use multibeam_evidence::cause::{REFUSED, TESTS_ADMISSION, WAITED};
-use multibeam_evidence::obstacle::MISSING_IMAGE;
-use multibeam_evidence::titles;
-use regex::Regex;
+pub use multibeam_evidence::signs::Sign;
+use multibeam_evidence::signs::{PrintedEvent, find};
 
 use crate::log::Event;
 use crate::reading::Failure;
 
-/// A known cause.
-#[derive(Debug)]
-pub struct Sign {
-    /// What is wrong.
-    pub title: &'static str,
-    /// Where to look.
-    pub advice: &'static str,
-    /// Finds it in a message.
-    message: &'static str,
-    /// Finds it in an event, as `REASON: MESSAGE`.
-    event: &'static str,
-    /// Finds, in a message or in the name of a spec, that it is another cause, or what the spec is about.
-    unless: &'static str,
-}
-
-/// A pattern that finds nothing.
-const NOWHERE: &str = r"[^\s\S]";
-
-const ETCD: &str = "etcd did not answer";
-const API_SERVER: &str = "The API server could not be reached";
-
-/// The signs, the most specific first.
-static SIGNS: [Sign; 13] = [
-    Sign {
-        title: "A webhook did not answer",
-        advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
-        message: r"(?:failed calling webhook|conversion webhook for)[^\n]*(?:dial tcp|deadline exceeded|no endpoints available|EOF|[Tt]imeout exceeded)",
-        event: NOWHERE,
-        unless: NOWHERE,
-    },
-    Sign {
-        title: "A kubelet did not answer",
-        advice: "Look at the node, and at the network between the control plane and its port 10250.",
-        message: r#":10250/[^"]*": (?:dial tcp|EOF|net/http)|error dialing backend: dial tcp"#,
-        event: NOWHERE,
-        unless: NOWHERE,
-    },
-    Sign {
-        title: ETCD,
-        advice: "Look at etcd and at its disks at that time.",
-        message: r"etcdserver: (?:request timed out|leader changed|no leader)",
-        event: NOWHERE,
-        unless: NOWHERE,
-    },
-    Sign {
-        title: API_SERVER,
-        advice: "Look at the API server and at its load balancer at that time.",
-        message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
-        event: NOWHERE,
-        // The API server has answered, and tells of something behind it.
-        unless: r#"Error from server|Internal error occurred|error trying to reach service|missing response from|an error on the server|/proxy[^"]*": EOF"#,
-    },
-    Sign {
-        title: titles::THROTTLED.0,
-        advice: titles::THROTTLED.1,
-        message: r"toomanyrequests|Too Many Requests.*(?:image|manifest|registry)",
-        event: r"toomanyrequests|pull.*429 Too Many Requests",
-        unless: NOWHERE,
-    },
-    Sign {
-        title: titles::IMAGES.0,
-        advice: titles::IMAGES.1,
-        message: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
-        event: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
-        unless: r"should not be able to pull",
-    },
-    Sign {
-        title: "Names could not be resolved",
-        advice: "Look at the cluster's DNS service, and at the network between it and the pods.",
-        message: r"lookup [^\s:]+(?: on [^\s]+)?: (?:no such host|server misbehaving|i/o timeout|Temporary failure)|connection timed out; no servers could be reached|Temporary failure in name resolution",
-        // Events come from nodes, and requests to the API server from the suite. Neither asks the cluster's DNS.
-        event: NOWHERE,
-        unless: r#""https://[^"]*/(?:apis?|version|openapi|v2)(?:[/?][^"]*)?": dial tcp: lookup"#,
-    },
-    Sign {
-        title: titles::NO_SPACE.0,
-        advice: titles::NO_SPACE.1,
-        message: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure",
-        event: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure|low on resource: ephemeral-storage",
-        unless: r"Eviction",
-    },
-    Sign {
-        title: titles::NETWORK.0,
-        advice: titles::NETWORK.1,
-        message: r"failed to (?:setup|set up) network for sandbox|networkPlugin cni failed",
-        event: r"FailedCreatePodSandBox: .*(?i:network|cni)",
-        unless: NOWHERE,
-    },
-    Sign {
-        title: titles::POLICIES.0,
-        advice: titles::POLICIES.1,
-        message: REFUSED,
-        event: REFUSED,
-        unless: TESTS_ADMISSION,
-    },
-    Sign {
-        title: titles::NO_NODE.0,
-        advice: titles::NO_NODE.1,
-        message: r"\b0/\d+ nodes are available|Insufficient (?:cpu|memory|pods)",
-        event: r"FailedScheduling: .*(?:Insufficient (?:cpu|memory|pods|ephemeral-storage)|Too many pods|untolerated taint)",
-        unless: r"\[sig-scheduling\]",
-    },
-    Sign {
-        title: titles::NODES.0,
-        advice: titles::NODES.1,
-        // Every pod tolerates these taints, so their names alone say nothing.
-        message: r"NodeNotReady|taints?(?:\(s\))? \{node\.kubernetes\.io/(?:not-ready|unreachable)",
-        event: r"NodeNotReady",
-        unless: NOWHERE,
-    },
-    Sign {
-        title: titles::VOLUMES.0,
-        advice: titles::VOLUMES.1,
-        message: r"MountVolume\.\w+ failed|Unable to attach or mount volumes",
-        event: r"^Failed(?:Mount|AttachVolume):",
-        unless: r"[Ss]hould fail|non-existent",
-    },
-];
-
-/// Each sign with its patterns for a message, an event, and an exception.
-static COMPILED: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::new(|| {
-    let compile =
-        |text| Regex::new(text).expect("the patterns are constants, and a test compiles them");
-    SIGNS.iter().map(|it| (it, [it.message, it.event, it.unless].map(compile))).collect()
-});
-
-// === impl Sign ===
-
-impl Sign {
-    /// Whether the suite itself got no answer. Then it does not matter how its pods were.
-    #[must_use]
-    pub fn is_of_control_plane(&self) -> bool {
-        [ETCD, API_SERVER].contains(&self.title)
-    }
-}
-
-/// All signs.
-pub(crate) fn all() -> impl Iterator<Item = &'static Sign> {
-    SIGNS.iter()
-}
-
 /// The sign in a failure. Its message says more than the events.
 #[must_use]
 pub fn sign(failure: &Failure) -> Option<&'static Sign> {
-    in_message(failure).or_else(|| in_events(failure))
+    find(&failure.name, &failure.message, &printed_events(failure))
 }
 
 /// The sign in the message of a failure.
 #[must_use]
 pub fn in_message(failure: &Failure) -> Option<&'static Sign> {
-    first(failure, |[pattern, ..]| pattern.is_match(&failure.message))
+    find(&failure.name, &failure.message, &[])
 }
 
-/// Events only explain that a spec has waited in vain.
-fn in_events(failure: &Failure) -> Option<&'static Sign> {
-    let events =
-        Some(&failure.events).filter(|it| !it.is_empty() && WAITED.is_match(&failure.message))?;
-    let meant = Vec::from_iter(events.iter().filter(|it| MISSING_IMAGE.is_match(&it.message)));
-    let counts = |(at, event): &(usize, &Event)| {
-        !is_overcome(event, &events[at + 1..]) && meant.iter().all(|it| it.object != event.object)
-    };
-    let events = events.iter().enumerate().filter(counts);
-    let events = Vec::from_iter(events.map(|(_, it)| format!("{}: {}", it.reason, it.message)));
-    first(failure, |[_, pattern, _]| events.iter().any(|event| pattern.is_match(event)))
-}
-
-/// The first sign that is found, unless the failure is an exception to it.
-fn first(failure: &Failure, is_found: impl Fn(&[Regex; 3]) -> bool) -> Option<&'static Sign> {
-    let applies =
-        |unless: &Regex| !unless.is_match(&failure.message) && !unless.is_match(&failure.name);
-    COMPILED.iter().find(|(_, patterns)| is_found(patterns) && applies(&patterns[2])).map(|it| it.0)
-}
-
-/// Whether the pod of an event got past it later.
-fn is_overcome(event: &Event, later: &[Event]) -> bool {
-    let ends = |reason: &str| {
-        reason == "Started" || reason == "Scheduled" && event.reason == "FailedScheduling"
-    };
-    later.iter().any(|it| it.object == event.object && ends(&it.reason))
+pub(crate) fn printed_events(failure: &Failure) -> Vec<PrintedEvent<'_>> {
+    let events = failure.events.iter();
+    events
+        .map(|Event { object, reason, message, .. }| PrintedEvent { object, reason, message })
+        .collect()
 }
 
 #[cfg(test)]

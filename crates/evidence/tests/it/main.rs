@@ -128,3 +128,13 @@ fn the_image_of_a_volume_is_named_instead_of_the_containers() {
     let found = obstacles(&snapshot(&store, 0, 40));
     assert_eq!(found[0].text(), "pod cat on n: cannot pull kitten:1.8: not found");
 }
+
+#[test]
+fn every_reason_for_a_missing_image_is_an_obstacle_of_that_kind() {
+    for reason in ["SignatureValidationFailed", "InvalidImageName", "ErrImageNeverPull"] {
+        let (mut store, mut status) = (store(), pulling("r.example/busybox:1"));
+        status["containerStatuses"][0]["state"]["waiting"]["reason"] = json!(reason);
+        store.put(Resource::Pods, pod("own", "cat", status), at(1));
+        assert_eq!(obstacles(&snapshot(&store, 0, 40))[0].kind, ObstacleKind::Image, "{reason}");
+    }
+}

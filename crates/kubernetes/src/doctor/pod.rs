@@ -55,7 +55,7 @@ impl PodView {
 
     /// Whether it has ended, so that it needs nothing any more.
     pub(super) fn is_over(&self) -> bool {
-        self.phase == "Succeeded" || self.phase == "Failed"
+        multibeam_probe::state::has_ended(&self.phase)
     }
 
     /// Its name with its namespace.

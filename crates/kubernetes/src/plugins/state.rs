@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
+use multibeam_probe::state::{Wait, has_ended};
 
 use super::sidecar;
-use crate::pods::state::{REFUSED, with};
-use crate::waiting::{UNPULLED, UNUSABLE};
+use crate::pods::state::with;
 
 /// How long a node may try to get an image or to make a container. A busy registry may need several tries.
 const TRYING: Duration = Duration::from_secs(2 * 60);
@@ -44,7 +44,7 @@ pub(super) fn stage(pod: &Pod) -> Stage {
     if pod.metadata.deletion_timestamp.is_some() {
         return Stage::Lost("its pod was deleted".to_owned());
     }
-    let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
+    let has_ended = status.phase.as_deref().is_some_and(has_ended);
     if let Some(reason) = status.reason.as_ref().filter(|_| has_ended) {
         return Stage::Lost(with(
             format!("its pod has ended: {reason}"),
@@ -106,16 +106,21 @@ fn exit_code(container: &ContainerStatus) -> Option<i32> {
 /// The stage of a pod in which this container cannot start.
 fn stuck(container: &ContainerStatus) -> Option<Stage> {
     let (reason, message) = waiting(container)?;
-    let what = match REFUSED.contains(&reason) {
-        true => format!("the container {} cannot start: {reason}", container.name),
-        false => format!("the image {} cannot be pulled: {reason}", container.image),
+    let wait = Wait::from_reason(reason);
+    let what = match wait {
+        Wait::BadConfig | Wait::RuntimeFailed => {
+            format!("the container {} cannot start: {reason}", container.name)
+        }
+        Wait::PullFailed | Wait::ImageUnusable => {
+            format!("the image {} cannot be pulled: {reason}", container.image)
+        }
+        Wait::Starting | Wait::Crashing | Wait::Other => return None,
     };
     let why = with(what, message);
-    if UNUSABLE.contains(&reason) {
+    if wait == Wait::ImageUnusable {
         return Some(Stage::Failed(why));
     }
-    let is_stuck = UNPULLED.contains(&reason) || REFUSED.contains(&reason);
-    is_stuck.then_some(Stage::Waiting { why, patience: TRYING, stuck: true })
+    Some(Stage::Waiting { why, patience: TRYING, stuck: true })
 }
 
 /// How a container has failed for good, in a pod that `restarts` them or not.

@@ -2,9 +2,9 @@
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
 use kube::ResourceExt as _;
+use multibeam_probe::state::{Wait, has_ended};
 
 use super::objects::{CONTAINER, START_NUMBER, WORKER};
-use crate::waiting::{UNPULLED, UNUSABLE};
 
 /// A worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,10 +50,6 @@ pub enum Progress {
     Over(String),
 }
 
-/// Reasons for which a container with an image does not start until somebody changes something.
-pub(crate) const REFUSED: [&str; 3] =
-    ["CreateContainerConfigError", "CreateContainerError", "RunContainerError"];
-
 /// How far a pod with one container is.
 #[must_use]
 pub fn progress(pod: &Pod) -> Progress {
@@ -65,7 +61,7 @@ pub fn progress(pod: &Pod) -> Progress {
     let containers = status.container_statuses.as_deref().unwrap_or_default();
     let container = containers.iter().find(|it| it.name == CONTAINER);
     match status.phase.as_deref() {
-        Some("Succeeded" | "Failed") => return Progress::Over(end(status, container)),
+        Some(phase) if has_ended(phase) => return Progress::Over(end(status, container)),
         Some("Running") => {
             let node = pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
             return Progress::Running(node.unwrap_or_default());
@@ -75,9 +71,9 @@ pub fn progress(pod: &Pod) -> Progress {
     let state = container.and_then(|it| it.state.as_ref()).and_then(|state| state.waiting.as_ref());
     if let Some(waiting) = state {
         let reason = waiting.reason.clone().unwrap_or_default();
-        let state = match reason.as_str() {
-            reason if UNUSABLE.contains(&reason) || REFUSED.contains(&reason) => Progress::Over,
-            reason if UNPULLED.contains(&reason) => Progress::Unpulled,
+        let state = match Wait::from_reason(&reason) {
+            Wait::ImageUnusable | Wait::BadConfig | Wait::RuntimeFailed => Progress::Over,
+            Wait::PullFailed => Progress::Unpulled,
             _ => Progress::Waiting,
         };
         return state(with(reason, waiting.message.as_deref()));

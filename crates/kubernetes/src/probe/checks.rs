@@ -166,7 +166,7 @@ impl Checks<'_> {
             () = kubelet => {}
         }
         let (pods, client) = (self.scratch.path("v1", "pods"), Role::Client.pod(index));
-        let log = format!("{pods}/{client}/log?limitBytes=1024");
+        let log = format!("{pods}/{client}/log?container={CONTAINER}&limitBytes=1024");
         let proxy = format!("{pods}/{client}:{}/proxy/", Role::Client.port());
         let logs = self.request(Path::at(Check::Logs, name), &log, "Started");
         let proxy = self.request(Path::at(Check::Proxy, name), &proxy, &client);

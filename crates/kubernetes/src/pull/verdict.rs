@@ -1,8 +1,7 @@
 //! What a pod's status says about its image.
 
 use k8s_openapi::api::core::v1::Pod;
-
-use crate::waiting::{UNPULLED, UNUSABLE};
+use multibeam_probe::state::{Wait, is_start_error};
 
 /// What became of an image on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +30,7 @@ impl Verdict {
             // A command that is missing is what the pod is made for.
             let ended = state.and_then(|state| state.terminated.as_ref());
             let reason = ended.and_then(|ended| ended.reason.as_deref());
-            if matches!(reason, Some("StartError" | "ContainerCannotRun" | "Error")) {
+            if reason.is_some_and(|reason| is_start_error(reason) || reason == "Error") {
                 return Self::Arrived;
             }
             let said = status.message.clone().or(status.reason.clone());
@@ -42,10 +41,10 @@ impl Verdict {
         };
         let reason = waiting.reason.clone().unwrap_or_default();
         let said = || waiting.message.clone().unwrap_or_else(|| reason.clone());
-        match reason.as_str() {
-            "" | "ContainerCreating" | "PodInitializing" => Self::Open,
-            reason if UNPULLED.contains(&reason) => Self::Failing(said()),
-            reason if UNUSABLE.contains(&reason) => Self::Refused(said()),
+        match Wait::from_reason(&reason) {
+            Wait::Starting => Self::Open,
+            Wait::PullFailed => Self::Failing(said()),
+            Wait::ImageUnusable => Self::Refused(said()),
             // The kubelet creates and starts containers only when it has their image.
             _ => Self::Arrived,
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
+use multibeam_probe::state::Wait;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
@@ -15,7 +16,6 @@ use crate::error::ClusterError;
 use crate::inspect::{LogOptions, pod_log};
 use crate::repeat::Patience;
 use crate::scratch::{Purpose, Scratch};
-use crate::waiting::{UNPULLED, UNUSABLE};
 
 /// The name of the container.
 const CONTAINER: &str = "journal";
@@ -133,6 +133,5 @@ fn ended(pod: &Pod) -> Option<Result<bool, JournalError>> {
     let waiting = state?.waiting.as_ref()?;
     let reason = waiting.reason.as_deref()?;
     let said = waiting.message.as_deref().unwrap_or(reason).to_owned();
-    (UNPULLED.contains(&reason) || UNUSABLE.contains(&reason))
-        .then_some(Err(JournalError::Image(said)))
+    Wait::from_reason(reason).lacks_image().then_some(Err(JournalError::Image(said)))
 }

@@ -1,0 +1,199 @@
+//! Causes that show in messages and events, whatever the spec says about them. They bring together failures that
+//! have different messages but the same origin. No cause is better than a false one.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::cause::{REFUSED, TESTS_ADMISSION, WAITED};
+use crate::obstacle::MISSING_IMAGE;
+use crate::{pattern, titles};
+
+/// An event that a failed spec has printed.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct PrintedEvent<'a> {
+    pub object: &'a str,
+    pub reason: &'a str,
+    pub message: &'a str,
+}
+
+/// A known cause.
+#[derive(Debug)]
+pub struct Sign {
+    /// What is wrong.
+    pub title: &'static str,
+    /// Where to look.
+    pub advice: &'static str,
+    /// Finds it in a message.
+    message: &'static str,
+    /// Finds it in an event, as `REASON: MESSAGE`.
+    event: &'static str,
+    /// Finds, in a message or in the name of a spec, that it is another cause, or what the spec is about.
+    unless: &'static str,
+}
+
+/// A pattern that finds nothing.
+const NOWHERE: &str = r"[^\s\S]";
+
+const ETCD: &str = "etcd did not answer";
+const API_SERVER: &str = "The API server could not be reached";
+
+/// The signs, the most specific first.
+static SIGNS: [Sign; 13] = [
+    Sign {
+        title: "A webhook did not answer",
+        advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
+        message: r"(?:failed calling webhook|conversion webhook for)[^\n]*(?:dial tcp|deadline exceeded|no endpoints available|EOF|[Tt]imeout exceeded)",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "A kubelet did not answer",
+        advice: "Look at the node, and at the network between the control plane and its port 10250.",
+        message: r#":10250/[^"]*": (?:dial tcp|EOF|net/http)|error dialing backend: dial tcp"#,
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: ETCD,
+        advice: "Look at etcd and at its disks at that time.",
+        message: r"etcdserver: (?:request timed out|leader changed|no leader)",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: API_SERVER,
+        advice: "Look at the API server and at its load balancer at that time.",
+        message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
+        event: NOWHERE,
+        // The API server has answered, and tells of something behind it.
+        unless: r#"Error from server|Internal error occurred|error trying to reach service|missing response from|an error on the server|/proxy[^"]*": EOF"#,
+    },
+    Sign {
+        title: titles::THROTTLED.0,
+        advice: titles::THROTTLED.1,
+        message: r"toomanyrequests|Too Many Requests.*(?:image|manifest|registry)",
+        event: r"toomanyrequests|pull.*429 Too Many Requests",
+        unless: NOWHERE,
+    },
+    Sign {
+        title: titles::IMAGES.0,
+        advice: titles::IMAGES.1,
+        message: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
+        event: r"ErrImagePull|ImagePullBackOff|[Ff]ailed to pull image",
+        unless: r"should not be able to pull",
+    },
+    Sign {
+        title: "Names could not be resolved",
+        advice: "Look at the cluster's DNS service, and at the network between it and the pods.",
+        message: r"lookup [^\s:]+(?: on [^\s]+)?: (?:no such host|server misbehaving|i/o timeout|Temporary failure)|connection timed out; no servers could be reached|Temporary failure in name resolution",
+        // Events come from nodes, and requests to the API server from the suite. Neither asks the cluster's DNS.
+        event: NOWHERE,
+        unless: r#""https://[^"]*/(?:apis?|version|openapi|v2)(?:[/?][^"]*)?": dial tcp: lookup"#,
+    },
+    Sign {
+        title: titles::NO_SPACE.0,
+        advice: titles::NO_SPACE.1,
+        message: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure",
+        event: r"no space left on device|HasDiskPressure|had condition: \[DiskPressure|low on resource: ephemeral-storage",
+        unless: r"Eviction",
+    },
+    Sign {
+        title: titles::NETWORK.0,
+        advice: titles::NETWORK.1,
+        message: r"failed to (?:setup|set up) network for sandbox|networkPlugin cni failed",
+        event: r"FailedCreatePodSandBox: .*(?i:network|cni)",
+        unless: NOWHERE,
+    },
+    Sign {
+        title: titles::POLICIES.0,
+        advice: titles::POLICIES.1,
+        message: REFUSED,
+        event: REFUSED,
+        unless: TESTS_ADMISSION,
+    },
+    Sign {
+        title: titles::NO_NODE.0,
+        advice: titles::NO_NODE.1,
+        message: r"\b0/\d+ nodes are available|Insufficient (?:cpu|memory|pods)",
+        event: r"FailedScheduling: .*(?:Insufficient (?:cpu|memory|pods|ephemeral-storage)|Too many pods|untolerated taint)",
+        unless: r"\[sig-scheduling\]",
+    },
+    Sign {
+        title: titles::NODES.0,
+        advice: titles::NODES.1,
+        // Every pod tolerates these taints, so their names alone say nothing.
+        message: r"NodeNotReady|taints?(?:\(s\))? \{node\.kubernetes\.io/(?:not-ready|unreachable)",
+        event: r"NodeNotReady",
+        unless: NOWHERE,
+    },
+    Sign {
+        title: titles::VOLUMES.0,
+        advice: titles::VOLUMES.1,
+        message: r"MountVolume\.\w+ failed|Unable to attach or mount volumes",
+        event: r"^Failed(?:Mount|AttachVolume):",
+        unless: r"[Ss]hould fail|non-existent",
+    },
+];
+
+/// Each sign with its patterns for a message, an event, and an exception.
+static COMPILED: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::new(|| {
+    SIGNS.iter().map(|sign| (sign, [sign.message, sign.event, sign.unless].map(pattern))).collect()
+});
+
+// === impl Sign ===
+
+impl Sign {
+    /// Whether the suite itself got no answer. Then it does not matter how its pods were.
+    #[must_use]
+    pub fn is_of_control_plane(&self) -> bool {
+        [ETCD, API_SERVER].contains(&self.title)
+    }
+}
+
+/// All signs.
+#[doc(hidden)]
+pub fn all() -> impl Iterator<Item = &'static Sign> {
+    SIGNS.iter()
+}
+
+/// The sign in the failure of the spec with this name. The message says more than the events, which only explain that
+/// a spec has waited in vain.
+#[doc(hidden)]
+#[must_use]
+pub fn find(name: &str, message: &str, events: &[PrintedEvent<'_>]) -> Option<&'static Sign> {
+    let possible = || {
+        COMPILED
+            .iter()
+            .filter(|(_, [.., unless])| !unless.is_match(message) && !unless.is_match(name))
+    };
+    if let Some((sign, _)) = possible().find(|(_, [in_message, ..])| in_message.is_match(message)) {
+        return Some(sign);
+    }
+    if !WAITED.is_match(message) {
+        return None;
+    }
+    let lines = lasting(events);
+    let found =
+        possible().find(|(_, [_, in_event, _])| lines.iter().any(|line| in_event.is_match(line)));
+    found.map(|(sign, _)| *sign)
+}
+
+/// The events that their pods did not get past, and that the spec did not mean, each as `REASON: MESSAGE`.
+fn lasting(events: &[PrintedEvent<'_>]) -> Vec<String> {
+    let meant = Vec::from_iter(events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)));
+    let mut lines = Vec::new();
+    for (index, event) in events.iter().enumerate() {
+        let ends = |reason| {
+            reason == "Started" || reason == "Scheduled" && event.reason == "FailedScheduling"
+        };
+        let is_overcome = events[index + 1..]
+            .iter()
+            .any(|later| later.object == event.object && ends(later.reason));
+        if !is_overcome && meant.iter().all(|other| other.object != event.object) {
+            lines.push(format!("{}: {}", event.reason, event.message));
+        }
+    }
+    lines
+}

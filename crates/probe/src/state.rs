@@ -1,0 +1,97 @@
+//! What the status of a pod means. Every part of Multibeam that waits for a pod, or explains one, asks here.
+
+use serde_json::Value;
+
+/// Why a container waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// The kubelet is still starting the container.
+    Starting,
+    /// The node did not get the image, and tries again. A busy registry may give it later.
+    PullFailed,
+    /// The node will never get the image.
+    ImageUnusable,
+    /// The kubelet cannot turn the pod's settings into a container.
+    BadConfig,
+    /// The runtime cannot create or start the container.
+    RuntimeFailed,
+    /// The container has ended several times.
+    Crashing,
+    /// The kubelet gives another reason.
+    Other,
+}
+
+impl Wait {
+    /// Reads the kubelet's reason, such as `ImagePullBackOff`.
+    #[must_use]
+    pub fn from_reason(reason: &str) -> Self {
+        match reason {
+            "" | "ContainerCreating" | "PodInitializing" => Self::Starting,
+            "ErrImagePull"
+            | "ImagePullBackOff"
+            | "RegistryUnavailable"
+            | "ImageInspectError"
+            | "SignatureValidationFailed" => Self::PullFailed,
+            "ErrImageNeverPull" | "InvalidImageName" => Self::ImageUnusable,
+            "CreateContainerConfigError" => Self::BadConfig,
+            "CreateContainerError" | "RunContainerError" => Self::RuntimeFailed,
+            "CrashLoopBackOff" => Self::Crashing,
+            _ => Self::Other,
+        }
+    }
+
+    /// Whether the container lacks its image.
+    #[must_use]
+    pub fn lacks_image(self) -> bool {
+        matches!(self, Self::PullFailed | Self::ImageUnusable)
+    }
+}
+
+/// Whether a pod in this phase has ended.
+#[must_use]
+pub fn has_ended(phase: &str) -> bool {
+    matches!(phase, "Succeeded" | "Failed")
+}
+
+/// Whether a container that has ended for this reason never began to run.
+#[must_use]
+pub fn is_start_error(reason: &str) -> bool {
+    matches!(reason, "StartError" | "ContainerCannotRun")
+}
+
+/// Whether a pod has failed for this reason because its node is full.
+#[must_use]
+pub fn is_node_full(reason: &str) -> bool {
+    reason.starts_with("OutOf")
+}
+
+/// Whether the message of a failed sandbox blames the sandbox's image.
+#[must_use]
+pub fn lacks_sandbox_image(message: &str) -> bool {
+    ["sandbox image", "pull image", "pulling image"].iter().any(|words| message.contains(words))
+}
+
+/// A JSON string; empty if the value is something else.
+#[must_use]
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The items of a JSON array; none if the value is something else.
+#[must_use]
+pub fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A condition of an object; null if the object has none of this type.
+#[must_use]
+pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
+    let mut all = items(&object["status"]["conditions"]).iter();
+    all.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
+}
+
+/// The statuses of a pod's containers, init containers first.
+pub fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+    let status = &pod["status"];
+    items(&status["initContainerStatuses"]).iter().chain(items(&status["containerStatuses"]))
+}
