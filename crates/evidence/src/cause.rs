@@ -3,14 +3,18 @@
 //! Something that was wrong at the same time is not yet a cause. The failure has to fit it: the spec has waited in
 //! vain for the pod that was held up, or has run into what the probe found broken, on a node that it used.
 
+mod needed;
 mod probed;
 
 use std::sync::LazyLock;
 
 use multibeam_model::Timestamp;
+use multibeam_probe::needs::{Checkup, Unmet};
 use regex::Regex;
 
+use self::needed::Fit;
 use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
+use crate::signs::{self, PrintedEvent, Sign};
 use crate::titles::{self, Title};
 use crate::{SECOND, pattern};
 
@@ -22,11 +26,10 @@ pub static WAITED: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Finds that admission has refused an object, and who did.
-pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|exceeded quota|ValidatingAdmissionPolicy '[^']+' with binding"#;
+pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|(?:exceeded|failed) quota|unable to validate against any|ValidatingAdmissionPolicy '[^']+' with binding"#;
 
-/// Finds the names of specs that have objects refused on purpose.
-pub const TESTS_ADMISSION: &str =
-    r"AdmissionWebhook|AdmissionPolicy|ResourceQuota|should surface a failure condition";
+/// Finds the names of specs that have objects refused on purpose, but not the message of a refusal.
+pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
 static ADMISSION: LazyLock<[Regex; 2]> = LazyLock::new(|| [REFUSED, TESTS_ADMISSION].map(pattern));
 
@@ -61,43 +64,77 @@ pub struct Proven {
     pub nodes: Vec<String>,
 }
 
-/// The cause of a failure. `cluster` has all that was seen of its cluster, also after the failure.
+/// All that workers have seen of a failed spec and of its cluster, also after the failure.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Seen<'a> {
+    pub spec: &'a Spec,
+    pub cluster: &'a Evidence,
+    /// What the spec's own objects show.
+    pub unmet: &'a [Unmet],
+    /// The checkups of the cluster, the oldest first.
+    pub checkups: &'a [Checkup],
+}
+
+/// The cause of the failure of the spec with this name, from all sources. This is the one place that ranks them.
+#[doc(hidden)]
+#[must_use]
+pub fn explain(
+    name: &str,
+    failed: Failed<'_>,
+    events: &[PrintedEvent<'_>],
+    seen: Option<Seen<'_>>,
+) -> Option<Proven> {
+    // The watch of a cluster says more than the events that the spec has printed.
+    let is_watched = seen.is_some_and(|seen| !seen.spec.namespaces.is_empty());
+    let sign = signs::find(name, failed.message, if is_watched { &[] } else { events });
+    let stated = sign.map(|sign| proven((sign.title, sign.advice), String::new(), ""));
+    let Some(seen) = seen.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
+        return stated;
+    };
+    needed::cause(failed, seen, Fit::Root)
+        .or_else(|| cause(failed, seen.spec, seen.cluster))
+        .or_else(|| {
+            needed::cause(failed, seen, if sign.is_some() { Fit::Shown } else { Fit::Needed })
+        })
+        .or(stated)
+}
+
+/// The cause of a failure in pods, nodes, or the network. `cluster` has all that was seen of its cluster, also after
+/// the failure.
 #[must_use]
 pub fn cause(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Proven> {
     let has_waited = WAITED.is_match(failed.message);
     let is_cut_off = has_waited || probed::is_about_network(failed.message);
-    let fits = |it: &&Obstacle| {
-        let is_named = it
-            .object
-            .strip_prefix("pod ")
-            .is_some_and(|pod| failed.message.contains(&format!("\"{pod}\"")));
+    let lost_node = lost_node(failed, spec, cluster).filter(|_| is_cut_off);
+    for obstacle in &spec.obstacles {
+        let pod = obstacle.object.strip_prefix("pod ");
+        let is_named = pod.is_some_and(|pod| failed.message.contains(&format!("\"{pod}\"")));
+        let fits = has_waited || is_named || is_cut_off && obstacle.kind == Kind::NodeNotReady;
         // A spec may delete its pods just before it says that it has failed.
-        it.until.0 >= failed.at.0.saturating_sub(10 * SECOND)
-            && (has_waited || is_named || is_cut_off && it.kind == Kind::NodeNotReady)
-    };
-    let held = spec.obstacles.iter().filter(fits).find_map(|it| Some((it, title(it, &spec.name)?)));
-    let node = || {
-        let mut all = cluster.incidents.iter().filter(|it| it.kind == IncidentKind::NodeNotReady);
-        let lately = Timestamp(failed.at.0.saturating_sub(30 * SECOND)).max(spec.from);
-        // A node is only marked some time after it has stopped.
-        let soon = Timestamp(failed.at.0.saturating_add(30 * SECOND));
-        let found = all.find(|it| {
-            it.is_during(lately, soon) && spec.pods.iter().any(|pod| pod.node == it.node)
-        });
-        let found = found.filter(|_| is_cut_off && !STRAINS_NODES.is_match(&spec.name))?;
-        Some(proven(
-            titles::NODES,
-            format!("{} UTC: {}", clock(found.from), found.text()),
-            &found.node,
-        ))
-    };
-    let held_up =
-        |(obstacle, title): (&Obstacle, Title)| proven(title, obstacle.text(), &obstacle.node);
-    match held {
-        Some(held) if held.0.kind <= Kind::NoKubelet => node().or_else(|| Some(held_up(held))),
-        Some(held) => Some(held_up(held)),
-        None => node().or_else(|| probed::cause(failed, has_waited, spec, cluster)),
+        let has_lasted = obstacle.until.0 >= failed.at.0.saturating_sub(10 * SECOND);
+        if let Some(title) = title(obstacle, &spec.name).filter(|_| fits && has_lasted) {
+            let is_of_node = matches!(obstacle.kind, Kind::NodeNotReady | Kind::NoKubelet);
+            return lost_node
+                .filter(|_| is_of_node)
+                .or_else(|| Some(proven(title, obstacle.text(), &obstacle.node)));
+        }
     }
+    lost_node.or_else(|| probed::cause(failed, has_waited, spec, cluster))
+}
+
+/// A node that had a pod of the spec, and was not ready when the spec failed.
+fn lost_node(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Proven> {
+    let lately = Timestamp(failed.at.0.saturating_sub(30 * SECOND)).max(spec.from);
+    // A node is only marked some time after it has stopped.
+    let soon = Timestamp(failed.at.0.saturating_add(30 * SECOND));
+    let found = cluster.incidents.iter().find(|incident| {
+        incident.kind == IncidentKind::NodeNotReady
+            && incident.is_during(lately, soon)
+            && spec.pods.iter().any(|pod| pod.node == incident.node)
+    })?;
+    let proof = format!("{} UTC: {}", clock(found.from), found.text());
+    (!STRAINS_NODES.is_match(&spec.name)).then(|| proven(titles::NODES, proof, &found.node))
 }
 
 /// The cause that an obstacle is for a spec with this name, if it is one.
@@ -129,6 +166,13 @@ pub fn title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
         Kind::Volume => titles::VOLUMES,
         Kind::Refused => titles::POLICIES,
     })
+}
+
+/// Whether the spec with this name sets up admission itself.
+#[doc(hidden)]
+#[must_use]
+pub fn tests_admission(spec: &str) -> bool {
+    ADMISSION[1].is_match(spec)
 }
 
 fn proven((title, advice): Title, proof: String, node: &str) -> Proven {

@@ -11,6 +11,8 @@
 pub mod cause;
 mod incidents;
 pub mod message;
+#[doc(hidden)]
+pub mod objects;
 pub mod obstacle;
 pub mod record;
 pub mod signs;

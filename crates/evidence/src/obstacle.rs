@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use multibeam_probe::admission::Change;
 use multibeam_probe::state::{Wait, has_ended, is_node_full, is_start_error, lacks_sandbox_image};
 use multibeam_text::shorten;
 use regex::Regex;
@@ -39,9 +40,11 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
         let detail = shorten(&detail.replace('\n', " "), 400).to_string();
         found.push(Obstacle { kind, object, node: node.to_owned(), detail, until });
     };
-    for Object { value: pod, since, deleted } in &snapshot.pods {
+    for Object { value: pod, since, deleted, added } in &snapshot.pods {
         let until = deleted.unwrap_or(snapshot.at);
-        if let Some(what) = of_pod(snapshot, pod, until.0 - since.0) {
+        if let Some(what) =
+            of_pod(snapshot, pod, until.0 - since.0).or_else(|| outlived(pod, added))
+        {
             add(format!("pod {}", name(pod)), text(&pod["spec"]["nodeName"]), until, what);
         }
     }
@@ -58,7 +61,7 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
             (Kind::Refused, text(&event["message"]).to_owned()),
         );
     }
-    for Object { value: service, since, deleted } in &snapshot.services {
+    for Object { value: service, since, deleted, .. } in &snapshot.services {
         let until = deleted.unwrap_or(snapshot.at);
         let selects =
             service["spec"]["selector"].is_object() && service["spec"]["type"] != "ExternalName";
@@ -136,6 +139,24 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
     // The id of a sandbox is long, and says nothing.
     let words = message.rsplit_once("for sandbox \"").and_then(|(_, it)| it.split_once("\": "));
     Some((kind, words.map_or(message.to_owned(), |(_, why)| format!("gets no network: {why}"))))
+}
+
+/// A pod does not end while a container runs that admission has added.
+fn outlived(pod: &Value, added: &[Change]) -> Option<(Kind, String)> {
+    let is_added = |container: &&Value| {
+        let field = format!("spec.containers[{}]", text(&container["name"]));
+        added.iter().any(|change| change.field == field)
+    };
+    let (foreign, own): (Vec<&Value>, Vec<&Value>) =
+        items(&pod["status"]["containerStatuses"]).iter().partition(is_added);
+    let running = foreign.iter().find(|container| container["state"]["running"].is_object())?;
+    let detail = format!(
+        "the added container {} still runs, while the spec's own containers have ended",
+        text(&running["name"])
+    );
+    own.iter()
+        .all(|container| container["state"]["terminated"].is_object())
+        .then_some((Kind::Other, detail))
 }
 
 fn unscheduled(pod: &Value, age: i64) -> Option<(Kind, String)> {

@@ -2,6 +2,7 @@
 
 use multibeam_model::Timestamp;
 use multibeam_probe::Probed;
+use multibeam_probe::needs::{Checkup, Unmet};
 use serde::{Deserialize, Serialize};
 
 /// The version of the format.
@@ -28,6 +29,29 @@ pub struct Evidence {
     pub incidents: Vec<Incident>,
     /// The probes so far.
     pub probes: Vec<Probed>,
+}
+
+/// The keys of the file that say which needs of specs were unmet.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Needs {
+    /// What the failed spec's own objects and namespace show.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unmet: Vec<Unmet>,
+    /// The checkups of the cluster so far.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub checkups: Vec<Checkup>,
+}
+
+/// All keys of the file.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Record {
+    #[serde(flatten)]
+    pub evidence: Evidence,
+    #[serde(flatten)]
+    pub needs: Needs,
 }
 
 /// What a failed spec had in the cluster.
@@ -163,6 +187,18 @@ pub enum Unreadable {
     /// It is of a newer version.
     #[error("it has format {0}, expected {FORMAT}")]
     Format(u32),
+}
+
+// === impl Record ===
+
+impl Record {
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// If it is damaged, or has another format.
+    pub fn read(json: &[u8]) -> Result<Self, Unreadable> {
+        Ok(Self { evidence: Evidence::read(json)?, needs: serde_json::from_slice(json)? })
+    }
 }
 
 // === impl Evidence ===

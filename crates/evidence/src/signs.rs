@@ -40,7 +40,7 @@ const ETCD: &str = "etcd did not answer";
 const API_SERVER: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
-static SIGNS: [Sign; 13] = [
+static SIGNS: [Sign; 17] = [
     Sign {
         title: "A webhook did not answer",
         advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
@@ -54,6 +54,34 @@ static SIGNS: [Sign; 13] = [
         message: r#":10250/[^"]*": (?:dial tcp|EOF|net/http)|error dialing backend: dial tcp"#,
         event: NOWHERE,
         unless: NOWHERE,
+    },
+    Sign {
+        title: "etcd is full",
+        advice: "Compact and defragment etcd, raise `--quota-backend-bytes`, and disarm its alarm.",
+        message: r"database space exceeded",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "The cluster has no free address or node port for Services",
+        advice: "Look at `--service-cluster-ip-range` and `--service-node-port-range` of the API server.",
+        message: r"failed to allocate[^\n]*range is full",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "The API server turned requests away because of its limits",
+        advice: "Look at its priority and fairness, at `--max-requests-inflight`, and at EventRateLimit.",
+        message: r"server has received too many requests|Too many requests, please try|limit reached on type",
+        event: NOWHERE,
+        unless: r"priority and fairness",
+    },
+    Sign {
+        title: "A certificate of the cluster was not accepted",
+        advice: "Look at the names, the dates, and the issuer of the certificate that the message names.",
+        message: r"x509: (?:certificate|cannot validate)",
+        event: NOWHERE,
+        unless: r"pull|webhook",
     },
     Sign {
         title: ETCD,

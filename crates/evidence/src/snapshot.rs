@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
+use multibeam_probe::admission::Change;
 use multibeam_text::count;
 use serde_json::{Value, json};
 
@@ -33,6 +34,8 @@ pub(crate) struct Object {
     pub(crate) value: Value,
     pub(crate) since: Timestamp,
     pub(crate) deleted: Option<Timestamp>,
+    /// What admission has added, if the object is a pod.
+    pub(crate) added: Vec<Change>,
 }
 
 /// A log of a container.

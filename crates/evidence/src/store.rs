@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use multibeam_model::Timestamp;
+use multibeam_probe::admission::{Change, added};
 use serde_json::Value;
 
 use crate::incidents::System;
@@ -67,6 +68,7 @@ struct Kept {
     /// Text takes a fifth of the memory of a tree.
     json: String,
     uid: String,
+    added: Vec<Change>,
     since: Timestamp,
     deleted: Option<Timestamp>,
 }
@@ -123,17 +125,14 @@ impl Store {
     }
 
     /// Takes any other object that is new or has changed.
-    pub fn put(&mut self, resource: Resource, mut object: Value, now: Timestamp) {
-        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-            metadata.remove("managedFields");
-        }
+    pub fn put(&mut self, resource: Resource, object: Value, now: Timestamp) {
         let (within, its) = (text(&object["metadata"]["namespace"]), name(&object));
         self.saw(resource, within, its);
         match resource {
             Resource::Nodes => self.system.put_node(&object, now),
             _ if is_deleted(&object) => self.remove(resource, within, its, now),
             Resource::Pods if within == SYSTEM => self.system.put_pod(&object, now),
-            _ if self.namespaces.contains_key(within) => self.keep(resource, &object, now),
+            _ if self.namespaces.contains_key(within) => self.keep(resource, object, now),
             _ => {
                 self.early.push_back((resource, object));
                 if self.early.len() > EARLY {
@@ -194,19 +193,23 @@ impl Store {
         let mut snapshot = Snapshot { at: now, ..Snapshot::default() };
         for namespace in namespaces.iter().filter_map(|name| self.namespaces.get(name)) {
             snapshot.is_cut |= namespace.is_cut;
-            for ((resource, _), Kept { json, since, deleted, .. }) in &namespace.objects {
+            for ((resource, _), Kept { json, since, deleted, added, .. }) in &namespace.objects {
                 let value: Value = serde_json::from_str(json).unwrap_or_default();
+                let object = |value| Object {
+                    value,
+                    since: *since,
+                    deleted: *deleted,
+                    added: added.clone(),
+                };
                 match resource {
                     Resource::Pods => {
                         let node =
                             self.system.nodes.get_key_value(text(&value["spec"]["nodeName"]));
                         snapshot.nodes.extend(node.map(|(name, it)| (name.clone(), it.clone())));
-                        snapshot.pods.push(Object { value, since: *since, deleted: *deleted });
+                        snapshot.pods.push(object(value));
                     }
                     Resource::Events => snapshot.events.push(value),
-                    Resource::Services => {
-                        snapshot.services.push(Object { value, since: *since, deleted: *deleted })
-                    }
+                    Resource::Services => snapshot.services.push(object(value)),
                     _ => snapshot.slices.push(value),
                 }
             }
@@ -233,7 +236,7 @@ impl Store {
         }
     }
 
-    fn keep(&mut self, resource: Resource, object: &Value, now: Timestamp) {
+    fn keep(&mut self, resource: Resource, mut object: Value, now: Timestamp) {
         let all: usize = self.namespaces.values().flat_map(|it| it.bytes.values()).sum();
         let Some(namespace) = self.namespaces.get_mut(text(&object["metadata"]["namespace"]))
         else {
@@ -248,9 +251,18 @@ impl Store {
         {
             return;
         }
-        let (key, json) = ((resource, name(object).to_owned()), object.to_string());
+        let key = (resource, name(&object).to_owned());
         let (known, uid) =
             (namespace.objects.get(&key), text(&object["metadata"]["uid"]).to_owned());
+        let (since, added) = match known.filter(|known| known.uid == uid) {
+            Some(same) => (same.since, same.added.clone()),
+            None if resource == Resource::Pods => (now, added(&object)),
+            None => (now, Vec::new()),
+        };
+        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.remove("managedFields");
+        }
+        let json = object.to_string();
         let before = known.map_or(0, |it| it.json.len());
         let bytes = namespace.bytes.entry(resource).or_default();
         if known.is_none() && (*bytes + json.len() > KIND_BYTES || all + json.len() > MOST_BYTES) {
@@ -258,8 +270,7 @@ impl Store {
             return;
         }
         *bytes = *bytes - before + json.len();
-        let since = known.filter(|it| it.uid == uid).map_or(now, |it| it.since);
-        namespace.objects.insert(key, Kept { json, uid, since, deleted: None });
+        namespace.objects.insert(key, Kept { json, uid, added, since, deleted: None });
     }
 
     fn remove(&mut self, resource: Resource, within: &str, name: &str, now: Timestamp) {

@@ -101,10 +101,34 @@ impl Connection {
         patience: Patience,
         limit: Duration,
     ) -> Result<Answer, ClusterError> {
+        let request = Request::get(path).extension(Limit(limit)).body(Body::empty());
+        self.answer(&format!("get {path}"), request, patience).await
+    }
+
+    /// Sends a request with a JSON body once. Any status is an answer.
+    pub(crate) async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        json: String,
+    ) -> Result<Answer, ClusterError> {
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(http::header::CONTENT_TYPE, "application/json");
+        let operation = format!("{} {path}", method.to_lowercase());
+        self.answer(&operation, request.body(json.into_bytes().into()), Patience::None).await
+    }
+
+    async fn answer(
+        &self,
+        operation: &str,
+        request: http::Result<Request<Body>>,
+        patience: Patience,
+    ) -> Result<Answer, ClusterError> {
         let client = self.client(patience);
-        self.explained(&format!("get {path}"), async {
-            let request = Request::get(path).extension(Limit(limit));
-            let request = request.body(Body::empty()).map_err(kube::Error::HttpError)?;
+        self.explained(operation, async {
+            let request = request.map_err(kube::Error::HttpError)?;
             let (head, body) = client.send(request).await?.into_parts();
             let body = body.collect().await?.to_bytes().to_vec();
             Ok(Answer { status: head.status.as_u16(), headers: head.headers, body })

@@ -5,7 +5,7 @@
 //! Kubernetes' e2e framework does before its first spec and after each one.
 
 mod checks;
-mod hook;
+pub(crate) mod hook;
 pub mod load;
 mod look;
 pub(crate) mod node;
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 use serde::Serialize;
 
-pub(crate) use checks::some;
+pub(crate) use checks::{minor, some};
 
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
@@ -111,7 +111,17 @@ impl Diagnosis {
 /// If the API server cannot be reached or does not accept the credentials. What the user may not read becomes
 /// a finding.
 pub async fn diagnose(cluster: &Cluster, wanted: &Wanted) -> Result<Diagnosis, ClusterError> {
-    let seen = look::look(cluster).await?;
+    let seen = look::look(cluster, true).await?;
+    Ok(checks::examine(&seen, wanted))
+}
+
+/// Like [`diagnose`], for a run that has reserved the cluster. What its specs have made is no fault.
+pub(crate) async fn diagnose_in_run(
+    cluster: &Cluster,
+    wanted: &Wanted,
+) -> Result<Diagnosis, ClusterError> {
+    let mut seen = look::look(cluster, false).await?;
+    seen.broken_apis.retain(|(name, _)| !name.ends_with(".example.com"));
     Ok(checks::examine(&seen, wanted))
 }
 

@@ -21,6 +21,8 @@
 //!               └──────▶ clean_up              (after a suite process was killed)
 //! ```
 
+#[doc(hidden)]
+pub mod checkup;
 pub mod clean;
 pub mod cleanup;
 mod client;

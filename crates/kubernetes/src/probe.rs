@@ -4,7 +4,7 @@
 //! delay the others, and a moment of trouble is no fault.
 
 mod checks;
-mod look;
+pub(crate) mod look;
 mod objects;
 
 use std::sync::Mutex;

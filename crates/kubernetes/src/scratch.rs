@@ -28,6 +28,8 @@ pub(crate) enum Purpose {
     Probe,
     /// For privileged pods.
     Journal,
+    /// For objects as specs make them.
+    Checkup,
 }
 
 /// See the module.
@@ -46,20 +48,27 @@ impl Purpose {
             Self::Pull => "pull",
             Self::Probe => "probe",
             Self::Journal => "journal",
+            Self::Checkup => "checkup",
         }
+    }
+
+    /// How the name of the namespace begins. Policies that exempt Multibeam's own pods must not exempt a checkup.
+    fn prefix(self) -> String {
+        let like_specs = if self == Self::Checkup { "e2e-" } else { "" };
+        format!("{like_specs}multibeam-{}-", self.word())
     }
 
     /// Whether a namespace has the name of one of these.
     pub(crate) fn has_named(namespace: &str) -> bool {
-        let fits = |it: &Self| namespace.starts_with(&format!("multibeam-{}-", it.word()));
-        [Self::Pull, Self::Probe, Self::Journal].iter().any(fits)
+        let all = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
+        all.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
     }
 }
 
 impl Scratch {
     /// Creates nothing yet. Its pods pull their images with `secret`.
     pub(crate) fn new(cluster: &Cluster, purpose: Purpose, secret: Option<PullSecret>) -> Self {
-        let name = format!("multibeam-{}-{:x}", purpose.word(), Timestamp::now().as_nanosecond());
+        let name = format!("{}{:x}", purpose.prefix(), Timestamp::now().as_nanosecond());
         Self { cluster: cluster.clone(), name, purpose, secret }
     }
 
@@ -80,7 +89,10 @@ impl Scratch {
     /// Creates the namespace, with the logins.
     pub(crate) async fn create(&self) -> Result<(), ClusterError> {
         let mut namespace = json!({"metadata": self.metadata(&self.name)});
-        if self.purpose == Purpose::Journal {
+        if self.purpose == Purpose::Checkup {
+            namespace["metadata"]["labels"]["e2e-framework"] = json!("multibeam");
+        }
+        if matches!(self.purpose, Purpose::Journal | Purpose::Checkup) {
             namespace["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] =
                 json!("privileged");
         }
@@ -139,21 +151,28 @@ impl Scratch {
     ) -> Value {
         container["securityContext"] =
             json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
-        json!({
+        let mut pod = json!({
             "metadata": self.metadata(name),
             "spec": {
                 "nodeName": node,
-                "restartPolicy": "Never",
-                "activeDeadlineSeconds": needed.as_secs() + 60,
-                "imagePullSecrets": self.secret.as_ref().map(|_| json!([{"name": SECRET}])),
-                "terminationGracePeriodSeconds": 0,
                 "automountServiceAccountToken": false,
                 "enableServiceLinks": false,
                 "tolerations": node.map(|_| json!([{"operator": "Exists"}])),
                 "securityContext": {
                     "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY,
                     "seccompProfile": {"type": "RuntimeDefault"}},
-                "containers": [container]}})
+                "containers": [container]}});
+        self.complete_pod(&mut pod, needed);
+        pod
+    }
+
+    /// Gives a pod the logins, and lets it end a minute after `needed`.
+    pub(crate) fn complete_pod(&self, pod: &mut Value, needed: Duration) {
+        let spec = &mut pod["spec"];
+        spec["restartPolicy"] = json!("Never");
+        spec["activeDeadlineSeconds"] = json!(needed.as_secs() + 60);
+        spec["imagePullSecrets"] = json!(self.secret.as_ref().map(|_| json!([{"name": SECRET}])));
+        spec["terminationGracePeriodSeconds"] = json!(0);
     }
 
     /// Deletes the namespace. Whether that has worked shows in [`Self::goes`].
@@ -166,7 +185,7 @@ impl Scratch {
         let _ = self.remove(&self.path("v1", plural)).await;
     }
 
-    async fn remove(&self, path: &str) -> Result<(), ClusterError> {
+    pub(crate) async fn remove(&self, path: &str) -> Result<(), ClusterError> {
         let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
         self.send("delete a namespace", Method::DELETE, path, &options).await
     }

@@ -4,14 +4,20 @@
 //! [`Board`] what it sees. The board says what to try next, and ends with [`Observations`]. [`diagnose`] turns those
 //! into faults.
 //!
+//! All else that specs need of a cluster is in the table of `needs`, with the steps that try it.
+//!
 //! Slow is not broken. A check fails only if it has never passed, and has failed for a long time during which the
 //! cluster answered otherwise. Whatever else does not pass is one of the [`doubts`].
 
+#[doc(hidden)]
+pub mod admission;
 mod board;
 mod causes;
 mod diagnose;
 mod fault;
 mod mode;
+#[doc(hidden)]
+pub mod needs;
 mod observation;
 mod pod;
 mod script;

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use multibeam_compare::input::Outcome;
 use multibeam_compare::message::normalise;
-use multibeam_evidence::cause::{Failed, Proven, cause};
+use multibeam_evidence::cause::{Failed, Proven, Seen, explain};
 use multibeam_evidence::signs;
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::squeeze;
@@ -18,7 +18,7 @@ use multibeam_results::TargetJson;
 use crate::evidence::Found;
 use crate::input::Run;
 use crate::reading::Failure;
-use crate::signs::{Sign, in_message, sign};
+use crate::signs::{Sign, printed_events};
 
 /// More lines of proof say nothing new.
 const MOST_PROOF: usize = 3;
@@ -134,16 +134,19 @@ impl Stated {
 /// The known cause of a failure. What the cluster has shown says more than what the spec has printed.
 #[must_use]
 pub fn known(failure: &Failure, evidence: Option<Found<'_>>) -> Option<Proven> {
-    let is_watched = evidence.is_some_and(|it| !it.spec.namespaces.is_empty());
-    let stated = if is_watched { in_message(failure) } else { sign(failure) };
+    let seen = evidence.map(|Found { spec, cluster, .. }| Seen {
+        spec,
+        cluster,
+        unmet: &[],
+        checkups: &[],
+    });
+    explained(failure, seen)
+}
+
+fn explained(failure: &Failure, seen: Option<Seen<'_>>) -> Option<Proven> {
     let failed =
         Failed { message: &failure.message, log: &failure.log.before, at: Timestamp(failure.at) };
-    let evidence = evidence.filter(|_| !stated.is_some_and(Sign::is_of_control_plane));
-    evidence.and_then(|it| cause(failed, it.spec, it.cluster)).or_else(|| {
-        let [key, title, advice] =
-            [stated?.title, stated?.title, stated?.advice].map(str::to_owned);
-        Some(Proven { key, title, advice, proof: String::new(), nodes: Vec::new() })
-    })
+    explain(&failure.name, failed, &printed_events(failure), seen)
 }
 
 /// All failures of a run by cause: first what failed, with known causes first, and then the most frequent one.
@@ -159,13 +162,13 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
         let stated = Stated::of(&run.summary.targets[index]);
         for failure in &target.reported.failures {
             let outcome = outcomes.targets[index].specs.get(&failure.name);
-            let (kind, evidence) = (stated.kind(failure, outcome), target.evidence.of(failure));
+            let (kind, evidence) = (stated.kind(failure, outcome), target.evidence.seen(failure));
             let found = match kind {
-                Kind::Failed => known(failure, evidence),
+                Kind::Failed => explained(failure, evidence),
                 // A spec that took too long has failed if the cluster shows what it waited for.
                 Kind::OverTime => {
                     let waited = Failure { message: "timed out".to_owned(), ..failure.clone() };
-                    known(&waited, evidence).filter(|it| !it.proof.is_empty())
+                    explained(&waited, evidence).filter(|it| !it.proof.is_empty())
                 }
                 Kind::Lost | Kind::Cancelled => None,
             };

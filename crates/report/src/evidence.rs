@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use multibeam_evidence::SECOND;
-use multibeam_evidence::record::{Evidence, Incident, Spec};
+use multibeam_evidence::cause::Seen;
+use multibeam_evidence::record::{Evidence, Incident, Needs, Record, Spec};
 use multibeam_model::spec_text::squeeze;
 
 use crate::reading::Failure;
@@ -14,7 +15,18 @@ pub struct Collected {
     /// By their names, without a spec.
     clusters: BTreeMap<String, Evidence>,
     /// By the squeezed text of the spec.
-    specs: BTreeMap<String, Vec<(String, String, Spec)>>,
+    specs: BTreeMap<String, Vec<Failed>>,
+    /// The checkups of each cluster, by its name.
+    needs: BTreeMap<String, Needs>,
+}
+
+/// The file of a failed spec, without what it says about the cluster.
+#[derive(Clone, Debug)]
+struct Failed {
+    folder: String,
+    cluster: String,
+    spec: Spec,
+    needs: Needs,
 }
 
 /// The evidence of one failure.
@@ -31,28 +43,54 @@ pub struct Found<'a> {
 impl Collected {
     /// Adds the file in a folder below that of the target.
     pub fn add(&mut self, folder: &str, file: Evidence) {
+        self.add_record(folder, Record { evidence: file, needs: Needs::default() });
+    }
+
+    /// Like [`Self::add`], with all keys of the file.
+    #[doc(hidden)]
+    pub fn add_record(&mut self, folder: &str, Record { evidence: file, mut needs }: Record) {
         let name = &file.cluster;
+        let known = &mut self.needs.entry(name.clone()).or_default().checkups;
+        for checkup in needs.checkups.drain(..) {
+            if !known.contains(&checkup) {
+                known.push(checkup);
+            }
+        }
+        known.sort_by_key(|checkup| checkup.at);
         let new = || Evidence { cluster: name.clone(), ..Evidence::default() };
         self.clusters.entry(name.clone()).or_insert_with(new).add(&file);
         if let Some(spec) = file.spec {
-            self.specs.entry(squeeze(&spec.name)).or_default().push((
-                folder.to_owned(),
-                file.cluster,
+            self.specs.entry(squeeze(&spec.name)).or_default().push(Failed {
+                folder: folder.to_owned(),
+                cluster: file.cluster,
                 spec,
-            ));
+                needs,
+            });
         }
     }
 
     /// The evidence of a failure. That of an attempt that was lost has another time.
     #[must_use]
     pub fn of(&self, failure: &Failure) -> Option<Found<'_>> {
+        let Failed { folder, cluster, spec, .. } = self.find(failure)?;
+        Some(Found { folder, spec, cluster: self.clusters.get(cluster)? })
+    }
+
+    /// All that the cause of a failure is found in.
+    pub(crate) fn seen(&self, failure: &Failure) -> Option<Seen<'_>> {
+        let Failed { cluster, spec, needs, .. } = self.find(failure)?;
+        let checkups = &self.needs.get(cluster)?.checkups;
+        Some(Seen { spec, cluster: self.clusters.get(cluster)?, unmet: &needs.unmet, checkups })
+    }
+
+    fn find(&self, failure: &Failure) -> Option<&Failed> {
         let name = squeeze(&failure.name);
         // Suite nodes have their type in front.
         let text = || name.strip_prefix('[')?.split_once(']').map(|(_, text)| text.trim_start());
         let mut all = self.specs.get(&name).or_else(|| self.specs.get(text()?))?.iter();
-        let (folder, cluster, spec) = all
-            .find(|(.., it)| (it.from.0.saturating_sub(SECOND)..=it.to.0).contains(&failure.at))?;
-        Some(Found { folder, spec, cluster: self.clusters.get(cluster)? })
+        all.find(|Failed { spec, .. }| {
+            (spec.from.0.saturating_sub(SECOND)..=spec.to.0).contains(&failure.at)
+        })
     }
 
     /// What went wrong with nodes and system pods, each with the name of its cluster.

@@ -14,6 +14,7 @@ use multibeam_ginkgo::spec::SpecState;
 use serde_json::value::RawValue;
 
 use crate::log::{Event, Log, Step, events, log, nanos, steps};
+use crate::page::words::span;
 
 /// How much of a message is kept.
 const MOST_MESSAGE: usize = 16 << 10;
@@ -97,6 +98,26 @@ pub struct Failure {
     pub more_events: usize,
     /// What it printed.
     pub log: Log,
+}
+
+impl Failure {
+    /// The index of the step at which the spec failed.
+    pub(crate) fn failed_step(&self) -> Option<usize> {
+        let last = self.steps.iter().rposition(|step| step.at <= self.at)?;
+        self.steps[last].until.is_none_or(|end| end >= self.at).then_some(last)
+    }
+
+    /// Where the spec stood when it failed, such as `5m00s at the step "waiting for the pod"`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stood_at(&self) -> Option<String> {
+        let step = &self.steps[self.failed_step()?];
+        Some(format!(
+            "{} at the step \"{}\"",
+            span(self.at.saturating_sub(step.at)),
+            multibeam_text::shorten(&step.text, 200)
+        ))
+    }
 }
 
 /// [`read`] for a report in memory.

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use multibeam_ginkgo::argv::given::value_of;
+use multibeam_kubernetes::checkup::try_needs;
 use multibeam_kubernetes::host::missing_for_official_suite;
 use multibeam_kubernetes::probe::{ProbeSettings, probe};
 use multibeam_kubernetes::pull::{PullSettings, Unpulled, pull};
@@ -259,9 +260,14 @@ async fn try_one(
         return Ok(pulled.untried == 0);
     };
     let began = Instant::now();
-    let probed = probe(cluster, settings, stop()).await;
-    diagnosis.add(probed.findings());
-    warn_of(probed.left_after(WHOLE_PROBE.saturating_sub(began.elapsed()).min(REMOVAL)).await);
+    let (probed, tried) =
+        join(probe(cluster, settings, stop()), try_needs(cluster, settings, stop())).await;
+    let findings = probed.findings();
+    let of_needs = tried.findings(!findings.is_empty());
+    diagnosis.add(findings.into_iter().chain(of_needs));
+    let time = WHOLE_PROBE.saturating_sub(began.elapsed()).min(REMOVAL);
+    let left = join(probed.left_after(time), tried.left_after(time)).await;
+    warn_of(left.0.or(left.1));
     examined.probed = Some(probed.seen);
-    Ok(!probed.is_stopped)
+    Ok(!*stopped.borrow())
 }

@@ -69,7 +69,7 @@ pub(crate) fn reported(
     for (index, target) in found.targets.iter().enumerate() {
         for (spec, failure) in written.failures(index, target) {
             let reason = Reason {
-                message: failure.message.clone(),
+                message: written.message(failure),
                 place: failure.place.clone(),
                 again: match is_plugin_test(spec) {
                     true => String::new(),

@@ -34,10 +34,12 @@ impl ActiveRun {
         }
     }
 
-    /// Whether a spec has run a quarter longer than expected.
+    /// Whether a spec has run a quarter longer than expected, and a minute more: on a busy cluster, short specs take
+    /// several times as long as usual.
     fn is_late(&self, Waiting { process, attempt, .. }: &Waiting) -> bool {
         self.status.running(*process, *attempt).is_some_and(|running| {
-            let limit = self.expected.in_target(attempt.target).expect(&running.spec) * 5 / 4;
+            let limit = self.expected.in_target(attempt.target).expect(&running.spec) * 5 / 4
+                + std::time::Duration::from_secs(60);
             u128::try_from(wall().0 - running.since.0).is_ok_and(|ran| ran > limit.as_nanos())
         })
     }

@@ -13,7 +13,7 @@ use crate::record::{Evidence, ObstacleKind, Spec};
 use crate::{SECOND, pattern};
 
 /// A probe that ends later than this after a failure says nothing about it.
-const SOON: i64 = 240 * SECOND;
+pub(super) const SOON: i64 = 240 * SECOND;
 
 /// How many bytes of a log before a failure show what the spec was trying.
 const LAST: usize = 3 << 10;
@@ -21,7 +21,7 @@ const LAST: usize = 3 << 10;
 /// What specs say when they run into a fault, and the faults that they say it of. The most specific comes first.
 static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
     use Kind::*;
-    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol";
+    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol|resource=nodes, subresource";
     let proxy = r"unable to handle the request|error trying to reach service|failed calling webhook|conversion webhook for|webhook configuration to be ready|waiting for apiservice";
     let lookup = r"getaddrinfo|bad address|[Cc]ould not resolve host|no servers could be reached|name resolution|lookup \S+(?: on \S+)?: |Lookups using \S+ failed";
     let connect = r"service is not reachable|nc: connect|[Cc]onnection (?:timed out|refused)|Failed to connect|[Nn]o route to host|[Nn]etwork is unreachable|exit code (?:7|28)\b|connections failed|id not get expected responses|dial tcp";
@@ -43,6 +43,15 @@ pub(super) fn is_about_network(message: &str) -> bool {
     SYMPTOMS.iter().any(|(pattern, _)| pattern.is_match(message))
 }
 
+/// What a spec has printed just before it failed.
+pub(super) fn end_of_log(failed: Failed<'_>) -> &str {
+    &failed.log[failed.log.ceil_char_boundary(failed.log.len().saturating_sub(LAST))..]
+}
+
+pub(super) fn from_millis(millis: u64) -> Timestamp {
+    Timestamp(i64::try_from(millis).unwrap_or(0).saturating_mul(1_000_000))
+}
+
 pub(super) fn cause(
     failed: Failed<'_>,
     has_waited: bool,
@@ -50,7 +59,7 @@ pub(super) fn cause(
     cluster: &Evidence,
 ) -> Option<Proven> {
     // The log only counts if the message says no more than that something did not happen.
-    let last = &failed.log[failed.log.ceil_char_boundary(failed.log.len().saturating_sub(LAST))..];
+    let last = end_of_log(failed);
     let has_given_up = has_waited || is_about_network(failed.message);
     let shows = |pattern: &Regex| {
         pattern.is_match(failed.message) || has_given_up && pattern.is_match(last)
@@ -98,8 +107,7 @@ fn around(
     from: Timestamp,
     failed: Timestamp,
 ) -> impl Iterator<Item = (Timestamp, &Fault)> {
-    let at =
-        |probe: &Probed| Timestamp(i64::try_from(probe.at).unwrap_or(0).saturating_mul(1_000_000));
+    let at = |probe: &Probed| from_millis(probe.at);
     let before = probes.iter().rfind(|it| at(it) <= failed);
     let after = probes.iter().find(|it| at(it) > failed);
     // What was found before the spec began, and never again, may have been mended by then.
@@ -147,6 +155,10 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
             let mut said = held_up.map(|it| it.detail.as_str()).chain([message]);
             said.any(|text| text.contains(who.as_str()))
         }),
+        // Some specs say no more than this of a `kubectl exec` that has failed.
+        Kind::KubeletAccess | Kind::Exec if message.starts_with("exit status") => {
+            have_started(spec)
+        }
         _ if !has_waited => false,
         Kind::Kubelet => {
             spec.pods.iter().any(|it| it.state.starts_with("Pending") && is_on_node(&it.node))
@@ -169,7 +181,7 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
     }
 }
 
-fn capital(text: &str) -> String {
+pub(super) fn capital(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

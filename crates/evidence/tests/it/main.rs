@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod causes;
+mod needs;
 
 use multibeam_evidence::SECOND;
 use multibeam_evidence::obstacle::obstacles;

@@ -9,6 +9,7 @@ use multibeam_text::count;
 use super::look::Seen;
 use super::{Diagnosis, Facts, Finding, Severity, Wanted};
 pub(super) use nodes::suite_flags;
+pub(crate) use servers::minor;
 
 /// How many names a finding has.
 const NAMED: usize = 5;

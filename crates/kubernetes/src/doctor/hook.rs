@@ -86,7 +86,7 @@ impl Parts {
 }
 
 /// The labels of a namespace that the e2e framework creates.
-fn labels_of_a_spec() -> BTreeMap<String, String> {
+pub(crate) fn labels_of_a_spec() -> BTreeMap<String, String> {
     let labels = [
         ("e2e-framework", "pods"),
         ("e2e-run", "00000000-0000-0000-0000-000000000000"),
@@ -106,7 +106,7 @@ fn catches_pods(rule: &RuleWithOperations) -> bool {
 }
 
 /// Whether a selector selects something with these labels.
-fn selects(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> bool {
+pub(crate) fn selects(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> bool {
     let equal = selector.match_labels.iter().flatten().all(|(k, v)| labels.get(k) == Some(v));
     let fits = selector.match_expressions.iter().flatten().all(|wanted| {
         let value = labels.get(&wanted.key);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
@@ -80,7 +80,7 @@ pub(super) async fn nodes_and_system_pods(
 ///
 /// # Errors
 /// If the API server cannot be reached or does not accept the credentials.
-pub(super) async fn look(cluster: &Cluster) -> Result<Seen, ClusterError> {
+pub(super) async fn look(cluster: &Cluster, with_leftovers: bool) -> Result<Seen, ClusterError> {
     let mut seen = greet(cluster).await?;
     let client = cluster.connection.client(Patience::Short);
     let all = ListParams::default;
@@ -105,7 +105,7 @@ pub(super) async fn look(cluster: &Cluster) -> Result<Seen, ClusterError> {
         each(cluster, "mutating webhooks", &mutating, all(), Hook::of_mutating),
         each(cluster, "services", &services, all(), dns),
         cluster.connection.explained("read the service kubernetes", home.get_opt("kubernetes")),
-        survey(cluster, false),
+        OptionFuture::from(with_leftovers.then(|| survey(cluster, false))),
     );
     seen.may_do_all = seen.note("rights", may_do_all);
     seen.may_read_all = seen.note("rights", may_read_all);
@@ -120,7 +120,7 @@ pub(super) async fn look(cluster: &Cluster) -> Result<Seen, ClusterError> {
         .flatten()
         .and_then(|service| service.spec?.ip_families)
         .unwrap_or_default();
-    if let Some(survey) = seen.note("leftovers", survey) {
+    if let Some(survey) = survey.and_then(|survey| seen.note("leftovers", survey)) {
         let staying = survey.leftovers.iter().filter(|leftover| !leftover.is_going);
         seen.leftovers = staying.map(Leftover::name).collect();
         seen.busy = survey.busy;

@@ -22,7 +22,7 @@ use crate::scratch::Scratch;
 const DNS_SERVERS: usize = 4;
 
 /// An error without the cluster's name.
-pub(super) fn said(error: &ClusterError) -> String {
+pub(crate) fn said(error: &ClusterError) -> String {
     let text = error.to_string();
     text.split_once("`: ").map_or(text.as_str(), |(_, rest)| rest).to_owned()
 }

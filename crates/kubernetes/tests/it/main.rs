@@ -5,6 +5,7 @@
     reason = "a test program: it may panic, and nobody else uses it"
 )]
 
+mod checkup;
 mod clean_up;
 mod connect;
 mod credentials;

@@ -2,5 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod admission;
 mod board;
+mod needs;
 mod recorded;

@@ -1,11 +1,11 @@
 //! Causes of real failures. Each file in `tests/faults` is from a run of Kubernetes' suite on a cluster with one
 //! planted fault. It has the beginnings of the titles that are true of that fault, and the evidence in short.
 
-use multibeam_evidence::record::{Evidence, Spec};
+use multibeam_evidence::cause::Seen;
+use multibeam_evidence::record::{Evidence, Needs, Spec};
 use serde_json::{Value, from_value};
 
-use super::{Cause, Kind, Known, known};
-use crate::evidence::Found;
+use super::{Cause, Kind, Known, explained, known};
 use crate::log::Log;
 use crate::reading::Failure;
 
@@ -23,6 +23,7 @@ fn faults() -> Vec<(String, Value)> {
 
 /// The title of the cause of a failure, if its cluster was like this.
 fn title(failed: &Value, cluster: &Value) -> Option<String> {
+    let [own, shared]: [Needs; 2] = [failed, cluster].map(|part| from_value(part.clone()).unwrap());
     let (spec, cluster): (Spec, Evidence) =
         (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
     let text = |key: &str| failed[key].as_str().unwrap().to_owned();
@@ -33,7 +34,9 @@ fn title(failed: &Value, cluster: &Value) -> Option<String> {
         log: Log { before: text("log"), ..Log::default() },
         ..Failure::default()
     };
-    known(&failure, Some(Found { folder: "", spec: &spec, cluster: &cluster })).map(|it| it.title)
+    let seen =
+        Seen { spec: &spec, cluster: &cluster, unmet: &own.unmet, checkups: &shared.checkups };
+    explained(&failure, Some(seen)).map(|cause| cause.title)
 }
 
 #[test]
@@ -77,6 +80,10 @@ fn a_wrong_value_has_no_cause_whatever_is_broken_meanwhile() {
         let cluster = fault["cluster"].take();
         for failed in fault["failures"].as_array_mut().unwrap() {
             failed["message"] = "Expected\n    <int>: 19\nto equal\n    <int>: 20".into();
+            // A wrong value is the very effect of many unmet needs, but only in the specs that have them.
+            if failed["unmet"].is_array() {
+                failed["spec"]["name"] = "[sig-apps] another spec".into();
+            }
             assert_eq!(title(failed, &cluster), None, "{file}: {}", failed["spec"]["name"]);
         }
     }

@@ -71,7 +71,7 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
     if let Some(rest) = causes.get(MOST_CAUSES..).filter(|rest| !rest.is_empty()) {
         let content =
             html! { div.failures { @for cause in rest { (shown(cause, &mut room, None)) } } };
-        cards.push(card("other-causes", State::Failed, &count(rest.len(), "more cause"), &content));
+        cards.push(card("other-causes", State::Failed, &count(rest.len(), "more group"), &content));
     }
     html! {
         (overview(causes))
@@ -117,10 +117,21 @@ fn retried(run: &Run) -> Markup {
 /// The causes in one sentence for each kind.
 fn overview(causes: &[Cause<'_>]) -> Markup {
     let of = |kind| {
-        let own = causes.iter().filter(move |cause| cause.kind == kind);
-        own.fold((0, 0), |(causes, members), cause| (causes + 1, members + cause.members.len()))
+        causes
+            .iter()
+            .filter(|cause| cause.kind == kind)
+            .map(|cause| cause.members.len())
+            .sum::<usize>()
     };
-    let (own, failed) = of(Kind::Failed);
+    let known = Vec::from_iter(causes.iter().filter(|cause| cause.known.is_some()));
+    let (failed, explained) =
+        (of(Kind::Failed), known.iter().map(|cause| cause.members.len()).sum::<usize>());
+    let (failures, known) = (count(failed, "failure"), count(known.len(), "known cause"));
+    let sentence = match explained {
+        0 => format!("{failures} with no known cause. "),
+        _ if explained == failed => format!("{failures} with {known}. "),
+        _ => format!("{failures}: {explained} with {known}, {} with none. ", failed - explained),
+    };
     let words = [
         (Kind::OverTime, "took too long"),
         (Kind::Lost, "lost with a process, worker, or cluster"),
@@ -128,9 +139,9 @@ fn overview(causes: &[Cause<'_>]) -> Markup {
     ];
     html! {
         p {
-            @if failed > 0 { (count(failed, "failure")) " with " (count(own, "cause")) ". " }
+            @if failed > 0 { (sentence) }
             @for (kind, words) in words {
-                @let (_, number) = of(kind);
+                @let number = of(kind);
                 @if number > 0 { (badge(state(kind), &format!("{number} {words}"))) " " }
             }
         }
@@ -167,7 +178,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
                     continue;
                 }
                 lines.push(format!(
-                    "{}: from {} to {} UTC, {} of the {} specs that ended there failed, for {} causes. Most of its other specs passed.",
+                    "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {} different ways. Most of its other specs passed.",
                     session.cluster,
                     clock(it.from),
                     clock(it.to),
@@ -245,6 +256,14 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
                 ("Nodes", html! { (visible(&list(&Vec::from_iter(known.nodes.iter().take(20))))) }),
                 ("What to do", prose(&known.advice)),
             ]))
+        } @else if cause.kind == Kind::Failed {
+            p.muted {
+                "No cause is known. The heading is the message."
+                @if let Some(stood) = cause.first().stood_at() {
+                    @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
+                    " stood for " (visible(&stood)) "."
+                }
+            }
         }
         @if has_others { p.muted { "In " (visible(&list(&names))) } }
         @if let Some(message) = message.filter(|_| cause.kind != Kind::Cancelled) {

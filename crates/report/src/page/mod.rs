@@ -9,7 +9,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod times;
-mod words;
+pub(crate) mod words;
 
 use std::collections::BTreeMap;
 

@@ -64,7 +64,7 @@ fn text(page: &str) -> String {
 }
 
 #[test]
-fn failures_with_one_message_have_one_cause_and_others_their_own() {
+fn failures_with_one_message_stand_together_and_a_message_is_no_cause() {
     let old = target("v1.35", &["[sig-a] x", "[sig-a] y"], &["z"], "timed out after 30s");
     let mut new = target("v1.36", &["z"], &["[sig-a] x"], "Expected\n    1\nto equal\n    2");
     new.tag = Some("v1.36.2".to_owned());
@@ -78,7 +78,8 @@ fn failures_with_one_message_have_one_cause_and_others_their_own() {
     let page = page(&run(vec![old, new]));
     let text = text(&page);
     for part in [
-        "3 failures with 2 causes.",
+        "3 failures with no known cause.",
+        "No cause is known. The heading is the message. The spec stood for 1",
         "1. timed out after 30s (2 times)",
         "2. Expected 1",
         "create it ← failed here",

@@ -35,7 +35,7 @@ pub(super) fn time(nanos: i64) -> Duration {
 }
 
 /// `3m05s`; below ten seconds with a digit more, `0.4s`.
-pub(super) fn span(nanos: i64) -> String {
+pub(crate) fn span(nanos: i64) -> String {
     let time = time(nanos);
     match time.as_secs() {
         0..10 => format!("{:.1}s", time.as_secs_f64()),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_evidence::record::{Evidence, FOLDER};
+use multibeam_evidence::record::{FOLDER, Record};
 use multibeam_report::evidence::Collected;
 use multibeam_rt::walk::files_below;
 
@@ -32,10 +32,10 @@ pub(super) fn collected(target: &Path) -> Collected {
             }
             let bytes = read(&target.join(&path), MOST_FILE.min(left)).unwrap_or_default();
             left -= bytes.len();
-            match Evidence::read(&bytes) {
+            match Record::read(&bytes) {
                 Ok(mut file) => {
-                    file.cluster.extend(shard.as_ref().map(|shard| format!("-{shard}")));
-                    all.add(&path.parent().unwrap_or(&root).to_string_lossy(), file);
+                    file.evidence.cluster.extend(shard.as_ref().map(|shard| format!("-{shard}")));
+                    all.add_record(&path.parent().unwrap_or(&root).to_string_lossy(), file);
                 }
                 Err(error) => {
                     tracing::warn!(%error, path = %path.display(), "evidence is left out")

@@ -86,6 +86,19 @@ impl Written {
         }
     }
 
+    /// The message of a failure for a summary. If no cause is known, a last line says where the spec stood.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn message(&self, failure: &Failure) -> String {
+        let has_cause = self.causes.iter().any(|cause| cause.specs.contains(&failure.name));
+        match failure.stood_at().filter(|_| !has_cause) {
+            Some(stood) => {
+                format!("{}\nno cause is known; the spec stood for {stood}", failure.message)
+            }
+            None => failure.message.clone(),
+        }
+    }
+
     /// The failures of the target with this index, each with the text of its spec in run.json.
     pub fn failures<'a>(
         &'a self,

@@ -1,18 +1,20 @@
 //! Looks at the cluster for one suite process: says what its spec waits for, and keeps evidence when one fails.
 //! Nothing here can change a result, or delay a spec.
 
+mod admission;
 mod collect;
 mod notes;
 mod watcher;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use multibeam_evidence::record::{Evidence, FILE, FOLDER, Spec};
+use multibeam_evidence::record::{Evidence, FILE, FOLDER, Needs, Record, Spec};
 use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::link::ProcessNews;
 use multibeam_model::{AttemptId, ProcessId, RunId, TargetId, Timestamp};
+use multibeam_probe::needs::Unmet;
 use multibeam_redact::Cleaner;
 use multibeam_rt::clock::wall_ns;
 use tokio::sync::watch;
@@ -63,6 +65,8 @@ struct Running {
     since: Timestamp,
     /// The logs that were read while it was late.
     logs: Logs,
+    /// What a dry run in its namespace has shown.
+    admission: Arc<OnceLock<Vec<Unmet>>>,
 }
 
 // === impl Observer ===
@@ -91,6 +95,7 @@ impl Observer {
         let (running, mut notes) = (watch::Sender::new(Running::default()), JoinSet::new());
         notes.spawn(notes::tell_gaps(Arc::clone(&scene)));
         notes.spawn(notes::tell_waits(Arc::clone(&scene), running.subscribe()));
+        notes.spawn(admission::try_dry_runs(Arc::clone(&scene), running.subscribe()));
         notes.spawn(collect::read_ahead(Arc::clone(&scene), running.subscribe()));
         Some(Self { scene, running, _notes: notes, collecting: JoinSet::new(), failures: 0 })
     }
@@ -109,7 +114,7 @@ impl Observer {
         }
         let (scene, now) = (Arc::clone(&self.scene), now());
         let next =
-            Running { attempt: self.running.borrow().attempt, since: now, logs: Logs::default() };
+            Running { attempt: self.running.borrow().attempt, since: now, ..Running::default() };
         let ended = self.running.send_replace(next);
         let mut store = scene.watcher.store();
         store.forget(&scene.owner, ended.since);
@@ -130,10 +135,11 @@ impl Observer {
         let folder = format!("{subject}-{}-{}", scene.process, self.failures);
         // A fault that the last probe found may be gone by now, and then it is not the cause.
         let had_fault = scene.target.probed.borrow().last().is_some_and(|it| !it.faults.is_empty());
-        let piles_up = scene.watcher.count_failure(now) || had_fault;
+        let had_unmet =
+            scene.target.checkups.borrow().iter().any(|checkup| !checkup.unmet.is_empty());
+        let piles_up = scene.watcher.count_failure(now) || had_fault || had_unmet;
         while self.collecting.try_join_next().is_some() {}
-        self.collecting
-            .spawn(async move { collect(&scene, &folder, spec, snapshot, ended.logs).await });
+        self.collecting.spawn(async move { collect(&scene, &folder, spec, snapshot, ended).await });
         piles_up
     }
 
@@ -143,12 +149,13 @@ impl Observer {
         let rest = async {
             while self.collecting.join_next().await.is_some() {}
             let seen = scene.cluster();
-            let has_faults = seen.probes.iter().any(|probe| !probe.faults.is_empty());
+            let has_faults = seen.evidence.probes.iter().any(|probe| !probe.faults.is_empty())
+                || seen.needs.checkups.iter().any(|checkup| !checkup.unmet.is_empty());
             // A probe that finds nothing matters, too: it shows that a fault was over.
-            let matters = has_faults || !seen.incidents.is_empty();
+            let matters = has_faults || !seen.evidence.incidents.is_empty();
             if matters && scene.watcher.is_news((scene.run.clone(), scene.target_id), &seen) {
                 let json = serde_json::to_string_pretty(&seen).unwrap_or_default();
-                scene.send(&format!("cluster-{}", seen.cluster), FILE, &json).await;
+                scene.send(&format!("cluster-{}", seen.evidence.cluster), FILE, &json).await;
             }
         };
         let _ = tokio::time::timeout(PATIENCE, rest).await;
@@ -159,15 +166,19 @@ impl Observer {
 
 impl Scene {
     /// What is known of the cluster so far.
-    fn cluster(&self) -> Evidence {
+    fn cluster(&self) -> Record {
         let mut incidents = self.watcher.store().incidents(now());
         incidents.iter_mut().for_each(|it| it.detail = self.masked(&it.detail));
-        Evidence {
+        let evidence = Evidence {
             format: multibeam_evidence::record::FORMAT,
             cluster: self.watcher.cluster.name().to_owned(),
             spec: None,
             incidents,
             probes: self.target.probed.borrow().clone(),
+        };
+        Record {
+            evidence,
+            needs: Needs { unmet: Vec::new(), checkups: self.target.checkups.borrow().clone() },
         }
     }
 

@@ -165,6 +165,8 @@ async fn target(
         has_failures: AtomicBool::new(false),
         last_probe: Default::default(),
         probed: Default::default(),
+        checkups: Default::default(),
+        warned: Default::default(),
     })
 }
 

@@ -10,13 +10,17 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use futures::future::join;
 use multibeam_ginkgo::argv::given::value_of;
+use multibeam_kubernetes::checkup::{read_needs, try_needs};
 use multibeam_kubernetes::probe::{ProbeSettings, probe};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessNews, WorkerMessage};
 use multibeam_model::{ProcessId, RunId};
+use multibeam_probe::needs::{Checkup, Unmet};
 use multibeam_probe::{Mode, Observations, Probed, agnhost, diagnose, doubts, untried};
 use multibeam_rt::clock::wall_ns;
+use multibeam_text::count;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -162,8 +166,10 @@ impl Job {
     async fn run(&self, is_first: bool, asked: watch::Receiver<Asked>) {
         let until =
             async |is_asked: fn(&Asked) -> bool| drop(asked.clone().wait_for(is_asked).await);
-        let settings = tokio::select! {
-            settings = self.settings() => settings,
+        // The cluster is read while the suite starts, before specs can change it.
+        let read = read_needs(&self.cluster, self.target.catalog.suite_version.clone(), is_first);
+        let (settings, read) = tokio::select! {
+            both = join(self.settings(), read) => both,
             () = until(|asked| asked.stop) => return,
         };
         let Some(settings) = settings else {
@@ -173,15 +179,54 @@ impl Job {
             }
             return;
         };
-        let probed = probe(&self.cluster, &settings, until(|asked| asked.stop)).await;
-        if !probed.is_stopped || !diagnose(&probed.seen).is_empty() {
-            self.tell(&probed.seen, is_first).await;
-        }
+        self.tell_needs(read, false).await;
+        let network = async {
+            let probed = probe(&self.cluster, &settings, until(|asked| asked.stop)).await;
+            if !probed.is_stopped || !diagnose(&probed.seen).is_empty() {
+                self.tell(&probed.seen, is_first).await;
+            }
+            probed
+        };
+        let needs = async {
+            let tried = try_needs(&self.cluster, &settings, until(|asked| asked.stop)).await;
+            self.tell_needs(tried.checkup.clone(), is_first && self.mode() == Mode::Require).await;
+            tried
+        };
+        let (probed, tried) = join(network, needs).await;
         tokio::select! {
             biased;
             () = until(|asked| asked.hurry) => {}
-            _ = probed.left_after(REMOVAL) => {}
+            _ = join(probed.left_after(REMOVAL), tried.left_after(REMOVAL)) => {}
         }
+    }
+
+    /// Keeps a checkup, and warns of what the selected specs lack. If `is_required`, that ends the target.
+    async fn tell_needs(&self, mut checkup: Checkup, mut is_required: bool) {
+        for text in checkup
+            .unmet
+            .iter_mut()
+            .map(|unmet| &mut unmet.proof)
+            .chain(checkup.untried.values_mut())
+        {
+            *text = self.target.redactor.redact(text).into_owned();
+        }
+        tracing::info!(cluster = self.cluster.name(), untried = ?checkup.untried, "a checkup has ended");
+        self.target.checkups.send_modify(|all| all.push(checkup.clone()));
+        for unmet in &checkup.unmet {
+            let Some(need) = unmet.need() else { continue };
+            warn_of(unmet, &self.target, self.cluster.name(), &self.teller).await;
+            if is_required && need.fields.is_empty() && self.target.specs_with(need) > 0 {
+                self.end_target(&need.fault, &unmet.proof).await;
+                is_required = false;
+            }
+        }
+    }
+
+    async fn end_target(&self, fault: &str, proof: &str) {
+        let message = format!("cluster {} is not ready: {fault} ({proof})", self.cluster.name());
+        let (run, process, news) =
+            (self.run.clone(), self.process, ProcessNews::Mismatch { message });
+        let _ = self.news.send(WorkerMessage::Process { run, process, news }).await;
     }
 
     /// Keeps what a probe has found, shows it, and ends the target if it has to.
@@ -206,11 +251,7 @@ impl Job {
             self.teller.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
         }
         if let Some(fault) = faults.first().filter(|_| is_required) {
-            let message =
-                format!("cluster {cluster} is not ready: {} ({})", fault.what, fault.proof);
-            let (run, process, news) =
-                (self.run.clone(), self.process, ProcessNews::Mismatch { message });
-            let _ = self.news.send(WorkerMessage::Process { run, process, news }).await;
+            self.end_target(&fault.what, &fault.proof).await;
         }
     }
 
@@ -243,4 +284,21 @@ impl Job {
             ProbeSettings::new(image, secret, value_of(&suite.args, "dns-domain").as_deref());
         Some(ProbeSettings { patience: PATIENCE, deadline: DEADLINE, ..usual })
     }
+}
+
+/// Warns once of an unmet need, unless it does not matter to the selected specs.
+pub(super) async fn warn_of(unmet: &Unmet, target: &Target, cluster: &str, teller: &Teller) {
+    let Some(need) = unmet.need() else { return };
+    let specs = target.specs_with(need);
+    // Many clusters change pods in ways that no spec notices. Other needs that name no specs concern them all.
+    let matters = specs > 0 || need.always_warns || need.specs.is_empty() && need.fields.is_empty();
+    if !matters || !target.warned.lock().unwrap_or_else(PoisonError::into_inner).insert(&need.id) {
+        return;
+    }
+    let so = match specs {
+        0 => String::new(),
+        _ => format!(", so {} may fail", count(specs, "selected spec")),
+    };
+    let (fault, proof, advice) = (&need.fault, &unmet.proof, &need.advice);
+    teller.warn(format!("probe of {cluster}: {fault} ({proof}){so} (hint: {advice})")).await;
 }

@@ -1,5 +1,6 @@
 //! A target that this worker has prepared.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -11,6 +12,7 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::run::{Limits, SuiteSpec};
+use multibeam_probe::needs::{Checkup, Need};
 
 use crate::driver::{Expected, SuiteMap};
 use crate::suite::secrets::Secrets;
@@ -58,6 +60,10 @@ pub(super) struct Target {
     pub(super) last_probe: std::sync::Mutex<Option<tokio::time::Instant>>,
     /// What those probes have found, the oldest first.
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
+    /// Which needs of specs those probes have found met, the oldest first.
+    pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
+    /// The ids of the unmet needs that the user was warned of.
+    pub(super) warned: std::sync::Mutex<BTreeSet<&'static str>>,
 }
 
 impl Target {
@@ -67,6 +73,12 @@ impl Target {
         let (text, labels) = (self.catalog.full_text(index), &self.catalog.spec(index).labels);
         let mut timeouts = self.limits.spec_timeouts.iter();
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
+    }
+
+    /// How many selected specs cannot pass without a need.
+    pub(super) fn specs_with(&self, need: &Need) -> usize {
+        let specs = self.map.parallel.iter().chain(&self.map.serial).flatten();
+        specs.filter(|spec| spec.selected && need.is_needed_by(&spec.key.text)).count()
     }
 
     /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.

@@ -131,7 +131,7 @@ impl Report<'_> {
 }
 
 /// `1.36` of `v1.36.2-gke.100`.
-fn minor(version: &str) -> Option<(&str, &str)> {
+pub(crate) fn minor(version: &str) -> Option<(&str, &str)> {
     let (major, rest) = version.strip_prefix('v').unwrap_or(version).split_once('.')?;
     let minor = rest.split(|c: char| !c.is_ascii_digit()).next()?;
     (!minor.is_empty()).then_some((major, minor))

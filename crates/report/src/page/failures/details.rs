@@ -100,6 +100,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
         ("Failed at", place(&failure.place, target)),
         ("Described at", place(&failure.source, target)),
         ("When", lasted),
+        ("Stood", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
     ]);
     let directory = &run.summary.targets[index].dir;
     let (kept, left) = failure.message.split_at(failure.message.floor_char_boundary(share / 3));
@@ -110,7 +111,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
     html! {
         (about)
         @if !is_told && !message.is_empty() { (code("Message", &message)) }
-        @if let Some(found) = target.evidence.of(failure) { (evidence::summary(found, directory, share)) }
+        @if let Some(found) = target.evidence.of(failure) { (evidence::summary(found, target.evidence.seen(failure), directory, share)) }
         (steps(failure, share))
         (events(&failure.events, failure.more_events, share))
         @if !log.is_empty() { (code("Log", &shown(&log, directory))) }
@@ -132,8 +133,7 @@ fn steps(failure: &Failure, share: usize) -> Markup {
     let from = failure.steps.len().saturating_sub(most);
     let steps = &failure.steps[from..];
     let Some(first) = failure.steps.first() else { return html! {} };
-    let failed = failure.steps.iter().rposition(|step| step.at <= failure.at);
-    let failed = failed.filter(|at| failure.steps[*at].until.is_none_or(|end| end >= failure.at));
+    let failed = failure.failed_step();
     html! {
         figure.block {
             figcaption { "Steps" }

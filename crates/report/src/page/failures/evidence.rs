@@ -1,5 +1,6 @@
 //! What the cluster has shown about one failure, with links to its files.
 
+use multibeam_evidence::cause::Seen;
 use multibeam_evidence::record::{FILE, Incident, Obstacle, Pod, Service};
 use multibeam_pages::{Markup, facts, html, visible};
 use multibeam_text::count;
@@ -13,6 +14,7 @@ const MOST: usize = 8;
 /// `directory` is that of the target, and `share` about the bytes that the failure may take.
 pub(super) fn summary(
     Found { folder, spec, cluster }: Found<'_>,
+    seen: Option<Seen<'_>>,
     directory: &str,
     share: usize,
 ) -> Markup {
@@ -38,6 +40,12 @@ pub(super) fn summary(
     };
     facts(&[
         ("Held up", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
+        (
+            "Its objects",
+            lines(
+                seen.iter().flat_map(|seen| seen.unmet).map(|unmet| unmet.proof.clone()).collect(),
+            ),
+        ),
         ("Its pods", lines(spec.pods.iter().map(pod).collect())),
         ("Its Services", lines(spec.services.iter().map(service).collect())),
         ("Meanwhile", lines(meanwhile.map(incident).collect())),

@@ -8,12 +8,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_evidence::objects::{SETTLED_SECONDS, unmet_in, unmet_in_pods};
 use multibeam_evidence::obstacle::obstacles;
-use multibeam_evidence::record::{Evidence, FILE, IncidentKind, Spec};
+use multibeam_evidence::record::{Evidence, FILE, IncidentKind, Record, Spec};
 use multibeam_evidence::snapshot::{LogSource, Snapshot};
 use multibeam_evidence::store::SYSTEM;
 use multibeam_kubernetes::ClusterError;
+use multibeam_kubernetes::checkup::{name_mutators, objects_in, seconds_ago};
 use multibeam_kubernetes::inspect::{LogOptions, mask_object, mask_text, node_log, pod_log};
+use multibeam_probe::needs::Unmet;
+use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
@@ -21,6 +25,9 @@ use super::{Running, Scene, now};
 
 /// How many failures of a run on one cluster get logs and objects. Later ones get only their summary.
 const MOST_FAILURES: usize = 200;
+
+/// The most namespaces of a spec whose objects are read.
+const MAX_NAMESPACES: usize = 3;
 
 /// The most logs of a spec's own containers.
 const OWN_LOGS: usize = 12;
@@ -79,11 +86,14 @@ pub(super) async fn collect(
     folder: &str,
     mut spec: Spec,
     snapshot: Snapshot,
-    ahead: Logs,
+    ended: Running,
 ) {
-    let mut evidence = scene.cluster();
+    let Record { mut evidence, mut needs } = scene.cluster();
     evidence.incidents.retain(|it| it.is_during(spec.from, spec.to));
-    if snapshot.namespaces.is_empty() && evidence.incidents.is_empty() && evidence.probes.is_empty()
+    if snapshot.namespaces.is_empty()
+        && evidence.incidents.is_empty()
+        && evidence.probes.is_empty()
+        && needs.checkups.is_empty()
     {
         return;
     }
@@ -93,11 +103,20 @@ pub(super) async fn collect(
     spec.namespaces.clone_from(&snapshot.namespaces);
     spec.gaps.extend(scene.watcher.gap());
     spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
+    needs.unmet = unmet_in_pods(&snapshot);
+    needs.unmet.extend(ended.admission.get().into_iter().flatten().cloned());
     if scene.watcher.count_collected(&scene.run) > MOST_FAILURES {
         spec.gaps.push(format!("only the first {MOST_FAILURES} failures on a cluster get files"));
     } else {
-        let logs = logs(scene, &mut spec, &snapshot, &evidence, ahead).await;
-        let lists = snapshot.lists().into_iter().map(|(file, mut list)| {
+        let (logs, objects) = tokio::join!(
+            logs(scene, &mut spec, &snapshot, &evidence, ended.logs),
+            timeout(LOG_TIME, objects(scene, &snapshot.namespaces, &mut needs.unmet)),
+        );
+        let objects = objects
+            .ok()
+            .map(|list| ("objects.json", list))
+            .filter(|_| !snapshot.namespaces.is_empty());
+        let lists = snapshot.lists().into_iter().chain(objects).map(|(file, mut list)| {
             mask_object(&mut list);
             (file.to_owned(), serde_json::to_string_pretty(&list).unwrap_or_default())
         });
@@ -112,7 +131,27 @@ pub(super) async fn collect(
         }
     }
     evidence.spec = Some(spec);
-    scene.send(folder, FILE, &serde_json::to_string_pretty(&evidence).unwrap_or_default()).await;
+    // One proof of each need is enough.
+    let mut kinds = BTreeSet::new();
+    needs.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
+    needs.unmet.iter_mut().for_each(|unmet| unmet.proof = scene.masked(&unmet.proof));
+    let json = serde_json::to_string_pretty(&Record { evidence, needs }).unwrap_or_default();
+    scene.send(folder, FILE, &json).await;
+}
+
+/// Reads the objects in a spec's namespaces, and adds what they show to `unmet`. Returns a list of those that no other
+/// file has.
+async fn objects(scene: &Scene, namespaces: &[String], unmet: &mut Vec<Unmet>) -> Value {
+    let cluster = &scene.watcher.cluster;
+    let reads = Vec::from_iter(
+        namespaces.iter().take(MAX_NAMESPACES).map(|name| objects_in(cluster, name)),
+    );
+    let (objects, settled) = tokio::join!(join_all(reads), seconds_ago(cluster, SETTLED_SECONDS));
+    let mut objects = objects.concat();
+    unmet.extend(objects.iter().filter_map(|object| unmet_in(object, &settled, &scene.owner)));
+    name_mutators(cluster, unmet).await;
+    objects.retain(|object| object["kind"] != "Pod" && object["kind"] != "Service");
+    json!({"apiVersion": "v1", "kind": "List", "items": objects})
 }
 
 /// The logs of a spec's pods, of system pods that were in trouble, and of kubelets, by the names of their files.

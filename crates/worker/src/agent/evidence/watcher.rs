@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use multibeam_evidence::SECOND;
-use multibeam_evidence::record::Evidence;
+use multibeam_evidence::record::Record;
 use multibeam_evidence::store::{Resource, Store};
 use multibeam_evidence::titles::Title;
 use multibeam_kubernetes::watch::{Change, Kind, watch};
@@ -59,7 +59,7 @@ struct Tally {
     waits: BTreeMap<String, Title>,
     warned: BTreeSet<(RunId, Title)>,
     collected: BTreeMap<RunId, usize>,
-    sent: BTreeMap<(RunId, TargetId), Evidence>,
+    sent: BTreeMap<(RunId, TargetId), Record>,
 }
 
 // === impl Watchers ===
@@ -149,7 +149,7 @@ impl Watcher {
     }
 
     /// Whether the results of a target do not have this yet. From now on they count as having it.
-    pub(super) fn is_news(&self, target: (RunId, TargetId), seen: &Evidence) -> bool {
+    pub(super) fn is_news(&self, target: (RunId, TargetId), seen: &Record) -> bool {
         lock(&self.tally).sent.insert(target, seen.clone()).as_ref() != Some(seen)
     }
 }

@@ -1,0 +1,144 @@
+//! Finds out which of the [`NEEDS`] of specs a cluster meets: by reading, by trials, and from the objects of a spec.
+
+mod admission;
+mod objects;
+mod trials;
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+pub use admission::{dry_run, name_mutators};
+use futures::future::join3;
+use jiff::Timestamp;
+use multibeam_probe::needs::{Believed, Checkup, NEEDS, Unmet};
+pub use objects::{objects_in, seconds_ago};
+use tokio::time::{sleep, timeout};
+use trials::{Outcomes, Trials};
+
+use crate::cluster::Cluster;
+use crate::doctor::{Finding, Severity, Wanted, diagnose_in_run, some};
+use crate::probe::ProbeSettings;
+use crate::probe::look::said;
+use crate::scratch::{Purpose, Scratch};
+
+/// How long the API server may take to accept the deletions.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Trials that have ended. Their namespace is on its way out.
+#[derive(Debug)]
+pub struct Tried {
+    /// What the trials have shown.
+    pub checkup: Checkup,
+    scratch: Scratch,
+    poll: Duration,
+}
+
+/// Makes the checks of `doctor` for a run. `release` is that of its suite. A cluster that does not answer shows nothing.
+pub async fn read_needs(cluster: &Cluster, release: Option<String>, is_start: bool) -> Checkup {
+    let mut checkup = Checkup { at: now(), ..Checkup::default() };
+    let Ok(diagnosis) = diagnose_in_run(cluster, &Wanted { release, certified: true }).await else {
+        return checkup;
+    };
+    let is_whole = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
+    for need in NEEDS
+        .iter()
+        .filter(|need| need.doctor.is_some_and(|when| is_start || when == Believed::Always))
+    {
+        let least = if need.with_warnings { Severity::Warning } else { Severity::Error };
+        let mut findings = diagnosis.findings.iter();
+        match findings.find(|finding| finding.check == need.id && finding.severity <= least) {
+            Some(finding) => checkup.unmet.push(Unmet::new(&need.id, &finding.what)),
+            None => checkup.met.extend(is_whole.then(|| need.id.clone())),
+        }
+    }
+    checkup
+}
+
+/// Tries the needs until all is known, the time is up, or `stop` is ready.
+pub async fn try_needs(
+    cluster: &Cluster,
+    settings: &ProbeSettings,
+    stop: impl Future<Output = ()>,
+) -> Tried {
+    let deadline = sleep(settings.deadline);
+    let scratch = Scratch::new(cluster, Purpose::Checkup, settings.secret.clone());
+    let outcomes = Mutex::new(Outcomes::default());
+    let trials = Trials::new(cluster, &scratch, settings, &outcomes);
+    // This is not given up halfway: the namespace might come into being after its deletion.
+    let created = scratch.create().await;
+    let work = async {
+        created?;
+        trials.run().await
+    };
+    let error = tokio::select! {
+        biased;
+        () = stop => None,
+        ended = work => ended.err(),
+        () = deadline => None,
+    };
+    let mut checkup =
+        Checkup { at: now(), ..outcomes.lock().unwrap_or_else(PoisonError::into_inner).checkup() };
+    checkup.untried.extend(error.map(|error| ("all".to_owned(), said(&error))));
+    let webhook = format!(
+        "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{}",
+        scratch.name
+    );
+    let removed = async {
+        scratch.delete().await;
+        join3(scratch.empty("pods"), scratch.empty("services"), scratch.remove(&webhook)).await
+    };
+    let _ = timeout(REMOVAL_TIMEOUT, removed).await;
+    Tried { checkup, scratch, poll: settings.poll }
+}
+
+impl Tried {
+    /// Waits until the namespace is gone. Gives its name if it is still there after this time.
+    pub async fn left_after(&self, time: Duration) -> Option<&str> {
+        (!self.scratch.goes(time, self.poll).await).then_some(&self.scratch.name)
+    }
+
+    /// What a diagnosis says about the trials. A fault explains what stayed untried, so that is named only without one.
+    #[must_use]
+    pub fn findings(&self, has_other_fault: bool) -> Vec<Finding> {
+        let Checkup { unmet, untried, .. } = &self.checkup;
+        let finding = |unmet: &Unmet| {
+            let need = unmet.need()?;
+            // Many clusters change pods in ways that no spec notices.
+            let severity =
+                match (need.fields.is_empty(), need.specs.is_empty() && !need.always_warns) {
+                    (true, _) => Severity::Error,
+                    (false, false) => Severity::Warning,
+                    (false, true) => Severity::Info,
+                };
+            let on = if unmet.nodes.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", some(&unmet.nodes))
+            };
+            let (what, why) = (format!("{}{on}", need.fault), unmet.proof.clone());
+            Some(Finding { check: "probe", severity, what, why, todo: need.advice.clone() })
+        };
+        let mut findings = Vec::from_iter(unmet.iter().filter_map(finding));
+        let has_fault =
+            has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
+        if let Some(why) = untried.values().next().filter(|_| !has_fault) {
+            findings.push(Finding {
+                check: "unprobed",
+                severity: Severity::Warning,
+                what: format!(
+                    "cannot try these needs of specs: {}",
+                    some(&Vec::from_iter(untried.keys().cloned()))
+                ),
+                why: format!("the probe may have missed a fault ({why})"),
+                todo: "probe again with the rights of cluster-admin, when the cluster is less busy"
+                    .into(),
+            });
+        }
+        findings
+    }
+}
+
+/// Milliseconds since 1970.
+fn now() -> u64 {
+    Timestamp::now().as_millisecond().try_into().unwrap_or_default()
+}

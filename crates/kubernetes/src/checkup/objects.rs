@@ -1,0 +1,56 @@
+//! Reads the objects in the namespace of a spec that has just failed.
+
+use futures::future::{join, join_all};
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+use crate::read;
+use crate::repeat::Patience;
+use crate::server_clock::server_now;
+
+/// The most objects of each kind.
+const MAX_OBJECTS: usize = 20;
+
+/// The kinds that have a controller, or that restrict others: the path of the group, the plural, and the kind.
+const KINDS: [[&str; 3]; 14] = [
+    ["api/v1", "pods", "Pod"],
+    ["api/v1", "services", "Service"],
+    ["api/v1", "replicationcontrollers", "ReplicationController"],
+    ["api/v1", "persistentvolumeclaims", "PersistentVolumeClaim"],
+    ["api/v1", "resourcequotas", "ResourceQuota"],
+    ["api/v1", "limitranges", "LimitRange"],
+    ["apis/apps/v1", "deployments", "Deployment"],
+    ["apis/apps/v1", "replicasets", "ReplicaSet"],
+    ["apis/apps/v1", "statefulsets", "StatefulSet"],
+    ["apis/apps/v1", "daemonsets", "DaemonSet"],
+    ["apis/batch/v1", "jobs", "Job"],
+    ["apis/batch/v1", "cronjobs", "CronJob"],
+    ["apis/policy/v1", "poddisruptionbudgets", "PodDisruptionBudget"],
+    ["apis/networking.k8s.io/v1", "networkpolicies", "NetworkPolicy"],
+];
+
+/// A namespace and the objects in it that can be read. They still have their secrets.
+pub async fn objects_in(cluster: &Cluster, namespace: &str) -> Vec<Value> {
+    let list = |[group, plural, kind]: [&'static str; 3]| async move {
+        let (path, mut objects) = (format!("/{group}/namespaces/{namespace}/{plural}"), Vec::new());
+        let _ = read::untyped(cluster, &path, MAX_OBJECTS, |object| objects.push(object)).await;
+        for object in objects.iter_mut().filter_map(Value::as_object_mut) {
+            object.insert("kind".to_owned(), kind.into());
+        }
+        objects
+    };
+    let path = format!("/api/v1/namespaces/{namespace}");
+    let (own, lists) =
+        join(cluster.connection.get(&path, Patience::None), join_all(KINDS.map(list))).await;
+    let own = own.ok().filter(|answer| answer.status == 200);
+    let own = own.and_then(|answer| serde_json::from_slice(&answer.body).ok());
+    own.into_iter().chain(lists.into_iter().flatten()).collect()
+}
+
+/// The time so many seconds ago by the API server's clock, as objects write it.
+pub async fn seconds_ago(cluster: &Cluster, seconds: i64) -> String {
+    let answer = cluster.connection.get("/version", Patience::None).await;
+    let now = answer.map_or_else(|_| Timestamp::now(), |answer| server_now(&answer.headers));
+    format!("{:.0}", now.checked_sub(SignedDuration::from_secs(seconds)).unwrap_or(now))
+}

@@ -1,0 +1,286 @@
+//! Runs the steps of all needs side by side. A step is repeated until it passes, so a moment of trouble is no fault.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::future::{join_all, join3};
+use kube::Api;
+use kube::api::ListParams;
+use multibeam_probe::needs::{
+    Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
+};
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::admission::{dry_run, name_mutators};
+use crate::cluster::Cluster;
+use crate::doctor::minor;
+use crate::doctor::node::NodeView;
+use crate::error::ClusterError;
+use crate::explain::message;
+use crate::inspect::mask_text;
+use crate::pods::exec::{self, Ended};
+use crate::probe::ProbeSettings;
+use crate::read::each;
+use crate::repeat::Patience;
+use crate::scratch::Scratch;
+
+/// How many nodes get pods.
+const MAX_NODES: usize = 3;
+
+/// How many scripts run at once.
+const MAX_SCRIPTS: usize = 8;
+
+/// How many bytes of a script's output are read.
+const MAX_OUTPUT: u64 = 16 << 10;
+
+/// How much time one wrong answer counts for. The rest is the cluster being slow.
+const MAX_TIME_PER_ANSWER: Duration = Duration::from_secs(6);
+
+/// A status with the body of a success, or with the message of an error.
+type Answer = (u16, Arc<str>);
+
+/// How the trials stand.
+#[derive(Debug, Default)]
+pub(super) struct Outcomes {
+    /// By the id of the need, and by the node if it is tried on each.
+    verdicts: BTreeMap<&'static str, BTreeMap<String, Verdict>>,
+    /// What the dry run has shown, if it was answered.
+    admission: Option<Vec<Unmet>>,
+}
+
+/// What the trials share.
+pub(super) struct Trials<'a> {
+    cluster: &'a Cluster,
+    scratch: &'a Scratch,
+    settings: &'a ProbeSettings,
+    outcomes: &'a Mutex<Outcomes>,
+    /// The answers that do not change, by their paths.
+    finals: Mutex<BTreeMap<String, Arc<OnceCell<Answer>>>>,
+    scripts: Semaphore,
+}
+
+impl Outcomes {
+    pub(super) fn checkup(&self) -> Checkup {
+        let mut checkup = Checkup::default();
+        if let Some(unmet) = &self.admission {
+            let is_met = |need: &&Need| {
+                !need.fields.is_empty() && unmet.iter().all(|unmet| unmet.kind != need.id)
+            };
+            checkup.met.extend(NEEDS.iter().filter(is_met).map(|need| need.id.clone()));
+            checkup.unmet.clone_from(unmet);
+        }
+        for (id, by_node) in &self.verdicts {
+            let (mut wrong, mut open) = (Vec::new(), None);
+            for (node, verdict) in by_node {
+                match verdict {
+                    Verdict::Right => {}
+                    Verdict::Wrong(said) => wrong.push((node.clone(), said)),
+                    Verdict::Unknown(said) | Verdict::Impossible(said) => open = Some(said),
+                }
+            }
+            if let Some((_, said)) = wrong.first() {
+                let mut unmet = Unmet::new(id, &mask_text(said));
+                if wrong.len() < by_node.len() {
+                    unmet.nodes = wrong.into_iter().map(|(node, _)| node).collect();
+                }
+                checkup.unmet.push(unmet);
+            } else if let Some(said) = open {
+                checkup.untried.insert((*id).to_owned(), Unmet::new(id, &mask_text(said)).proof);
+            } else {
+                checkup.met.insert((*id).to_owned());
+            }
+        }
+        checkup
+    }
+}
+
+impl<'a> Trials<'a> {
+    pub(super) fn new(
+        cluster: &'a Cluster,
+        scratch: &'a Scratch,
+        settings: &'a ProbeSettings,
+        outcomes: &'a Mutex<Outcomes>,
+    ) -> Self {
+        Self {
+            cluster,
+            scratch,
+            settings,
+            outcomes,
+            finals: Mutex::default(),
+            scripts: Semaphore::new(MAX_SCRIPTS),
+        }
+    }
+
+    /// Ends when all is known.
+    pub(super) async fn run(&self) -> Result<(), ClusterError> {
+        let Self { cluster, scratch, settings, .. } = *self;
+        let client = cluster.connection.client(Patience::Short);
+        let version =
+            cluster.connection.explained("read /version", client.apiserver_version()).await?;
+        let release =
+            minor(&version.git_version).and_then(|(_, minor)| minor.parse().ok()).unwrap_or(0);
+        let needs = |scope| {
+            NEEDS.iter().filter(move |need| {
+                !need.expect.is_empty() && need.since <= release && need.scope == scope
+            })
+        };
+        let mut nodes =
+            each(cluster, "nodes", &Api::all(client), ListParams::default(), NodeView::of).await?;
+        // Specs register nodes without a kubelet, which have no address.
+        nodes.retain(|node| node.is_usable() && node.os != "windows" && !node.ips.is_empty());
+        let nodes = Vec::from_iter(nodes.iter().step_by(nodes.len().div_ceil(MAX_NODES).max(1)));
+
+        let mut variables = Variables::default();
+        variables.set("NS", &scratch.name);
+        variables.set("IMAGE", &settings.image);
+        variables.set("DOMAIN", &settings.domain);
+        variables.set("NODES", &nodes.len().to_string());
+        let of_api = Vec::from_iter(needs(Scope::Api));
+        if !self.set_up(&SETUP.namespace, &of_api, "", &mut variables).await {
+            return Ok(());
+        }
+        let on_node = async |index: usize| {
+            let (mut variables, name) = (variables.clone(), &nodes[index].name);
+            variables.set("NODE", name);
+            variables.set("INDEX", &index.to_string());
+            variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
+            let own = Vec::from_iter(
+                needs(Scope::EachNode).chain(needs(Scope::OneNode).filter(|_| index == 0)),
+            );
+            if self.set_up(&SETUP.node, &own, name, &mut variables).await {
+                self.try_all(&own, name, &variables).await;
+            }
+        };
+        let admission = async {
+            let Some(mut unmet) = dry_run(cluster, &scratch.name, &settings.image).await else {
+                return;
+            };
+            name_mutators(cluster, &mut unmet).await;
+            lock(self.outcomes).admission = Some(unmet);
+        };
+        let on_nodes = Vec::from_iter((0..nodes.len()).map(|index| on_node(index)));
+        join3(admission, self.try_all(&of_api, "", &variables), join_all(on_nodes)).await;
+        Ok(())
+    }
+
+    /// Runs steps that some needs depend on. Returns whether all have passed.
+    async fn set_up(
+        &self,
+        steps: &[Step],
+        needs: &[&'static Need],
+        node: &str,
+        variables: &mut Variables,
+    ) -> bool {
+        let note = |verdict: Verdict| {
+            let verdict = if let Verdict::Wrong(said) = verdict {
+                Verdict::Impossible(said)
+            } else {
+                verdict
+            };
+            needs.iter().for_each(|need| self.note(need, node, verdict.clone()));
+        };
+        note(Verdict::Unknown("the time was up".to_owned()));
+        self.run_steps(steps, variables, &note).await
+    }
+
+    async fn try_all(&self, needs: &[&'static Need], node: &str, variables: &Variables) {
+        let trials =
+            Vec::from_iter(needs.iter().map(|need| self.try_one(need, node, variables.clone())));
+        join_all(trials).await;
+    }
+
+    async fn try_one(&self, need: &'static Need, node: &str, mut variables: Variables) {
+        let note = |verdict| self.note(need, node, verdict);
+        if self.set_up(&need.given, &[need], node, &mut variables).await
+            && self.run_steps(&need.expect, &mut variables, &note).await
+        {
+            note(Verdict::Right);
+        }
+    }
+
+    fn note(&self, need: &'static Need, node: &str, verdict: Verdict) {
+        lock(self.outcomes).verdicts.entry(&need.id).or_default().insert(node.to_owned(), verdict);
+    }
+
+    /// Returns whether all steps have passed. `note` learns why one has not; it gets `Wrong` only when that is final.
+    async fn run_steps(
+        &self,
+        steps: &[Step],
+        variables: &mut Variables,
+        note: &(dyn Fn(Verdict) + Sync),
+    ) -> bool {
+        for step in steps {
+            let (mut wrong_for, mut last) = (Duration::ZERO, Instant::now());
+            loop {
+                let verdict = match self.ask(step.request(variables), step.is_final).await {
+                    Some((status, body)) => step.judge(status, &body, variables),
+                    None => Verdict::Unknown("no answer".to_owned()),
+                };
+                let took = std::mem::replace(&mut last, Instant::now()).elapsed();
+                match verdict {
+                    Verdict::Right => break,
+                    Verdict::Wrong(said) if step.may_be_slow => note(Verdict::Unknown(said)),
+                    Verdict::Wrong(said)
+                        if !step.is_final && wrong_for < self.settings.patience =>
+                    {
+                        wrong_for += took.min(MAX_TIME_PER_ANSWER);
+                        note(Verdict::Unknown(said));
+                    }
+                    Verdict::Unknown(_) => note(verdict),
+                    Verdict::Wrong(_) | Verdict::Impossible(_) => {
+                        note(verdict);
+                        return false;
+                    }
+                }
+                sleep(self.settings.poll * 2).await;
+            }
+        }
+        true
+    }
+
+    async fn ask(&self, request: Request, is_final: bool) -> Option<Answer> {
+        match request {
+            Request::Exec { pod, script } => self.exec(&pod, &script).await,
+            Request::Api { method, path, body } if is_final => {
+                let shared = Arc::clone(lock(&self.finals).entry(path.clone()).or_default());
+                let is_lasting =
+                    |(status, _): &Answer| matches!(status, 200..=400 | 403..=405 | 422);
+                let ask =
+                    || async { self.send(&method, &path, body).await.filter(is_lasting).ok_or(()) };
+                shared.get_or_try_init(ask).await.ok().cloned()
+            }
+            Request::Api { method, path, body } => self.send(&method, &path, body).await,
+        }
+    }
+
+    async fn send(&self, method: &str, path: &str, mut body: String) -> Option<Answer> {
+        if method == "POST" && path.ends_with("/pods") {
+            let mut pod = serde_json::from_str(&body).ok()?;
+            self.scratch.complete_pod(&mut pod, self.settings.deadline);
+            body = pod.to_string();
+        }
+        let answer = self.cluster.connection.send(method, path, body).await.ok()?;
+        let text = if answer.status < 300 {
+            String::from_utf8_lossy(&answer.body).into()
+        } else {
+            message(&answer.body).into()
+        };
+        Some((answer.status, text))
+    }
+
+    async fn exec(&self, pod: &str, script: &str) -> Option<Answer> {
+        let _turn = self.scripts.acquire().await.ok()?;
+        let connection = &self.cluster.connection;
+        let pods = Api::namespaced(connection.client(Patience::None), &self.scratch.name);
+        let command = ["/bin/sh", "-c", script];
+        let run = exec::output(&pods, pod, "agnhost", &command, MAX_OUTPUT);
+        let (ended, output) = timeout(connection.timeouts.request, run).await.ok()?.ok()?;
+        (ended == Ended::Well).then(|| (200, String::from_utf8_lossy(&output).into()))
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

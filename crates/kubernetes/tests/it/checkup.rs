@@ -1,0 +1,91 @@
+//! The needs of specs, against a stand-in API server that has neither nodes nor controllers.
+
+use std::time::Duration;
+
+use http::Method;
+use multibeam_kubernetes::checkup::{read_needs, try_needs};
+use multibeam_kubernetes::probe::ProbeSettings;
+use multibeam_probe::needs::Checkup;
+use serde_json::json;
+
+use crate::stand_in::{Entrance, Reply, StandIn};
+
+const LONG: Duration = Duration::from_secs(600);
+
+async fn tried(server: &StandIn) -> Checkup {
+    let (patience, poll) = (Duration::from_millis(20), Duration::from_millis(5));
+    let settings = ProbeSettings {
+        patience,
+        poll,
+        deadline: LONG,
+        ..ProbeSettings::new("agnhost:1".into(), None, None)
+    };
+    let tried = try_needs(&server.connect().await, &settings, std::future::pending()).await;
+    assert_eq!(tried.left_after(LONG).await, None);
+    tried.checkup
+}
+
+fn proof<'a>(checkup: &'a Checkup, id: &str) -> Option<&'a str> {
+    checkup.unmet.iter().find(|unmet| unmet.kind == id).map(|unmet| unmet.proof.as_str())
+}
+
+#[tokio::test]
+async fn nothing_is_claimed_if_the_namespace_never_gets_ready() {
+    let checkup = tried(&StandIn::start().await).await;
+    assert_eq!((checkup.met.len(), checkup.unmet), (0, Vec::new()));
+    assert_eq!(checkup.untried["controller-cronjob"], "a new namespace gets no root certificate");
+}
+
+#[tokio::test]
+async fn needs_are_met_unmet_or_untried_side_by_side() {
+    let server = StandIn::start().await;
+    let hook = json!({"name": "mirror.example", "rules": [{"resources": ["pods"]}]});
+    server.objects(|objects| {
+        objects.put(
+            "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/mirror",
+            json!({"webhooks": [hook]}),
+        );
+    });
+    server.on(|asked, _| match asked.path.rsplit('/').next()? {
+        "kube-root-ca.crt" => Some(Reply::json(200, &json!({}))),
+        "metrics" => Some(Reply::failure(403, "Forbidden", r#"User "u" cannot get path"#)),
+        "pods" if asked.method == Method::POST => {
+            let mut pod = asked.body.clone();
+            pod["spec"]["containers"][0]["imagePullPolicy"] = json!("Always");
+            Some(Reply::json(201, &pod))
+        }
+        _ => None,
+    });
+    let checkup = tried(&server).await;
+    assert!(checkup.met.contains("api-batch/v1/cronjobs"), "{checkup:?}");
+    assert_eq!(proof(&checkup, "controller-cronjob"), Some("a CronJob that is due gets no Job"));
+    let change = "a pod in a dry run got spec.containers[main].imagePullPolicy=Always; pods pass through the webhook mirror.example";
+    assert_eq!(proof(&checkup, "changed-images"), Some(change));
+    assert!(checkup.untried["plugin-Priority"].contains("cannot get path"));
+    assert_eq!(server.log().iter().filter(|asked| asked.path == "/metrics").count(), 1);
+}
+
+#[tokio::test]
+async fn a_run_finds_what_doctor_finds_but_not_what_its_specs_bring_about() {
+    let server = StandIn::start().await;
+    let broken = json!({"status": {"conditions": [{"type": "Available", "status": "False"}]}});
+    server.objects(|objects| {
+        for name in ["v1beta1.metrics.k8s.io", "v1alpha1.wardle.example.com"] {
+            objects.put(
+                &format!("/apis/apiregistration.k8s.io/v1/apiservices/{name}"),
+                broken.clone(),
+            );
+        }
+    });
+    let cluster = server.connect().await;
+    assert_eq!(
+        proof(&read_needs(&cluster, None, true).await, "nodes"),
+        Some("the cluster has no node")
+    );
+    let later = read_needs(&cluster, None, false).await;
+    assert_eq!(
+        proof(&later, "api-services"),
+        Some("API services are not available: v1beta1.metrics.k8s.io")
+    );
+    assert_eq!(proof(&later, "nodes"), None);
+}

@@ -1,0 +1,87 @@
+# Specs need their objects as they have asked for them. `needs.rs` explains the keys.
+# A changed field belongs to the first row that finds it.
+
+- id: added-containers
+  always-warns: true
+  fields: ^spec\.containers\[[^\]]*\]$
+  fault: admission adds containers to the pods of specs
+  advice: &exempt exempt namespaces with the label `e2e-framework` from that webhook or policy
+  specs: 'Container Runtime blackbox|InPlace Resize|Pods Set QOS Class|InitContainer .*(RestartNever|if init containers fail)|Kubelet when scheduling .*(logs|reason|filesystem|hosts)|Kubectl replace|Job .*(to completion|Indexed job|indexes|pod failure policy|successPolicy)'
+  symptom: still runs, while the spec's own containers have ended|a container name must be specified|(?i:unexpected|exactly) .*container
+  unless: &on-purpose AdmissionWebhook.*mutate pod
+- id: added-init-containers
+  fields: ^spec\.initContainers\[[^\]]*\]$
+  fault: admission adds init containers to the pods of specs
+  advice: *exempt
+  specs: 'InitContainer |Pods Set QOS Class'
+  unless: *on-purpose
+- id: changed-users
+  always-warns: true
+  fields: \.(runAsUser|runAsGroup|runAsNonRoot|fsGroup|supplementalGroups|hostUsers)\b
+  fault: admission changes the user or the groups of pods
+  advice: *exempt
+  symptom: (?i)runAsNonRoot|non-root policy|permission denied|not permitted|(mode|perms|owner \w+) of (file )?\\?"|\b[ug]id[=:]|with uid
+  is-root: true
+- id: changed-privileges
+  fields: \.(securityContext|hostNetwork|hostPID|hostIPC)\b
+  fault: admission changes what containers may do
+  advice: *exempt
+  symptom: (?i)read-only file system|permission denied|not permitted|Effective uid|shm_rmid_forced
+  is-root: true
+- id: changed-resources
+  fields: \.(resources|overhead)\b
+  fault: admission changes the requests or limits of pods
+  advice: exempt namespaces with the label `e2e-framework` from what sets them, such as a default LimitRange
+  specs: default limits\.cpu/memory|if the limit is not set|ResourceQuota with best effort|capture the life of a pod|burstable pods - extended 6
+  symptom: OOMKilled|OOM-killed|Insufficient (cpu|memory)|OutOf(cpu|memory)|QOSClass|must be less than or equal to \w+ limit
+  unless: LimitRange|RuntimeClass
+  is-root: true
+- id: changed-images
+  fields: \.(image|imagePullPolicy)$
+  fault: admission changes the images of pods, or when they are pulled
+  advice: exempt namespaces with the label `e2e-framework`, or turn the admission plugin AlwaysPullImages off
+  symptom: (?i)cannot pull|(wrong|expected|unexpected) (container )?image|image .{0,100}(to equal|expected)
+  is-root: true
+- id: changed-placement
+  fields: ^spec\.(nodeSelector|affinity|schedulerName|schedulingGates|topologySpreadConstraints|runtimeClassName)\b
+  fault: admission changes where pods may run
+  advice: exempt namespaces with the label `e2e-framework`, also from a default node selector
+  specs: Daemon set|Granular Checks
+  symptom: "finds no node: .*didn't|NodeAffinity|node label selector|no runtime for|SchedulingGated"
+  unless: RuntimeClass
+  is-root: true
+- id: changed-tokens
+  fields: ^spec\.automountServiceAccountToken
+  fault: admission changes whether pods get the token of their service account
+  advice: *exempt
+  specs: ServiceAccounts .*(automount|mount an API token|OIDC discovery)|Aggregator Should
+  symptom: secrets/kubernetes\.io/serviceaccount
+- id: changed-dns
+  fields: ^spec\.(dnsPolicy|dnsConfig|hostAliases)\b
+  fault: admission changes how pods look up names
+  advice: *exempt
+  specs: partial qualified names|configurable pod DNS
+- id: changed-service-links
+  fields: ^spec\.enableServiceLinks
+  fault: admission takes the variables of Services from pods
+  advice: *exempt
+  specs: environment variables for services
+- id: changed-tolerations
+  fields: ^spec\.tolerations
+  fault: admission changes the tolerations of pods
+  advice: *exempt
+  symptom: (?i)failed to evict|existing toleration
+- id: changed-objects
+  fields: .
+  fault: admission changes the objects of specs
+  advice: *exempt
+  unless: AdmissionWebhook|MutatingAdmissionPolicy|LimitRange
+
+- id: foreign-$EACH
+  fault: something puts a $EACH into the namespaces of specs
+  advice: exempt namespaces with the label `e2e-framework` from the program that makes it
+  each:
+    LimitRange: {specs: LimitRange should create, symptom: (minimum|maximum) \S+ usage per|limit to request ratio}
+    ResourceQuota: {symptom: exceeded quota|failed quota|status unknown for quota, is-root: true}
+    NetworkPolicy:
+      symptom: service is not reachable|[Cc]onnection timed out|connections failed|id not get expected responses|webhook configuration to be ready|Lookups using \S+ failed|error trying to reach service

@@ -1,0 +1,192 @@
+# The needs that are tried at the API server, without a pod. `needs.rs` and `step.rs` explain the keys.
+
+- id: api-$EACH
+  fault: the API server does not serve $EACH
+  advice: look at `--runtime-config` and `--emulated-version` of the API server
+  expect: [{ask: "GET $EACH?limit=1", is-final: true, otherwise: "listing them: $GOT"}]
+  each:
+    admissionregistration.k8s.io/v1/mutatingadmissionpolicies: {since: 36, specs: MutatingAdmissionPolicy}
+    admissionregistration.k8s.io/v1/validatingadmissionpolicies: {since: 30, specs: ValidatingAdmissionPolicy}
+    batch/v1/cronjobs: {specs: CronJob should}
+    certificates.k8s.io/v1/certificatesigningrequests: {specs: Certificates API|should locate the groupVersion}
+    events.k8s.io/v1/events: {specs: Events API|should locate the groupVersion}
+    autoscaling/v2/horizontalpodautoscalers: {specs: should locate the groupVersion}
+    flowcontrol.apiserver.k8s.io/v1/flowschemas: {since: 29, specs: API priority and fairness}
+    networking.k8s.io/v1/ingresses: {specs: Ingress API|should locate the groupVersion}
+    networking.k8s.io/v1/ingressclasses: {specs: IngressClass API}
+    networking.k8s.io/v1/servicecidrs: {since: 33, specs: ServiceCIDR and IPAddress}
+    node.k8s.io/v1/runtimeclasses: {specs: RuntimeClass|should locate the groupVersion}
+    policy/v1/poddisruptionbudgets: {specs: DisruptionController|should locate the groupVersion}
+    resource.k8s.io/v1/deviceclasses: {since: 35, specs: resource\.k8s\.io/v1}
+    storage.k8s.io/v1/csistoragecapacities: {specs: CSIStorageCapacity}
+    storage.k8s.io/v1/volumeattributesclasses: {since: 35, specs: VolumeAttributesClass}
+
+# The API server counts each call of an admission plugin. The dry run makes sure that all were called.
+- id: plugin-$EACH
+  fault: the API server runs without the admission plugin $EACH
+  advice: take it out of `--disable-admission-plugins`
+  given:
+  - ask: POST v1/~/pods?dryRun=All
+    with: {metadata: {name: plain}, spec: {containers: [{name: agnhost, image: $IMAGE}]}}
+    is-final: true
+  - ask: GET /metrics
+    like: admission_duration_seconds_count\{name="(NamespaceLifecycle|PodSecurity)",operation="CREATE"
+    is-final: true
+    otherwise: the API server shows no metrics of admission
+  expect:
+  - ask: GET /metrics
+    like: admission_duration_seconds_count\{name="$EACH"
+    is-final: true
+    otherwise: its metrics count calls of other plugins, but none of this one
+  each:
+    LimitRanger: {specs: LimitRange should create}
+    MutatingAdmissionPolicy: {since: 36, specs: MutatingAdmissionPolicy.* should mutate}
+    MutatingAdmissionWebhook: {specs: "AdmissionWebhook.*(mutate|mutating webhooks? should work)"}
+    Priority: {specs: SchedulerPreemption.*(validates|PreemptionExecutionPath)}
+    ResourceQuota: {specs: capture the life of a (pod|service)|like exceeded quota}
+    RuntimeClass: {specs: RuntimeClass should (reject|.*its Overhead)}
+    ServiceAccount: {specs: ServiceAccounts .*(automount|mount an API token|mount projected|OIDC discovery)|Aggregator Should}
+    ValidatingAdmissionPolicy: {since: 30, specs: ValidatingAdmissionPolicy.* should (validate|allow expressions)}
+    ValidatingAdmissionWebhook: {specs: AdmissionWebhook.*(mutate|should work|deny|honor timeout|unconditionally)}
+
+- id: feature-$EACH
+  fault: the API server runs without the feature $EACH
+  advice: look at `--feature-gates` and `--emulated-version` of the API server
+  given: [{ask: GET /metrics, is-final: true}]
+  expect:
+  - ask: GET /metrics
+    unlike: kubernetes_feature_enabled\{name="$EACH",[^}]*\} 0
+    is-final: true
+    otherwise: its metrics say that the feature gate is off
+  each:
+    CustomResourceFieldSelectors: {since: 32, specs: CustomResourceFieldSelectors}
+    ImageVolume: {since: 36, specs: ImageVolume}
+    InPlacePodVerticalScaling: {since: 35, specs: InPlace Resize}
+    JobBackoffLimitPerIndex: {since: 33, specs: backoffLimitPerIndex|FailIndex|maxFailedIndexes}
+    JobSuccessPolicy: {since: 33, specs: with successPolicy}
+    PodObservedGenerationTracking: {since: 35, specs: observedGeneration eventually}
+    RelaxedEnvironmentVariableValidation: {since: 34, specs: names with various prefixes}
+
+- id: pods-admitted
+  fault: policies of the cluster refuse pods as specs make them
+  advice: exempt namespaces with the label `e2e-framework` from that webhook or policy
+  expect:
+  - ask: POST v1/~/pods?dryRun=All
+    with:
+      metadata: {name: privileged}
+      spec:
+        hostNetwork: true
+        securityContext: {seLinuxOptions: {level: s0}, fsGroup: 1001}
+        containers:
+        - {name: agnhost, image: $IMAGE, ports: [{containerPort: 24817}], securityContext: {privileged: true, runAsUser: 0}}
+        volumes: [{name: host, hostPath: {path: /etc/hosts}}]
+
+- id: aggregation
+  fault: the API server is not set up for aggregated APIs
+  advice: set its flags `--requestheader-*` and `--proxy-client-*`
+  specs: Aggregator Should
+  expect:
+  - ask: GET v1/namespaces/kube-system/configmaps/extension-apiserver-authentication
+    at: /data/requestheader-client-ca-file
+    is-final: true
+    otherwise: the ConfigMap extension-apiserver-authentication has no requestheader-client-ca-file
+- id: api-endpoints
+  fault: the Service kubernetes has no endpoints
+  advice: look at `--endpoint-reconciler-type` and `--advertise-address` of the API server
+  specs: pointing to API Server
+  expect:
+  - {ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0, otherwise: "its Endpoints: $GOT"}
+  - {ask: GET discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes, at: /endpoints/0, otherwise: "its EndpointSlice: $GOT"}
+- id: chunks
+  fault: the API server does not return lists in chunks
+  advice: look at its storage, and at proxies in front of it
+  specs: support for API chunking
+  expect:
+  - {ask: "GET v1/~/configmaps?limit=1", at: /metadata/continue, is-final: true, otherwise: a list with a limit cannot be continued}
+- id: openapi
+  fault: the API server does not publish OpenAPI
+  advice: look at proxies in front of it
+  specs: CustomResourcePublishOpenAPI
+  symptom: failed to download openapi
+  expect: [{ask: GET /openapi/v3, at: /paths, otherwise: "/openapi/v3 gives: $GOT"}]
+- id: node-port-range
+  fault: node ports are not between 30000 and 32767
+  advice: look at `--service-node-port-range` of the API server
+  symptom: out-of-range nodePort|not in the valid range
+  given:
+  - {ask: POST v1/~/services, with: {metadata: {name: node-port}, spec: {type: NodePort, ports: [{port: 80}]}}}
+  expect:
+  - {ask: GET v1/~/services/node-port, at: /spec/ports/0/nodePort, like: '^3[012]\d{3}$', is-final: true, otherwise: a new Service gets the port $GOT}
+
+- id: controller-$EACH
+  fault: the controller `$EACH` does not act
+  advice: look at `--controllers` of kube-controller-manager, at its log, and at the rights of that controller
+  each:
+    garbagecollector:
+      specs: Garbage collector should|should delete a job|replace jobs when
+      symptom: waiting for the garbage collector|pods gone|for the finalizers? (foregroundDeletion|orphan)
+      given:
+      - ask: POST v1/~/configmaps
+        with: {metadata: {name: orphan, ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: gone, uid: $NS}]}}
+      expect: [{ask: GET v1/~/configmaps/orphan, status: 404, otherwise: an object stays although its owner is gone}]
+    resourcequota:
+      specs: ResourceQuota should (create|verify|apply)|like exceeded quota
+      given: [{ask: POST v1/~/resourcequotas, with: {metadata: {name: idle}, spec: {hard: {resourcequotas: "9"}}}}]
+      expect: [{ask: GET v1/~/resourcequotas/idle, at: /status/used, otherwise: a new ResourceQuota gets no status}]
+    disruption:
+      specs: DisruptionController
+      given: [{ask: POST policy/v1/~/poddisruptionbudgets, with: {metadata: {name: idle}, spec: {minAvailable: 0}}}]
+      expect:
+      - {ask: GET policy/v1/~/poddisruptionbudgets/idle, at: /status/observedGeneration, otherwise: a new PodDisruptionBudget gets no status}
+    replicaset:
+      specs: '\] ReplicaSet |\] Deployment |AdmissionWebhook|ConversionWebhook|Aggregator Should|Guestbook'
+      given:
+      - ask: POST apps/v1/~/replicasets
+        with:
+          metadata: {name: idle}
+          spec:
+            replicas: 0
+            selector: {matchLabels: {role: idle}}
+            template: &template {metadata: {labels: {role: idle}}, spec: {containers: [{name: agnhost, image: $IMAGE}]}}
+      expect: [{ask: GET apps/v1/~/replicasets/idle, at: /status/observedGeneration, otherwise: a new ReplicaSet gets no status}]
+    replicationcontroller:
+      specs: '\] ReplicationController |Update Demo|\brc\b'
+      given: [{ask: POST v1/~/replicationcontrollers, with: {metadata: {name: idle}, spec: {replicas: 0, template: *template}}}]
+      expect:
+      - {ask: GET v1/~/replicationcontrollers/idle, at: /status/observedGeneration, otherwise: a new ReplicationController gets no status}
+    cronjob:
+      specs: CronJob should (replace|schedule|not schedule new)
+      given:
+      - ask: POST batch/v1/~/cronjobs
+        with:
+          metadata: {name: idle}
+          spec:
+            schedule: "@every 3s"
+            concurrencyPolicy: Forbid
+            jobTemplate: {spec: {suspend: true, template: {spec: {restartPolicy: Never, containers: [{name: agnhost, image: $IMAGE}]}}}}
+      expect:
+      - {ask: GET batch/v1/~/cronjobs/idle, at: /status/lastScheduleTime, otherwise: a CronJob that is due gets no Job}
+      - {ask: DELETE batch/v1/~/cronjobs/idle}
+    endpoint:
+      specs: EndpointsController|should create Endpoints and
+      given: [{ask: POST v1/~/services, with: {metadata: {name: idle}, spec: {clusterIP: None, selector: {role: idle}}}}]
+      expect: [{ask: GET v1/~/endpoints/idle, otherwise: a new Service gets no Endpoints}]
+    endpointslicemirroring:
+      specs: EndpointSliceMirroring
+      given:
+      - {ask: POST v1/~/services, with: {metadata: {name: mirror}, spec: {clusterIP: None}}}
+      - {ask: POST v1/~/endpoints, with: {metadata: {name: mirror}, subsets: [{addresses: [{ip: 192.0.2.1}], ports: [{port: 80}]}]}}
+      expect:
+      - ask: GET discovery.k8s.io/v1/~/endpointslices?labelSelector=kubernetes.io/service-name=mirror
+        at: /items/0
+        otherwise: new Endpoints get no EndpointSlice
+    pvc-protection:
+      specs: lifecycle of a PV and a PVC
+      given:
+      - ask: POST v1/~/persistentvolumeclaims
+        with:
+          metadata: {name: idle}
+          # No volume has this class, so the claim takes none.
+          spec: {storageClassName: $NS, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+      - {ask: DELETE v1/~/persistentvolumeclaims/idle}
+      expect: [{ask: GET v1/~/persistentvolumeclaims/idle, status: 404, otherwise: a deleted claim keeps its finalizer}]

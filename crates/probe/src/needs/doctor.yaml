@@ -1,0 +1,87 @@
+# The needs that `doctor` checks by reading. Each id is the name of its check. `needs.rs` explains the keys.
+
+- id: rights
+  doctor: always
+  fault: the user of the kubeconfig lacks cluster-admin rights
+  advice: "use an administrator: `kubectl auth can-i '*' '*'` must say yes"
+  symptom: 'User \\?"[^"]+" cannot |attempting to grant RBAC permissions'
+- id: api-services
+  always-warns: true
+  doctor: always
+  fault: an aggregated API has no server
+  advice: repair the Service behind it, or delete it with `kubectl delete apiservice NAME`
+  specs: 'NamespaceDeletion|removed when a namespace is deleted'
+  symptom: Fail to access. /apis/|stale GroupVersion discovery|unable to retrieve the complete list of server APIs|Discovery failed for some groups
+- id: webhooks
+  doctor: at-start
+  fault: a webhook that decides about every pod does not answer
+  advice: start the Service behind it, or delete its configuration
+  symptom: failed calling webhook
+- id: dns
+  always-warns: true
+  doctor: always
+  fault: the cluster's DNS has no pod that is ready
+  advice: look at its pods with `kubectl -n kube-system get pods -l k8s-app=kube-dns`
+  specs: DNS should (provide|resolve) DNS
+  symptom: getaddrinfo|[Cc]ould not resolve host|no servers could be reached
+- id: clock
+  doctor: always
+  fault: the clock of the suite's host is ahead of the API server's
+  advice: set both clocks, for example with NTP
+  symptom: not yet valid|webhook configuration to be ready
+- id: release
+  doctor: always
+  fault: the suite is for another release than the cluster
+  advice: use the suite of the cluster's release
+  symptom: could not find the requested resource($|[^ ])|no matches for kind|unknown field
+- id: nodes
+  doctor: at-start
+  fault: fewer than two nodes can run the pods of specs
+  advice: add a node, or take the taints and cordons off one
+  specs: at least two untainted nodes|rollback without unnecessary restarts
+  symptom: (?i)at least (2|two) nodes|no ready, schedulable nodes
+- id: system-pods
+  doctor: at-start
+  fault: pods in kube-system are not ready, and the suite waits for them
+  advice: find out why with `kubectl -n kube-system describe pod NAME`
+  symptom: waiting for all pods to be running and ready
+- id: taints
+  doctor: at-start
+  fault: an earlier suite has left taints on nodes
+  advice: remove them with `multibeam clean`
+  symptom: Unschedulable nodes|untolerated taint
+- id: not-ready-nodes
+  doctor: at-start
+  with-warnings: true
+  fault: nodes were not ready
+  advice: look at their kubelets, or remove the nodes
+  symptom: (?i)nodes should be ready|not ready nodes|Unschedulable nodes
+- id: pending-pods
+  doctor: at-start
+  fault: other pods in the cluster have no node
+  advice: delete the pods, or make room for them
+  specs: SchedulerPredicates .*(resource limits|if not matching)
+- id: pressure
+  doctor: always
+  with-warnings: true
+  fault: nodes are short of disk space, memory, or processes
+  advice: free them on the node
+  symptom: 'Evicted|had condition: \['
+- id: room
+  doctor: at-start
+  with-warnings: true
+  fault: nodes have hardly any room for pods
+  advice: remove other workloads, raise `maxPods` of the kubelets, or add a node
+  symptom: Too many pods|Insufficient (cpu|memory)|OutOf(pods|cpu|memory)
+  unless: \[sig-scheduling\]
+- id: windows
+  doctor: at-start
+  fault: Windows nodes take the pods of specs
+  advice: taint them, for example with `kubectl taint node NAME os=windows:NoSchedule`
+  symptom: no match(ing manifest)? for (platform|windows)|hcsshim
+  is-root: true
+- id: ip-families
+  doctor: at-start
+  fault: nodes have no internal address in the family of Services
+  advice: set `--node-ip` of their kubelets
+  specs: HostPort validates|NodePort service|ExternalName to NodePort

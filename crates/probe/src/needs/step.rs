@@ -1,0 +1,162 @@
+//! One step of a trial: a request, and what its answer has to be.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Pattern;
+
+/// See the module. Its texts may have variables, such as `$NS`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Step {
+    /// A method and a path. A path such as `apps/v1/~/deployments` is in the namespace of the trial.
+    ask: String,
+    /// The body of the request.
+    with: Value,
+    /// A script for `sh`, in place of a request.
+    run: String,
+    /// The pod that runs the script, if it is not the usual one of the node.
+    pod: Option<String>,
+    /// The status of the right answer, if that is no success.
+    status: Option<u16>,
+    /// A JSON pointer to the part of the answer that is judged. That part has to be there.
+    at: String,
+    /// Finds something in the right answer.
+    like: Pattern,
+    /// Finds something in a wrong answer.
+    unlike: Pattern,
+    /// The variable that gets the judged part.
+    keep: Option<String>,
+    /// What a wrong answer means. `$GOT` is the answer.
+    otherwise: Option<String>,
+    /// Whether the answer does not change by waiting. All trials share it then.
+    pub is_final: bool,
+    /// Whether a wrong answer never counts, because a healthy cluster may take any time, as for pulling an image.
+    pub may_be_slow: bool,
+}
+
+/// What a step asks of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// A request to the API server.
+    Api { method: String, path: String, body: String },
+    /// A script in a pod. Its output counts as an answer with status 200.
+    Exec { pod: String, script: String },
+}
+
+/// What an answer shows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The step has passed.
+    Right,
+    /// The cluster does not do what the step expects, or not yet.
+    Wrong(String),
+    /// The cluster is busy.
+    Unknown(String),
+    /// The user lacks a right, or the image a program.
+    Impossible(String),
+}
+
+/// The values of variables, by their names.
+#[derive(Clone, Debug, Default)]
+pub struct Variables(BTreeMap<String, String>);
+
+impl Variables {
+    /// Sets a variable. Values come from the cluster and go into scripts and JSON, so this refuses all characters but
+    /// those of names and addresses. Returns whether the value was taken.
+    pub fn set(&mut self, name: &str, value: &str) -> bool {
+        let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "-._:/@[]".contains(c));
+        if is_plain {
+            self.0.insert(format!("${name}"), value.to_owned());
+        }
+        is_plain
+    }
+
+    fn fill(&self, text: &str) -> String {
+        // The reverse order puts `$NODES` before `$NODE`.
+        self.0.iter().rev().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+    }
+}
+
+/// What every script can use. `url` puts an IPv6 address in brackets.
+const FUNCTIONS: &str = r#"exec 2>&1
+get() { curl -gsS --noproxy '*' -m 4 "$@"; }
+url() { case $1 in *:*) echo "http://[$1]:$2/";; *) echo "http://$1:$2/";; esac; }
+ask() { dig +short +search +tries=1 +time=3 "$@"; }
+"#;
+
+impl Step {
+    /// The request with these values.
+    #[must_use]
+    pub fn request(&self, variables: &Variables) -> Request {
+        let Some((method, path)) = self.ask.split_once(' ') else {
+            let pod = variables.fill(self.pod.as_deref().unwrap_or("pod-$INDEX"));
+            return Request::Exec {
+                pod,
+                script: format!("{FUNCTIONS}{}\ntrue", variables.fill(&self.run)),
+            };
+        };
+        let root = match path.split('/').next() {
+            Some("") => "",
+            Some("v1") => "/api/",
+            _ => "/apis/",
+        };
+        let path = variables.fill(&format!("{root}{path}").replace('~', "namespaces/$NS"));
+        let body = if self.with.is_null() {
+            String::new()
+        } else {
+            variables.fill(&self.with.to_string())
+        };
+        Request::Api { method: method.to_owned(), path, body }
+    }
+
+    /// Judges an answer. The body of an error is its message.
+    pub fn judge(&self, status: u16, body: &str, variables: &mut Variables) -> Verdict {
+        let wrong = |got: &str| {
+            let got = if got.is_empty() { "nothing" } else { got };
+            let words = variables.fill(self.otherwise.as_deref().unwrap_or("$GOT"));
+            Verdict::Wrong(words.replace("$GOT", got))
+        };
+        let is_expected = self.status.map_or((200..300).contains(&status), |right| right == status);
+        match status {
+            _ if is_expected => {}
+            // An earlier try, or another trial, has made the object.
+            409 if self.ask.starts_with("POST") => return Verdict::Right,
+            403 if body.contains("\" cannot ") => return Verdict::Impossible(body.to_owned()),
+            401 | 409 | 429 | 500.. => return Verdict::Unknown(body.to_owned()),
+            ..300 => return wrong("no error"),
+            _ => return wrong(body.trim()),
+        }
+        if !self.run.is_empty()
+            && body.lines().any(|line| line.contains("sh: ") && line.ends_with("not found"))
+        {
+            return Verdict::Impossible(body.to_owned());
+        }
+        let json: Value = if self.at.is_empty() {
+            Value::Null
+        } else {
+            serde_json::from_str(body).unwrap_or_default()
+        };
+        let got = match json.pointer(&self.at) {
+            _ if self.at.is_empty() => body.trim(),
+            None | Some(Value::Null) => return wrong(""),
+            Some(Value::String(text)) => text,
+            Some(other) => &other.to_string(),
+        };
+        if !self.like.is_empty() && !self.like.finds(got) || self.unlike.finds(got) {
+            return wrong(got);
+        }
+        if self.keep.as_ref().is_some_and(|name| !variables.set(name, got)) {
+            return Verdict::Impossible(format!("`{got}` is not a plain name or address"));
+        }
+        Verdict::Right
+    }
+
+    /// The patterns of the step.
+    #[must_use]
+    pub fn patterns(&self) -> [&Pattern; 2] {
+        [&self.like, &self.unlike]
+    }
+}
