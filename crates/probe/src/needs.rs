@@ -18,7 +18,7 @@ pub use step::{Request, Step, Variables, Verdict};
 /// The most characters of a proof.
 const MAX_PROOF: usize = 400;
 
-/// If a failure fits several unmet needs, the first one counts.
+/// If a failure fits several unmet needs equally well, the first one counts.
 const TABLES: [&str; 5] = [
     include_str!("needs/admission.yaml"),
     include_str!("needs/doctor.yaml"),

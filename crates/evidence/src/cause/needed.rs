@@ -1,5 +1,7 @@
 //! Which unmet need a failure comes from.
 
+use std::cmp::Reverse;
+
 use multibeam_model::Timestamp;
 use multibeam_probe::needs::{Checkup, NEEDS, Need, Unmet};
 
@@ -23,7 +25,7 @@ pub(super) enum Fit {
     Root,
 }
 
-/// The first need in the table that was unmet, and that the failure fits at least so well.
+/// The unmet need that a failure fits best, and at least so well.
 pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>, least: Fit) -> Option<Proven> {
     let Seen { spec, cluster, unmet, checkups } = seen;
     let own = unmet.iter().map(|unmet| (unmet, String::new()));
@@ -32,9 +34,10 @@ pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>, least: Fit) -> Option<Pr
         .map(|(at, unmet)| (unmet, format!("probe of {} at {} UTC: ", cluster.cluster, clock(at))));
     let fitting = own.chain(shared).filter_map(|(unmet, source)| {
         let row = NEEDS.iter().position(|need| need.id == unmet.kind)?;
-        (fit(&NEEDS[row], unmet, failed, seen)? >= least).then_some((row, unmet, source))
+        let fit = fit(&NEEDS[row], unmet, failed, seen).filter(|fit| *fit >= least)?;
+        Some(((Reverse(fit), row), unmet, source))
     });
-    let (row, unmet, source) = fitting.min_by_key(|(row, ..)| *row)?;
+    let ((_, row), unmet, source) = fitting.min_by_key(|(rank, ..)| *rank)?;
     let title = capital(&NEEDS[row].fault);
     Some(Proven {
         key: title.clone(),

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::doctor::hook::{labels_of_a_spec, selects};
 use crate::doctor::some;
+use crate::inspect::mask_text;
 use crate::mark::SuiteMark;
 use crate::read;
 
@@ -32,6 +33,7 @@ pub async fn dry_run(cluster: &Cluster, namespace: &str, image: &str) -> Option<
             serde_json::from_slice(&answer.filter(|answer| answer.status == 201)?.body).ok()?;
         found.extend(unmet(&format!("a {kind} in a dry run"), &changed(&asked, &got)));
     }
+    found.iter_mut().for_each(|unmet| unmet.proof = mask_text(&unmet.proof));
     Some(found)
 }
 

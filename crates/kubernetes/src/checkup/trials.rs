@@ -70,6 +70,10 @@ impl Outcomes {
             };
             checkup.met.extend(NEEDS.iter().filter(is_met).map(|need| need.id.clone()));
             checkup.unmet.clone_from(unmet);
+        } else if !self.verdicts.is_empty() {
+            checkup
+                .untried
+                .insert("changed-objects".to_owned(), "a dry run was not answered".to_owned());
         }
         for (id, by_node) in &self.verdicts {
             let (mut wrong, mut open) = (Vec::new(), None);
@@ -134,6 +138,8 @@ impl<'a> Trials<'a> {
 
         let mut variables = Variables::default();
         variables.set("NS", &scratch.name);
+        // Two checkups of one cluster may overlap. These ports are below node ports and ephemeral ones.
+        variables.set("PORT", &(24_000 + super::now() % 1_000).to_string());
         variables.set("IMAGE", &settings.image);
         variables.set("DOMAIN", &settings.domain);
         variables.set("NODES", &nodes.len().to_string());
@@ -212,6 +218,7 @@ impl<'a> Trials<'a> {
         note: &(dyn Fn(Verdict) + Sync),
     ) -> bool {
         for step in steps {
+            let patience = self.settings.patience.mul_f32(if step.is_queued { 1.5 } else { 1.0 });
             let (mut wrong_for, mut last) = (Duration::ZERO, Instant::now());
             loop {
                 let verdict = match self.ask(step.request(variables), step.is_final).await {
@@ -222,9 +229,7 @@ impl<'a> Trials<'a> {
                 match verdict {
                     Verdict::Right => break,
                     Verdict::Wrong(said) if step.may_be_slow => note(Verdict::Unknown(said)),
-                    Verdict::Wrong(said)
-                        if !step.is_final && wrong_for < self.settings.patience =>
-                    {
+                    Verdict::Wrong(said) if !step.is_final && wrong_for < patience => {
                         wrong_for += took.min(MAX_TIME_PER_ANSWER);
                         note(Verdict::Unknown(said));
                     }

@@ -22,12 +22,18 @@
   advice: *exempt
   symptom: (?i)runAsNonRoot|non-root policy|permission denied|not permitted|(mode|perms|owner \w+) of (file )?\\?"|\b[ug]id[=:]|with uid
   is-root: true
+- id: changed-root-file-system
+  fields: \.readOnlyRootFilesystem$
+  fault: admission makes the root file system of containers read-only
+  advice: *exempt
+  symptom: (?i)read-only file system
+  is-root: true
+# Some products give every pod a label for SELinux, a seccomp profile, and fewer capabilities, and specs pass.
 - id: changed-privileges
-  fields: \.(securityContext|hostNetwork|hostPID|hostIPC)\b
+  fields: \.(privileged|allowPrivilegeEscalation|capabilities|sysctls|hostNetwork|hostPID|hostIPC)\b
   fault: admission changes what containers may do
   advice: *exempt
-  symptom: (?i)read-only file system|permission denied|not permitted|Effective uid|shm_rmid_forced
-  is-root: true
+  symptom: '(?i)bind: permission denied|operation not permitted|Effective uid|shm_rmid_forced'
 - id: changed-resources
   fields: \.(resources|overhead)\b
   fault: admission changes the requests or limits of pods
@@ -46,7 +52,6 @@
   fields: ^spec\.(nodeSelector|affinity|schedulerName|schedulingGates|topologySpreadConstraints|runtimeClassName)\b
   fault: admission changes where pods may run
   advice: exempt namespaces with the label `e2e-framework`, also from a default node selector
-  specs: Daemon set|Granular Checks
   symptom: "finds no node: .*didn't|NodeAffinity|node label selector|no runtime for|SchedulingGated"
   unless: RuntimeClass
   is-root: true
@@ -57,10 +62,10 @@
   specs: ServiceAccounts .*(automount|mount an API token|OIDC discovery)|Aggregator Should
   symptom: secrets/kubernetes\.io/serviceaccount
 - id: changed-dns
-  fields: ^spec\.(dnsPolicy|dnsConfig|hostAliases)\b
+  fields: ^spec\.(dnsPolicy|dnsConfig\.options\[ndots)
   fault: admission changes how pods look up names
   advice: *exempt
-  specs: partial qualified names|configurable pod DNS
+  specs: partial qualified names
 - id: changed-service-links
   fields: ^spec\.enableServiceLinks
   fault: admission takes the variables of Services from pods
@@ -82,6 +87,6 @@
   advice: exempt namespaces with the label `e2e-framework` from the program that makes it
   each:
     LimitRange: {specs: LimitRange should create, symptom: (minimum|maximum) \S+ usage per|limit to request ratio}
-    ResourceQuota: {symptom: exceeded quota|failed quota|status unknown for quota, is-root: true}
+    ResourceQuota: {symptom: exceeded quota|failed quota|status unknown for quota, unless: ResourceQuota|exceeded quota, is-root: true}
     NetworkPolicy:
       symptom: service is not reachable|[Cc]onnection timed out|connections failed|id not get expected responses|webhook configuration to be ready|Lookups using \S+ failed|error trying to reach service

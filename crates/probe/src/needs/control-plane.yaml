@@ -112,6 +112,7 @@
 - id: node-port-range
   fault: node ports are not between 30000 and 32767
   advice: look at `--service-node-port-range` of the API server
+  specs: functioning NodePort service|from NodePort to ExternalName
   symptom: out-of-range nodePort|not in the valid range
   given:
   - {ask: POST v1/~/services, with: {metadata: {name: node-port}, spec: {type: NodePort, ports: [{port: 80}]}}}
@@ -128,11 +129,11 @@
       given:
       - ask: POST v1/~/configmaps
         with: {metadata: {name: orphan, ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: gone, uid: $NS}]}}
-      expect: [{ask: GET v1/~/configmaps/orphan, status: 404, otherwise: an object stays although its owner is gone}]
+      expect: [{ask: GET v1/~/configmaps/orphan, status: 404, is-queued: true, otherwise: an object stays although its owner is gone}]
     resourcequota:
       specs: ResourceQuota should (create|verify|apply)|like exceeded quota
       given: [{ask: POST v1/~/resourcequotas, with: {metadata: {name: idle}, spec: {hard: {resourcequotas: "9"}}}}]
-      expect: [{ask: GET v1/~/resourcequotas/idle, at: /status/used, otherwise: a new ResourceQuota gets no status}]
+      expect: [{ask: GET v1/~/resourcequotas/idle, at: /status/used, is-queued: true, otherwise: a new ResourceQuota gets no status}]
     disruption:
       specs: DisruptionController
       given: [{ask: POST policy/v1/~/poddisruptionbudgets, with: {metadata: {name: idle}, spec: {minAvailable: 0}}}]
@@ -170,7 +171,7 @@
     endpoint:
       specs: EndpointsController|should create Endpoints and
       given: [{ask: POST v1/~/services, with: {metadata: {name: idle}, spec: {clusterIP: None, selector: {role: idle}}}}]
-      expect: [{ask: GET v1/~/endpoints/idle, otherwise: a new Service gets no Endpoints}]
+      expect: [{ask: GET v1/~/endpoints/idle, is-queued: true, otherwise: a new Service gets no Endpoints}]
     endpointslicemirroring:
       specs: EndpointSliceMirroring
       given:

@@ -96,8 +96,8 @@
   - *host-pod-runs
   - {pod: host-$INDEX, run: get $(url $POD_IP 8444), like: ^pod-}
   expect:
-  - {pod: host-$INDEX, run: get $(url $HOST_IP 24817), like: ^pod-}
-  - {pod: host-$INDEX, run: echo hostname | nc -u -w 1 $HOST_IP 24817, like: ^pod-, otherwise: "over UDP, $NODE gets $GOT"}
+  - {pod: host-$INDEX, run: get $(url $HOST_IP $PORT), like: ^pod-}
+  - {pod: host-$INDEX, run: echo hostname | nc -u -w 1 $HOST_IP $PORT, like: ^pod-, otherwise: "over UDP, $NODE gets $GOT"}
 - id: session-affinity
   scope: each-node
   fault: Services ignore session affinity
@@ -155,6 +155,7 @@
   fault: the API server does not pass requests on to Services
   advice: look at proxies in front of the API server, and at its way to pods
   specs: Proxy version v1|Guestbook
+  given: [{ask: "GET v1/~/pods/pod-$INDEX:8444/proxy/", like: ^pod-}]
   expect: [{ask: "GET v1/~/services/all:http/proxy/", like: ^pod-}]
 
 - id: root-ca
@@ -192,11 +193,10 @@
   expect:
   - {ask: GET /.well-known/openid-configuration, at: /issuer, keep: ISSUER, is-final: true, otherwise: "the API server's document for discovery: $GOT"}
   - {ask: GET /.well-known/openid-configuration, at: /jwks_uri, keep: KEYS, is-final: true}
+  # An issuer outside of the cluster has its own address for keys.
   - run: |
-      for address in '$ISSUER' '$KEYS'; do
-        get --cacert /var/run/secrets/kubernetes.io/serviceaccount/ca.crt -o /dev/null --url "$address" 2>/dev/null ||
-          curl -gsS -m 4 -o /dev/null --url "$address" 2>&1
-      done | head -1
+      curl -gksS -m 4 -o /dev/null --url '$ISSUER' &&
+        case '$ISSUER' in *//kubernetes.default*) get -ko /dev/null --url '$KEYS';; esac
     unlike: curl
     otherwise: "the issuer is $ISSUER: $GOT"
 
@@ -206,7 +206,7 @@
   advice: look at `search` and `ndots` in the pods' /etc/resolv.conf
   specs: partial qualified names
   given:
-  - &dns-answers {run: ask all.$NS.svc.$DOMAIN. A all.$NS.svc.$DOMAIN. AAAA, like: &address '^[0-9a-f]*[.:][0-9a-f.:]+$'}
+  - &dns-answers {run: ask all.$NS.svc.$DOMAIN. A all.$NS.svc.$DOMAIN. AAAA, like: &address '(?m)^[0-9a-f]*[.:][0-9a-f.:]+$'}
   expect: [{run: ask all.$NS.svc A all.$NS.svc AAAA, like: *address, otherwise: "looking up SERVICE.NAMESPACE.svc gives $GOT"}]
 - id: dns-services
   scope: one-node
@@ -223,18 +223,15 @@
   advice: look at the settings of the cluster's DNS, and at its right to watch EndpointSlices
   specs: DNS for pods for Subdomain|DNS should provide DNS for services|partial qualified names for services
   given:
-  - {ask: POST v1/~/services, with: {metadata: {name: headless}, spec: {clusterIP: None, selector: {role: server}}}}
-  # DNS servers remember for a while that a name is unknown.
   - {ask: "GET discovery.k8s.io/v1/~/endpointslices?labelSelector=kubernetes.io/service-name=headless", like: '"ready":true'}
   - *dns-answers
-  expect: [{run: ask headless.$NS.svc.$DOMAIN. A headless.$NS.svc.$DOMAIN. AAAA | head -1, like: *address, otherwise: "looking one up gives $GOT"}]
+  expect: [{run: ask headless.$NS.svc.$DOMAIN. A headless.$NS.svc.$DOMAIN. AAAA, like: *address, otherwise: "looking one up gives $GOT"}]
 - id: dns-external-names
   scope: one-node
   fault: DNS does not follow ExternalName Services
   advice: look at the settings of the cluster's DNS, and at how long it caches records
   specs: DNS for ExternalName|change the type from \w+ to ExternalName
   given:
-  - {ask: POST v1/~/services, with: {metadata: {name: alias}, spec: {type: ExternalName, externalName: all.$NS.svc.$DOMAIN}}}
   - *dns-answers
   expect:
   - {run: ask +noshort +noall +answer alias.$NS.svc.$DOMAIN. CNAME, like: '\s[1-5]?\d?\d\s+IN\s+CNAME', otherwise: "expected a CNAME that lasts under ten minutes, got $GOT"}

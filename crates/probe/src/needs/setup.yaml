@@ -2,6 +2,7 @@
 #
 # Variables: $NS is the namespace, $IMAGE the suite's agnhost, and $DOMAIN the domain that the suite expects.
 # $NODE is the name of a node, $INDEX its number, $NEXT the number of another one, and $NODES how many have pods.
+# $PORT is a host port of this checkup.
 
 # The framework of the suite waits for the same two objects.
 namespace:
@@ -9,6 +10,9 @@ namespace:
 - {ask: GET v1/~/configmaps/kube-root-ca.crt, otherwise: a new namespace gets no root certificate}
 - {ask: POST v1/~/configmaps, with: {metadata: {name: data}, data: {file: content}}}
 - {ask: POST v1/~/secrets, with: {metadata: {name: data}, stringData: {file: content}}}
+# These come early, because DNS servers remember for a while that a name is unknown.
+- {ask: POST v1/~/services, with: {metadata: {name: headless}, spec: {clusterIP: None, selector: {role: server}}}}
+- {ask: POST v1/~/services, with: {metadata: {name: alias}, spec: {type: ExternalName, externalName: all.$NS.svc.$DOMAIN}}}
 
 # A pod as specs make them. It answers every request with its name.
 node:
@@ -27,8 +31,8 @@ node:
         image: $IMAGE
         args: [netexec, --http-override=/hostname, --http-port=8444, --udp-port=8444]
         ports:
-        - {containerPort: 8444, hostPort: 24817}
-        - {containerPort: 8444, hostPort: 24817, protocol: UDP}
+        - {containerPort: 8444, hostPort: $PORT}
+        - {containerPort: 8444, hostPort: $PORT, protocol: UDP}
         resources: {requests: {cpu: 10m, memory: 8Mi}, limits: {cpu: "1", memory: 512Mi}}
         volumeMounts:
         - {name: disk, mountPath: /try/disk}

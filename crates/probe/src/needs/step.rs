@@ -35,6 +35,8 @@ pub struct Step {
     pub is_final: bool,
     /// Whether a wrong answer never counts, because a healthy cluster may take any time, as for pulling an image.
     pub may_be_slow: bool,
+    /// Whether the step waits for a controller whose queue specs can fill. It gets half as much time again.
+    pub is_queued: bool,
 }
 
 /// What a step asks of a cluster.
@@ -109,6 +111,8 @@ impl Step {
         } else {
             variables.fill(&self.with.to_string())
         };
+        // A port is a number in JSON.
+        let body = body.replace(&variables.fill("\"$PORT\""), &variables.fill("$PORT"));
         Request::Api { method: method.to_owned(), path, body }
     }
 
@@ -125,6 +129,7 @@ impl Step {
             // An earlier try, or another trial, has made the object.
             409 if self.ask.starts_with("POST") => return Verdict::Right,
             403 if body.contains("\" cannot ") => return Verdict::Impossible(body.to_owned()),
+            503 if body.contains("error trying to reach") => return wrong(body.trim()),
             401 | 409 | 429 | 500.. => return Verdict::Unknown(body.to_owned()),
             ..300 => return wrong("no error"),
             _ => return wrong(body.trim()),

@@ -135,8 +135,7 @@ impl Observer {
         let folder = format!("{subject}-{}-{}", scene.process, self.failures);
         // A fault that the last probe found may be gone by now, and then it is not the cause.
         let had_fault = scene.target.probed.borrow().last().is_some_and(|it| !it.faults.is_empty());
-        let had_unmet =
-            scene.target.checkups.borrow().iter().any(|checkup| !checkup.unmet.is_empty());
+        let had_unmet = scene.target.lacks_need_of(&spec.name);
         let piles_up = scene.watcher.count_failure(now) || had_fault || had_unmet;
         while self.collecting.try_join_next().is_some() {}
         self.collecting.spawn(async move { collect(&scene, &folder, spec, snapshot, ended).await });

@@ -165,6 +165,7 @@ async fn target(
         has_failures: AtomicBool::new(false),
         last_probe: Default::default(),
         probed: Default::default(),
+        agnhost: Default::default(),
         checkups: Default::default(),
         warned: Default::default(),
     })

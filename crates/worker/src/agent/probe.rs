@@ -103,7 +103,7 @@ impl Probes {
         let Some(job) = self.job.clone().filter(|job| job.process.number.is_first()) else {
             return;
         };
-        self.start(job, |last| last.is_none());
+        self.start(job, true, |last| last.is_none());
     }
 
     /// A spec has failed. So a probe that is under way is no longer stopped when the last parallel spec ends.
@@ -117,15 +117,21 @@ impl Probes {
     pub(super) fn again(&mut self) {
         let Some(job) = self.job.clone() else { return };
         let is_left = job.target.probed.borrow().len() < MOST_PROBES;
-        self.start(job, |last| is_left && last.is_none_or(|last| last.elapsed() >= SPACING));
+        self.start(job, false, |last| is_left && last.is_none_or(|last| last.elapsed() >= SPACING));
     }
 
-    fn start(&mut self, job: Arc<Job>, is_due: impl FnOnce(Option<Instant>) -> bool) {
+    /// `is_start` says that no spec of the session has run yet.
+    fn start(
+        &mut self,
+        job: Arc<Job>,
+        is_start: bool,
+        is_due: impl FnOnce(Option<Instant>) -> bool,
+    ) {
         let mut last = job.target.last_probe.lock().unwrap_or_else(PoisonError::into_inner);
         if is_due(*last) {
             let is_first = last.replace(Instant::now()).is_none();
             let (job, asked) = (Arc::clone(&job), self.asked.subscribe());
-            self.tasks.spawn(async move { job.run(is_first, asked).await });
+            self.tasks.spawn(async move { job.run(is_first, is_start, asked).await });
         }
     }
 
@@ -163,11 +169,11 @@ impl Job {
         Mode::of(&self.target.suite.env)
     }
 
-    async fn run(&self, is_first: bool, asked: watch::Receiver<Asked>) {
+    async fn run(&self, is_first: bool, is_start: bool, asked: watch::Receiver<Asked>) {
         let until =
             async |is_asked: fn(&Asked) -> bool| drop(asked.clone().wait_for(is_asked).await);
         // The cluster is read while the suite starts, before specs can change it.
-        let read = read_needs(&self.cluster, self.target.catalog.suite_version.clone(), is_first);
+        let read = read_needs(&self.cluster, self.target.catalog.suite_version.clone(), is_start);
         let (settings, read) = tokio::select! {
             both = join(self.settings(), read) => both,
             () = until(|asked| asked.stop) => return,
@@ -179,6 +185,7 @@ impl Job {
             }
             return;
         };
+        let _ = self.target.agnhost.set(settings.image.clone());
         self.tell_needs(read, false).await;
         let network = async {
             let probed = probe(&self.cluster, &settings, until(|asked| asked.stop)).await;

@@ -12,7 +12,7 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::run::{Limits, SuiteSpec};
-use multibeam_probe::needs::{Checkup, Need};
+use multibeam_probe::needs::{Checkup, Need, Unmet};
 
 use crate::driver::{Expected, SuiteMap};
 use crate::suite::secrets::Secrets;
@@ -62,6 +62,8 @@ pub(super) struct Target {
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
     /// Which needs of specs those probes have found met, the oldest first.
     pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
+    /// The suite's agnhost image, once a probe has asked for it.
+    pub(super) agnhost: std::sync::OnceLock<String>,
     /// The ids of the unmet needs that the user was warned of.
     pub(super) warned: std::sync::Mutex<BTreeSet<&'static str>>,
 }
@@ -73,6 +75,16 @@ impl Target {
         let (text, labels) = (self.catalog.full_text(index), &self.catalog.spec(index).labels);
         let mut timeouts = self.limits.spec_timeouts.iter();
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
+    }
+
+    /// Whether the spec with this name has a need that the latest checkup of it has found unmet.
+    pub(super) fn lacks_need_of(&self, spec: &str) -> bool {
+        let mut unmet = Vec::new();
+        for checkup in self.checkups.borrow().iter() {
+            unmet.retain(|need: &&Need| !checkup.met.contains(&need.id));
+            unmet.extend(checkup.unmet.iter().filter_map(Unmet::need));
+        }
+        unmet.iter().any(|need| need.is_needed_by(spec))
     }
 
     /// How many selected specs cannot pass without a need.

@@ -6,26 +6,18 @@ use std::time::Duration;
 
 use multibeam_evidence::cause::tests_admission;
 use multibeam_kubernetes::checkup::{dry_run, name_mutators};
-use multibeam_probe::Mode;
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
 use super::{Running, Scene};
-use crate::agent::host::is_kubernetes;
 use crate::agent::probe::warn_of;
 
 /// How long a spec runs before it gets its dry run. Most specs have passed by then.
 const DELAY: Duration = Duration::from_secs(15);
 
-/// Nobody pulls the image of a dry run.
-const IMAGE: &str = "registry.k8s.io/pause:3.10";
-
-/// Makes one dry run for each spec that takes a while.
+/// Makes one dry run for each spec that takes a while, if this worker probes the cluster.
 pub(super) async fn try_dry_runs(scene: Arc<Scene>, mut running: Receiver<Running>) {
     let Scene { watcher, target, owner, teller, .. } = &*scene;
-    if Mode::of(&target.suite.env) == Mode::Off || !is_kubernetes(&target.catalog) {
-        return;
-    }
     loop {
         match timeout(DELAY, running.changed()).await {
             Ok(Ok(())) => continue,
@@ -42,8 +34,9 @@ pub(super) async fn try_dry_runs(scene: Arc<Scene>, mut running: Receiver<Runnin
         {
             continue;
         }
+        let Some(image) = target.agnhost.get() else { continue };
         let Some(namespace) = watcher.store().namespaces_of(owner, since).pop() else { continue };
-        let mut found = dry_run(&watcher.cluster, &namespace, IMAGE).await.unwrap_or_default();
+        let mut found = dry_run(&watcher.cluster, &namespace, image).await.unwrap_or_default();
         let _ = admission.set(found.clone());
         name_mutators(&watcher.cluster, &mut found).await;
         for mut unmet in found {
