@@ -17,6 +17,9 @@ pub(crate) const FOCUSED: u8 = 197;
 /// The spellings of the switch for a dry run.
 pub(crate) const DRY_RUN: &[&str] = &["ginkgo.dry-run", "ginkgo.dryRun"];
 
+/// What Go prints if it has no test function to run. A `TestMain` may print anything before and after it.
+pub(crate) const NO_TESTS: &str = "warning: no tests to run";
+
 /// One run of a test binary.
 pub(crate) struct Suite<'a> {
     pub(crate) package: &'a Package,
@@ -41,10 +44,9 @@ pub(crate) struct Ended {
 }
 
 impl Ended {
-    /// What the exit status and the last output of one process say.
-    pub(crate) fn from_process(status: ExitStatus, output: &str) -> Self {
+    /// What the exit status of one process says.
+    pub(crate) fn from_process(status: ExitStatus, has_no_tests: bool) -> Self {
         let is_focused = status.code() == Some(FOCUSED.into());
-        let has_no_tests = output.lines().any(|line| line == "testing: warning: no tests to run");
         Self { has_passed: status.success() || is_focused, is_focused, has_no_tests }
     }
 }

@@ -9,6 +9,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 
 use super::filter::Filter;
+use crate::suite::NO_TESTS;
 use crate::surroundings::Surroundings;
 
 /// How long the start of a line waits for its end, so that the filter sees the whole line.
@@ -40,6 +41,7 @@ pub(super) struct Output {
     /// What the console has said of the suite.
     has_begun: bool,
     has_succeeded: bool,
+    has_warned_of_no_tests: bool,
 }
 
 impl Output {
@@ -54,6 +56,11 @@ impl Output {
     /// Whether a suite has begun, and has not said that it succeeded.
     pub(super) fn lacks_success(&self) -> bool {
         self.has_begun && !self.has_succeeded
+    }
+
+    /// Whether Go had no test to run. After a suite has succeeded, such words were only the output of a spec.
+    pub(super) fn has_no_tests(&self) -> bool {
+        self.has_warned_of_no_tests && !self.has_succeeded
     }
 
     /// Prints output as it comes. Nothing is lost if the future is dropped.
@@ -114,6 +121,7 @@ impl Output {
             String::from_utf8_lossy(&self.tail[self.tail.len().saturating_sub(text.len() + 64)..]);
         self.has_begun = self.has_begun || has_banner(&new);
         self.has_succeeded = self.has_succeeded || self.has_begun && has_success(&new);
+        self.has_warned_of_no_tests |= new.contains(NO_TESTS);
         if self.tail.len() > 2 * TAIL_BYTES {
             self.tail.drain(..self.tail.len() - TAIL_BYTES);
         }

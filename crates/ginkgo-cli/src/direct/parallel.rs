@@ -1,7 +1,7 @@
 //! Runs a suite in several processes, and connects each of them to the [`Session`].
 
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -32,7 +32,7 @@ use super::memory::Memory;
 use super::session::{Exit, Outcome, Session};
 use super::single::whole_suite;
 use crate::children::Children;
-use crate::suite::{Ended, Suite, take_console};
+use crate::suite::{Ended, NO_TESTS, Suite, take_console};
 use crate::surroundings::{Surroundings, palette};
 
 /// How often the console is brought up to date.
@@ -98,7 +98,7 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
     Ok(Ended {
         has_passed: failed.is_none() && has_succeeded != Some(false),
         is_focused: exits.iter().any(|exit| exit.ended().is_focused),
-        has_no_tests: exits.iter().all(|exit| exit.ended().has_no_tests),
+        has_no_tests: exits.iter().any(|exit| exit.has_no_tests),
     })
 }
 
@@ -180,9 +180,8 @@ fn only_specs_argument(suite: &Suite<'_>) -> Option<String> {
 /// `has_succeeded` is the verdict of the reports, or `None` if there are none.
 fn print_outputs(exits: &[Exit], has_succeeded: Option<bool>, filter: &Filter) {
     let mut shown = Vec::new();
-    for Exit { status, output, .. } in exits {
-        let is_unexplained =
-            has_succeeded != Some(false) && !Ended::from_process(*status, output).has_passed;
+    for exit @ Exit { status, output, .. } in exits {
+        let is_unexplained = has_succeeded != Some(false) && !exit.ended().has_passed;
         let has_news = ["deprecated Ginkgo functionality", "WARNING: DATA RACE"]
             .iter()
             .any(|words| output.contains(words));
@@ -215,15 +214,19 @@ impl Process {
         mut status: watch::Receiver<Option<ExitStatus>>,
     ) -> Result<Exit, Error> {
         let codec = Codec::new(MAX_REPORT_BYTES, NewerFields::Always);
-        tokio::select! {
-            connection = Connection::accept(listener, codec) => self.serve(connection).await?,
-            _ = status.changed() => {}
-        }
+        let has_no_tests = tokio::select! {
+            connection = Connection::accept(listener, codec) => {
+                self.serve(connection).await?;
+                false
+            }
+            _ = status.changed() => warns_of_no_tests(&output).or_fail(ErrorKind::Environment)?,
+        };
         let status = *status.wait_for(Option::is_some).await.or_fail(ErrorKind::Environment)?;
         let output = read_end(output).or_fail(ErrorKind::Environment)? + &self.errors.take_rest();
         let exit = Exit {
             status: status.expect("it was waited for"),
             output: self.shared.filter.redactor.redact(&output).into_owned(),
+            has_no_tests,
             time: GoTime::from_unix_nanos(clock::now().0),
         };
         self.shared.session().exited(self.index, exit.clone()).or_fail(ErrorKind::Environment)?;
@@ -291,6 +294,17 @@ impl Process {
 fn unknown_protocol(error: MessageError) -> Error {
     let why = error.explain(None);
     Error::input(format!("a suite process cannot go on: {why}"))
+}
+
+/// Searches all the output of a process that has ended.
+fn warns_of_no_tests(mut output: &File) -> io::Result<bool> {
+    output.rewind()?;
+    for line in BufReader::new(output).split(b'\n') {
+        if line?.ends_with(NO_TESTS.as_bytes()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn read_end(mut file: File) -> io::Result<String> {

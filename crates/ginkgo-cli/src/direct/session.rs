@@ -40,12 +40,14 @@ pub(super) struct Exit {
     pub(super) status: ExitStatus,
     /// The end of what it has printed outside of its reports.
     pub(super) output: String,
+    /// Whether Go found no test function to run.
+    pub(super) has_no_tests: bool,
     pub(super) time: GoTime,
 }
 
 impl Exit {
     pub(super) fn ended(&self) -> Ended {
-        Ended::from_process(self.status, &self.output)
+        Ended::from_process(self.status, self.has_no_tests)
     }
 }
 

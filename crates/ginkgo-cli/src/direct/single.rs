@@ -35,7 +35,7 @@ pub(crate) async fn run_without_page(
     around: &mut Surroundings<'_>,
 ) -> Result<Ended, Error> {
     let (status, output) = run_process(suite, None, around).await?;
-    Ok(Ended::from_process(status, &output.tail()))
+    Ok(Ended::from_process(status, output.has_no_tests()))
 }
 
 /// Runs a suite, and makes its page from its report. If the command asks for no report, the suite writes one only for
@@ -51,7 +51,7 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
     let earlier = report.as_ref().and_then(|(_, path)| modified(path));
     let began = Instant::now();
     let (status, output) = run_process(suite, own.as_ref(), around).await?;
-    let (mut ended, took) = (Ended::from_process(status, &output.tail()), began.elapsed());
+    let (mut ended, took) = (Ended::from_process(status, output.has_no_tests()), began.elapsed());
 
     let report = report.filter(|(_, path)| path.is_file() && modified(path) != earlier);
     let verdict = report.and_then(|(_, path)| memory.page_from_file(&path).ok()?);

@@ -70,11 +70,15 @@ fn project(version: &str) -> Scratch {
         symlink(at(&format!("bin/{name}.test")), at(&format!("pkg/{package}/built"))).unwrap();
     }
     for (name, script) in [("bin/e2e.test", E2E_TEST), ("tools/go", GO)] {
-        fs::set_permissions(scratch.write(name, script), Permissions::from_mode(0o755)).unwrap();
+        write_script(&scratch, name, script);
     }
     fs::create_dir(at("meet")).unwrap();
     symlink(program_path(), at("tools/ginkgo")).unwrap();
     scratch
+}
+
+fn write_script(project: &Scratch, name: &str, script: &str) {
+    fs::set_permissions(project.write(name, script), Permissions::from_mode(0o755)).unwrap();
 }
 
 /// A line of a shell script, in which `$D` is the project. Variables come first.

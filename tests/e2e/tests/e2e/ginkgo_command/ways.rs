@@ -8,7 +8,7 @@ use multibeam_e2e::{Ended, Program, Scratch, assert_same, suites, wait_for};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::{command, content, project};
+use super::{command, content, project, write_script};
 
 const SINGLE: &str = "--procs=1";
 const PARALLEL: &str = "--procs=2";
@@ -27,7 +27,7 @@ fn run(quirk: &str, flags: &str) -> (Scratch, Ended) {
     (project, ended)
 }
 
-fn read(project: &Scratch, name: &str) -> String {
+pub(super) fn read(project: &Scratch, name: &str) -> String {
     fs::read_to_string(project.path().join(name)).unwrap_or_default()
 }
 
@@ -224,5 +224,20 @@ fn on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
         });
         assert!(theirs.len() > 30, "{theirs:?}");
         assert_same(flags, Vec::from_iter(theirs), Vec::from_iter(ours));
+    }
+}
+
+#[test]
+fn require_suite_fails_whatever_is_printed_around_gos_warning() {
+    let project = project(suites::NEWEST);
+    let empty = r#"./quirks.test -test.run=none "$@""#;
+    for script in [format!("printf 'setting up... '; {empty}"), format!("{empty}; seq 200000")] {
+        write_script(&project, "bin/empty.test", &format!("#!/bin/sh\n{script}"));
+        for way in [SINGLE, PARALLEL, ENGINE] {
+            for (flag, status) in [("", 0), ("--require-suite", 1)] {
+                let ended = start(&project, &format!("{way} {flag} bin/empty.test")).wait();
+                assert!(ended.expect(status).stderr.contains("Found no test suites"), "{way}");
+            }
+        }
     }
 }
