@@ -75,7 +75,10 @@ impl<'a> Memory<'a> {
             (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
             target.reported.outcomes.name.clone_from(&summary.name);
         }
-        remove_old_runs(&self.directory, |_| true);
+        // A page that is written again has its room already.
+        if !self.page.exists() {
+            remove_old_runs(&self.directory, |_| true);
+        }
         write_whole(&self.page, |out| Ok(out.write_all(page(&run).as_bytes())?))?;
         Ok(run.summary.verdict)
     }

@@ -241,3 +241,13 @@ fn require_suite_fails_whatever_is_printed_around_gos_warning() {
         }
     }
 }
+
+#[test]
+fn five_pages_are_kept_also_if_one_is_written_twice() {
+    let project = project(suites::NEWEST);
+    // The report says "passed", and then the process fails.
+    let run = |_| start(&project, "QUIRK=test bin/quirks.test").wait().expect(1);
+    let runs = Vec::from_iter((0..6).map(run));
+    let kept = Vec::from_iter(runs.iter().map(|ended| !page(&project, ended).is_empty()));
+    assert_eq!(kept, [false, true, true, true, true, true]);
+}
