@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
+use multibeam_worker::internal::parents;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::process::Command;
@@ -39,6 +40,8 @@ pub(crate) struct Children {
     /// `None` on a host without a shell. Every interrupt is passed on then.
     watchdog: Option<Watchdog>,
     interrupts: watch::Receiver<u32>,
+    /// Whether signals also go to the children of the processes.
+    signals_grandchildren: bool,
     was_interrupted: bool,
     interrupt_at: Option<Instant>,
     kill_at: Option<Instant>,
@@ -67,12 +70,21 @@ impl Children {
             exits,
             watchdog,
             interrupts,
+            signals_grandchildren: false,
             was_interrupted: false,
             interrupt_at,
             kill_at,
         };
         children.update_watchdog();
         Ok(children)
+    }
+
+    /// Starts the real `ginkgo`. It passes no signal on, so its suites get them from here.
+    pub(crate) fn start_ginkgo(
+        ginkgo: Command,
+        interrupts: watch::Receiver<u32>,
+    ) -> Result<Self, Error> {
+        Ok(Self { signals_grandchildren: true, ..Self::start([ginkgo], interrupts)? })
     }
 
     /// The ids of the processes that run.
@@ -113,7 +125,9 @@ impl Children {
     }
 
     fn signal(&self, signal: Signal) {
-        for pid in self.pids() {
+        let mut below = if self.signals_grandchildren { parents() } else { BTreeMap::new() };
+        below.retain(|_, parent| self.pids().any(|pid| pid.as_raw() == *parent));
+        for pid in self.pids().chain(below.into_keys().map(Pid::from_raw)) {
             // The process may have ended a moment ago.
             let _ = kill(pid, signal);
         }

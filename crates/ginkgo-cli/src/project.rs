@@ -88,7 +88,8 @@ pub(crate) async fn hand_over(
     }
     let mut ginkgo = Command::new(bin.join("ginkgo"));
     ginkgo.args(args);
-    let (_, status) = Children::start([ginkgo], around.interrupts.clone())?.next_exit().await?;
+    let (_, status) =
+        Children::start_ginkgo(ginkgo, around.interrupts.clone())?.next_exit().await?;
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
     Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }

@@ -20,6 +20,7 @@ pub mod suite;
 /// What `multibeam ginkgo` needs to run suites without a worker. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::guard::tree::parents;
     pub use crate::suite::last_words::{ErrorPipe, godebug, shorten, split_at_crash};
     pub use crate::suite::progress::progress_reports;
     pub use crate::suite::rpc::Connection;

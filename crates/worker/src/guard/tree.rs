@@ -16,7 +16,8 @@ pub(super) fn kill_descendants(ancestor: Pid) {
 }
 
 /// The parent of every process, by process id.
-pub(crate) fn parents() -> BTreeMap<i32, i32> {
+#[must_use]
+pub fn parents() -> BTreeMap<i32, i32> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return BTreeMap::new();
     };

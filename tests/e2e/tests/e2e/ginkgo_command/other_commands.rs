@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use multibeam_e2e::suites;
+use multibeam_e2e::{suites, wait_for};
+use nix::sys::signal::Signal;
 
+use super::ways::{read, start};
 use super::project;
-use super::ways::start;
 
 const GO_MOD: &str = "module m\n\nrequire github.com/onsi/ginkgo/v2 v2.21.0\n";
 
@@ -56,4 +57,18 @@ fn merge_adds_up_the_coverage_of_the_last_try_of_each_shard() {
         .map(|name| fs::read_to_string(project.path().join(name)).unwrap());
     assert_ne!(last, whole);
     assert_eq!(project.results().read("coverprofile.out"), whole);
+}
+
+#[test]
+fn after_a_hand_over_a_signal_reaches_the_suite() {
+    let project = project(suites::NEWEST);
+    project.write("go.mod", GO_MOD);
+    let real = suites::built(suites::NEWEST, "ginkgo");
+    let flags = "--teamcity-report=r.txt --focus=never bin/quirks.test";
+    let program = start(&project, &format!("REAL='{}' QUIRK=fails-beside {flags}", real.display()));
+    wait_for("the spec", || read(&project, "notes").pop());
+    program.signal(Signal::SIGTERM);
+    let said = program.wait().expect(1).stdout;
+    assert!(said.contains("First interrupt") && !said.contains("Second interrupt"), "{said}");
+    assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
 }
