@@ -2,7 +2,7 @@
 //! scripts look for them.
 
 use std::num::NonZero;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use multibeam_ginkgo::argv::given::{duration, value_of};
@@ -74,6 +74,8 @@ pub(crate) struct Command<'a, 'b> {
     /// The suites that have failed, each with a remark.
     failed: Vec<(Package, String)>,
     has_focus: bool,
+    /// The coverage profiles of the current attempt. A package that did not run may still have an older one.
+    profiles: Vec<PathBuf>,
 }
 
 impl<'a, 'b> Command<'a, 'b> {
@@ -111,6 +113,7 @@ impl<'a, 'b> Command<'a, 'b> {
             seed: 0,
             failed: Vec::new(),
             has_focus: false,
+            profiles: Vec::new(),
         })
     }
 
@@ -153,6 +156,7 @@ impl<'a, 'b> Command<'a, 'b> {
             let interrupts = self.around.interrupts.clone();
             let builds = builds
                 .get_or_insert_with(|| Builds::start(packages, line, here, interrupts, output));
+            self.profiles.clear();
             for package in &*packages {
                 self.attempt(package, builds, packages.len()).await?;
             }
@@ -176,7 +180,7 @@ impl<'a, 'b> Command<'a, 'b> {
 
     /// Merges the reports and the coverage profiles of all suites.
     fn merge_files(&mut self, packages: &[Package]) -> Result<(), Error> {
-        let profile = self.files.merge(packages)?;
+        let profile = self.files.merge(packages, &self.profiles)?;
         profile.iter().try_for_each(|profile| self.record.add_profile(profile))?;
         // The spelling is Ginkgo's.
         let focused = "included programatically focused specs";
@@ -323,6 +327,7 @@ impl<'a, 'b> Command<'a, 'b> {
         let Some(path) = self.files.profile(suite.package) else { return Ok(()) };
         if let Some(profile) = merge_profiles(suite.profile.as_slice())? {
             write_file(&path, profile.as_bytes())?;
+            self.profiles.push(path);
             if matches!(way, Way::Parallel | Way::Engine) {
                 self.around.say(coverage(&profile));
             }

@@ -149,8 +149,12 @@ impl Files<'_> {
         self.reports(package).iter().any(|(_, path)| !path.exists())
     }
 
-    /// Merges the files of all suites, unless they are to be kept apart. Returns the sum of their coverage profiles.
-    pub(crate) fn merge(self, packages: &[Package]) -> Result<Option<String>, Error> {
+    /// Merges the files of all suites, unless they are to be kept apart. Returns the sum of the coverage `profiles`.
+    pub(crate) fn merge(
+        self,
+        packages: &[Package],
+        profiles: &[PathBuf],
+    ) -> Result<Option<String>, Error> {
         let files = |name: &str| {
             let files = packages.iter().map(|package| self.own(package, name, false));
             Vec::from_iter(files.filter(|path| path.metadata().is_ok_and(|file| file.len() > 0)))
@@ -163,9 +167,7 @@ impl Files<'_> {
                 Format::Junit => merge_junit(&files, out).map_err(ExportError::from),
             })?;
         }
-        let sum = merge_profiles(&Vec::from_iter(
-            packages.iter().filter_map(|package| self.profile(package)),
-        ))?;
+        let sum = merge_profiles(profiles)?;
         if let Some((name, sum)) = self.composite_name().zip(sum.as_ref()) {
             write_file(&self.merged(name), sum.as_bytes())?;
         }

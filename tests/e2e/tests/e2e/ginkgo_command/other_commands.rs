@@ -72,3 +72,11 @@ fn after_a_hand_over_a_signal_reaches_the_suite() {
     assert!(said.contains("First interrupt") && !said.contains("Second interrupt"), "{said}");
     assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
 }
+
+#[test]
+fn the_old_profile_of_a_package_that_does_not_run_is_left_out() {
+    let project = project(suites::NEWEST);
+    project.write("pkg/tagged/coverprofile.out", "mode: other\nold.go:1.1,2.2 1 1\n");
+    let line = "--procs=2 --cover --keep-separate-coverprofiles bin/covered.test pkg/tagged";
+    let _ = start(&project, line).wait().expect(0);
+}
