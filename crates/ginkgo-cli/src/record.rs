@@ -48,8 +48,8 @@ impl Record {
         self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_run(outcome, has_passed))
     }
 
-    pub(crate) fn add_profile(&self, profile: &str) -> Result<(), Error> {
-        self.0.as_ref().map_or(Ok(()), |recorder| recorder.add_profile(profile))
+    pub(crate) fn add_profile(&mut self, profile: &str) -> Result<(), Error> {
+        self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_profile(profile))
     }
 
     /// Adds a package that has failed, and has no run that says so.

@@ -26,6 +26,9 @@ pub struct CommandRecord {
     pub failures: Vec<String>,
     /// The id of each of its runs, and whether that has passed.
     pub runs: BTreeMap<String, bool>,
+    /// The SHA-256 of its coverage profile, if that lies beside the record because there is no run to keep it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub profile: Option<String>,
 }
 
 /// A record that `merge` has found.
@@ -52,7 +55,16 @@ impl CommandRecord {
     /// A try that has just started.
     #[must_use]
     pub fn new(id: String, key: String, shard: Option<Shard>, started: GoTime) -> Self {
-        Self { id, key, shard, started, ended: None, failures: Vec::new(), runs: BTreeMap::new() }
+        Self {
+            id,
+            key,
+            shard,
+            started,
+            ended: None,
+            failures: Vec::new(),
+            runs: BTreeMap::new(),
+            profile: None,
+        }
     }
 }
 

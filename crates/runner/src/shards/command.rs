@@ -12,11 +12,11 @@ use multibeam_shards::{FORMAT, RecordError, Shard};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-use super::cover::COVER_PROFILE;
+use super::cover::{COVER_PROFILE, profile_beside};
 use crate::Outcome;
 use crate::clock::now;
 use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{read, write_whole};
+use crate::files::{read, write_file, write_whole};
 use crate::runs::checksums::write_listed;
 
 /// The end of the name of such a file.
@@ -70,13 +70,16 @@ impl Recorder {
         self.write([id])
     }
 
-    /// Keeps the coverage profile of the whole command for `merge`. It goes into the last run.
+    /// Keeps the coverage profile of the whole command for `merge`. It goes into the last run, or else beside the record.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn add_profile(&self, profile: &str) -> Result<(), Error> {
-        let Some(run) = &self.last_run else { return Ok(()) };
-        write_listed(&self.results.join(run), COVER_PROFILE, profile.as_bytes())
+    pub fn add_profile(&mut self, profile: &str) -> Result<(), Error> {
+        if let Some(run) = &self.last_run {
+            return write_listed(&self.results.join(run), COVER_PROFILE, profile.as_bytes());
+        }
+        self.record.profile = Some(sha256(profile.as_bytes()).or_fail(ErrorKind::Environment)?);
+        write_file(&profile_beside(&self.path()), profile.as_bytes())
     }
 
     /// Adds a failure that no run shows. The text goes into results, so it must not quote arguments or output.
@@ -105,8 +108,11 @@ impl Recorder {
         for run in runs {
             write_listed(&self.results.join(run), COMMAND, &bytes)?;
         }
-        let path = self.results.join(format!("{}{ENDING}", self.record.id));
-        write_whole(&path, |out| Ok(out.write_all(&bytes)?))
+        write_whole(&self.path(), |out| Ok(out.write_all(&bytes)?))
+    }
+
+    fn path(&self) -> PathBuf {
+        self.results.join(format!("{}{ENDING}", self.record.id))
     }
 }
 

@@ -1,8 +1,13 @@
 //! Adds up Go's coverage profiles: those of processes, of packages, and of the jobs of a merge.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::cover;
+use multibeam_reader::checksums::sha256;
+use multibeam_shards::command::CommandRecord;
 
 use crate::error::Error;
 use crate::files::read;
@@ -29,4 +34,33 @@ pub fn merge_profiles(paths: &[PathBuf]) -> Result<Option<String>, Error> {
     let sum = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)))
         .map_err(|error| Error::input(format!("cannot merge coverage profiles: {error}")))?;
     Ok((!profiles.is_empty()).then_some(sum))
+}
+
+/// The profile of a command without a run, such as one with only plain Go tests. `record` is the file of its record.
+pub(super) fn profile_beside(record: &Path) -> PathBuf {
+    record.with_extension(COVER_PROFILE)
+}
+
+/// Collects the profiles that lie beside the records of commands.
+#[derive(Default)]
+pub(super) struct LooseProfiles(Vec<(CommandRecord, Option<PathBuf>)>);
+
+impl LooseProfiles {
+    /// Adds the record in the file `path`. It is an error if the profile that it names is missing or damaged.
+    pub(super) fn add(&mut self, record: &CommandRecord, path: &Path) -> io::Result<()> {
+        let profile = record.profile.is_some().then(|| profile_beside(path));
+        let file = profile.as_ref().filter(|profile| profile.is_file());
+        if file.map(|file| File::open(file).and_then(sha256)).transpose()? != record.profile {
+            return Err(io::Error::other("its coverage profile is missing or damaged"));
+        }
+        self.0.push((record.clone(), profile));
+        Ok(())
+    }
+
+    /// The profiles of the last try of each command.
+    pub(super) fn into_latest(mut self) -> Vec<PathBuf> {
+        self.0.sort_by_key(|(record, profile)| (record.started.to_unix(), profile.is_some()));
+        let by_command = self.0.into_iter().map(|(record, profile)| (record.key, profile));
+        BTreeMap::from_iter(by_command).into_values().flatten().collect()
+    }
 }

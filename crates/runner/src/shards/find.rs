@@ -16,6 +16,7 @@ use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
 
 use super::archive::Unpacker;
 use super::command::{is_record, read_record};
+use super::cover::LooseProfiles;
 use crate::error::with_causes;
 use crate::files::read;
 use crate::notice::Notices;
@@ -42,6 +43,8 @@ pub(super) struct Found {
     pub(super) problems: Vec<String>,
     /// Such failures that a later try replaces.
     pub(super) repeats: Vec<String>,
+    /// The coverage profiles of commands without a run.
+    pub(super) profiles: Vec<PathBuf>,
 }
 
 /// A file or directory, and its name for the user: for a part of an archive, that begins with the archive's.
@@ -60,13 +63,14 @@ struct Search<'a> {
     /// Each with its directory and, if it is merged itself, the ids of its runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
     commands: Vec<FoundCommand>,
+    profiles: LooseProfiles,
     problems: Vec<String>,
 }
 
 /// Looks through paths. Archives are unpacked below `scratch`.
 pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Found {
-    let (unpacker, runs, commands, problems) = Default::default();
-    let mut search = Search { scratch, unpacker, archives: 0, runs, commands, problems };
+    let (unpacker, runs, commands, profiles, problems) = Default::default();
+    let mut search = Search { scratch, unpacker, archives: 0, runs, commands, profiles, problems };
     for path in paths {
         let before = search.count();
         search.visit(&Place { path: path.clone(), shown: path.clone(), depth: 0, nested: 0 });
@@ -74,13 +78,14 @@ pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Foun
             notices.warn(format_args!("there is no run in {}", path.display()));
         }
     }
-    let Search { runs, commands, mut problems, .. } = search;
+    let Search { runs, commands, profiles, mut problems, .. } = search;
     let ids = Vec::from_iter(runs.iter().map(|(job, ..)| id(job).to_owned()));
     let judged = judge(commands, &ids);
     problems.extend(judged.problems);
     problems.sort();
     problems.dedup();
-    let mut found = Found { problems, repeats: judged.repeats, ..Found::default() };
+    let profiles = profiles.into_latest();
+    let mut found = Found { problems, profiles, repeats: judged.repeats, ..Found::default() };
     for (job, directory, made_of) in runs {
         let left_out = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
             Some(first) => Some(format!("it only repeats the failures of run {first}")),
@@ -122,6 +127,7 @@ impl Search<'_> {
         }
         if path.is_file() && is_record(&path.file_name().unwrap_or_default().to_string_lossy()) {
             let (record, is_copy) = (read_record(path)?, path.ends_with(COMMAND));
+            self.profiles.add(&record, path)?;
             self.commands.push(FoundCommand::new(record, shown.display().to_string(), is_copy));
             return Ok(());
         }

@@ -108,7 +108,8 @@ fn write_run(
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
     let profiles = BTreeMap::from_iter(jobs)
         .into_values()
-        .map(|job| found.directories[job].join(COVER_PROFILE));
+        .map(|job| found.directories[job].join(COVER_PROFILE))
+        .chain(found.profiles.iter().cloned());
     match merge_profiles(&Vec::from_iter(profiles)) {
         Ok(Some(sum)) => write_file(&to.join(COVER_PROFILE), sum.as_bytes())?,
         Ok(None) => {}

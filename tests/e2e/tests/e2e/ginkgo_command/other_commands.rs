@@ -6,7 +6,7 @@ use multibeam_e2e::{suites, wait_for};
 use nix::sys::signal::Signal;
 
 use super::ways::{read, start};
-use super::project;
+use super::{project, write_script};
 
 const GO_MOD: &str = "module m\n\nrequire github.com/onsi/ginkgo/v2 v2.21.0\n";
 
@@ -79,4 +79,26 @@ fn the_old_profile_of_a_package_that_does_not_run_is_left_out() {
     project.write("pkg/tagged/coverprofile.out", "mode: other\nold.go:1.1,2.2 1 1\n");
     let line = "--procs=2 --cover --keep-separate-coverprofiles bin/covered.test pkg/tagged";
     let _ = start(&project, line).wait().expect(0);
+}
+
+#[test]
+fn merge_has_the_coverage_of_a_command_without_a_run() {
+    let project = project(suites::NEWEST);
+    project.write("pkg/broken/x_test.go", "package plain");
+    let script = r#"printf 'mode: count\nplain.go:1.1,2.2 1 %s\n' "$COUNT" > "${1#*=}""#;
+    write_script(&project, "pkg/broken/built", &format!("#!/bin/sh\n{script}"));
+    for line in ["pkg/a", "COUNT=3 --cover pkg/broken", "COUNT=4 --cover pkg/broken"] {
+        let line = format!("MULTIBEAM_SHARD=1/1 MULTIBEAM_RESULTS=jobs {line}");
+        let _ = start(&project, &line).wait().expect(0);
+    }
+    let _ = project.run(["merge", "jobs"]).expect(0);
+    assert_eq!(project.results().read("coverprofile.out"), "mode: count\nplain.go:1.1,2.2 1 4\n");
+
+    for file in fs::read_dir(project.path().join("jobs")).unwrap().flatten() {
+        if file.path().extension().is_some_and(|extension| extension == "out") {
+            fs::write(file.path(), "mode: count\n").unwrap();
+        }
+    }
+    let ended = project.run(["merge", "jobs"]).expect(2);
+    assert!((ended.stdout + &ended.stderr).contains("coverage profile is missing or damaged"));
 }
