@@ -14,8 +14,9 @@ use multibeam_runner::files::{unwritten, write_file};
 use multibeam_runner::shards::merge_profiles;
 use multibeam_runner::{Error, ErrorKind, clock};
 use multibeam_text::count;
-use multibeam_worker::discover::{KUBERNETES_SUITE, contains};
+use multibeam_worker::discover::KUBERNETES_SUITE;
 
+use crate::binary::has_text;
 use crate::builds::{Builds, Built};
 use crate::describe::{NO_LIMIT, describe, is_shard};
 use crate::direct::{parallel, single};
@@ -43,7 +44,7 @@ enum Way {
 }
 
 impl Way {
-    async fn choose(suite: &Suite<'_>) -> Result<Self, Error> {
+    fn choose(suite: &Suite<'_>) -> Result<Self, Error> {
         let is_dry_run = suite.has_switch(DRY_RUN);
         if is_dry_run && suite.processes > 1 {
             Err(Error::input("--dry-run works with one process only, as in Ginkgo"))
@@ -53,7 +54,7 @@ impl Way {
             Ok(Self::Plain)
         } else if kept_results().is_some()
             || value_of(&suite.args, "kubeconfig").is_some_and(|path| !path.is_empty())
-            || contains(suite.binary, [KUBERNETES_SUITE]).await == [true]
+            || has_text(suite.binary, KUBERNETES_SUITE)
         {
             Ok(Self::Engine)
         } else {
@@ -286,7 +287,7 @@ impl<'a, 'b> Command<'a, 'b> {
             scratch: scratch.path(),
         };
         self.files.remove_earlier(package);
-        let mut way = Way::choose(&suite).await?;
+        let mut way = Way::choose(&suite)?;
         if package.is_ginkgo && way != Way::Engine {
             suite.args.splice(
                 ..0,

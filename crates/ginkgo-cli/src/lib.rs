@@ -5,12 +5,14 @@
 //! | `flags` | reads the command line |
 //! | `project` | hands other commands to the `ginkgo` of the project's go.mod |
 //! | `packages`, `builds` | find the suites, and build them |
+//! | `binary` | searches a suite for texts and functions |
 //! | `command` | takes the suites in turn, and chooses one of the next two ways for each |
 //! | `direct` | runs a suite as `ginkgo` does |
 //! | `describe`, `engine` | run a suite with discovery and a ledger |
 //! | `reports` | puts reports and coverage profiles where Ginkgo does |
 //! | `record` | tells `merge` how the command has ended |
 
+mod binary;
 mod builds;
 mod cache;
 mod children;

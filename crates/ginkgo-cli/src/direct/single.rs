@@ -11,13 +11,13 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind, clock};
-use multibeam_worker::discover::contains;
 use multibeam_worker::internal::shorten;
 use tokio::net::unix::pipe;
 
 use super::filter::Filter;
 use super::memory::Memory;
 use super::output::Output;
+use crate::binary::has_functions;
 use crate::children::Children;
 use crate::reports::Format;
 use crate::suite::{Ended, Suite};
@@ -44,7 +44,7 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
     let memory = Memory::new(suite, &around.notices);
     let (asked, known_cost) = (suite.reports().into_iter().next(), memory.load(REPORT_COST));
     let own = match (&asked, known_cost) {
-        (None, None) => report_for_page(suite).await,
+        (None, None) => report_for_page(suite),
         _ => None,
     };
     let report = asked.or(own.clone());
@@ -77,7 +77,7 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
 
 /// A report that the suite can write, since Ginkgo fails the suite otherwise. JSON gives the better page, but a report
 /// entry may have no JSON. A suite that can change its user or its root may not reach the file at all.
-async fn report_for_page(suite: &Suite<'_>) -> Option<(Format, PathBuf)> {
+fn report_for_page(suite: &Suite<'_>) -> Option<(Format, PathBuf)> {
     let functions = [
         "internal.NewReportEntry",
         ".Setuid\0",
@@ -86,7 +86,7 @@ async fn report_for_page(suite: &Suite<'_>) -> Option<(Format, PathBuf)> {
         ".Chroot\0",
         ".PivotRoot\0",
     ];
-    let [has_entries, obstacles @ ..] = contains(suite.binary, functions).await;
+    let [has_entries, obstacles @ ..] = has_functions(suite.binary, functions);
     let format = if has_entries { Format::Junit } else { Format::Json };
     let path = suite.scratch.join("report").with_extension(format.extension());
     (!obstacles.contains(&true)).then_some((format, path))
