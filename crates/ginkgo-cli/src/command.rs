@@ -2,7 +2,7 @@
 //! scripts look for them.
 
 use std::num::NonZero;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use multibeam_ginkgo::argv::given::{duration, value_of};
@@ -14,8 +14,9 @@ use multibeam_runner::files::{unwritten, write_file};
 use multibeam_runner::shards::merge_profiles;
 use multibeam_runner::{Error, ErrorKind, clock};
 use multibeam_text::count;
-use multibeam_worker::discover::{KUBERNETES_SUITE, contains};
+use multibeam_worker::discover::KUBERNETES_SUITE;
 
+use crate::binary::has_text;
 use crate::builds::{Builds, Built};
 use crate::describe::{NO_LIMIT, describe, is_shard};
 use crate::direct::{parallel, single};
@@ -43,7 +44,7 @@ enum Way {
 }
 
 impl Way {
-    async fn choose(suite: &Suite<'_>) -> Result<Self, Error> {
+    fn choose(suite: &Suite<'_>) -> Result<Self, Error> {
         let is_dry_run = suite.has_switch(DRY_RUN);
         if is_dry_run && suite.processes > 1 {
             Err(Error::input("--dry-run works with one process only, as in Ginkgo"))
@@ -53,7 +54,7 @@ impl Way {
             Ok(Self::Plain)
         } else if kept_results().is_some()
             || value_of(&suite.args, "kubeconfig").is_some_and(|path| !path.is_empty())
-            || contains(suite.binary, [KUBERNETES_SUITE]).await == [true]
+            || has_text(suite.binary, KUBERNETES_SUITE)
         {
             Ok(Self::Engine)
         } else {
@@ -74,6 +75,8 @@ pub(crate) struct Command<'a, 'b> {
     /// The suites that have failed, each with a remark.
     failed: Vec<(Package, String)>,
     has_focus: bool,
+    /// The coverage profiles of the current attempt. A package that did not run may still have an older one.
+    profiles: Vec<PathBuf>,
 }
 
 impl<'a, 'b> Command<'a, 'b> {
@@ -111,6 +114,7 @@ impl<'a, 'b> Command<'a, 'b> {
             seed: 0,
             failed: Vec::new(),
             has_focus: false,
+            profiles: Vec::new(),
         })
     }
 
@@ -153,6 +157,7 @@ impl<'a, 'b> Command<'a, 'b> {
             let interrupts = self.around.interrupts.clone();
             let builds = builds
                 .get_or_insert_with(|| Builds::start(packages, line, here, interrupts, output));
+            self.profiles.clear();
             for package in &*packages {
                 self.attempt(package, builds, packages.len()).await?;
             }
@@ -176,7 +181,7 @@ impl<'a, 'b> Command<'a, 'b> {
 
     /// Merges the reports and the coverage profiles of all suites.
     fn merge_files(&mut self, packages: &[Package]) -> Result<(), Error> {
-        let profile = self.files.merge(packages)?;
+        let profile = self.files.merge(packages, &self.profiles)?;
         profile.iter().try_for_each(|profile| self.record.add_profile(profile))?;
         // The spelling is Ginkgo's.
         let focused = "included programatically focused specs";
@@ -282,7 +287,7 @@ impl<'a, 'b> Command<'a, 'b> {
             scratch: scratch.path(),
         };
         self.files.remove_earlier(package);
-        let mut way = Way::choose(&suite).await?;
+        let mut way = Way::choose(&suite)?;
         if package.is_ginkgo && way != Way::Engine {
             suite.args.splice(
                 ..0,
@@ -323,6 +328,7 @@ impl<'a, 'b> Command<'a, 'b> {
         let Some(path) = self.files.profile(suite.package) else { return Ok(()) };
         if let Some(profile) = merge_profiles(suite.profile.as_slice())? {
             write_file(&path, profile.as_bytes())?;
+            self.profiles.push(path);
             if matches!(way, Way::Parallel | Way::Engine) {
                 self.around.say(coverage(&profile));
             }

@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use multibeam_e2e::suites;
+use multibeam_e2e::{suites, wait_for};
+use nix::sys::signal::Signal;
 
-use super::project;
-use super::ways::start;
+use super::ways::{read, start};
+use super::{project, write_script};
 
 const GO_MOD: &str = "module m\n\nrequire github.com/onsi/ginkgo/v2 v2.21.0\n";
 
@@ -56,4 +57,48 @@ fn merge_adds_up_the_coverage_of_the_last_try_of_each_shard() {
         .map(|name| fs::read_to_string(project.path().join(name)).unwrap());
     assert_ne!(last, whole);
     assert_eq!(project.results().read("coverprofile.out"), whole);
+}
+
+#[test]
+fn after_a_hand_over_a_signal_reaches_the_suite() {
+    let project = project(suites::NEWEST);
+    project.write("go.mod", GO_MOD);
+    let real = suites::built(suites::NEWEST, "ginkgo");
+    let flags = "--teamcity-report=r.txt --focus=never bin/quirks.test";
+    let program = start(&project, &format!("REAL='{}' QUIRK=fails-beside {flags}", real.display()));
+    wait_for("the spec", || read(&project, "notes").pop());
+    program.signal(Signal::SIGTERM);
+    let said = program.wait().expect(1).stdout;
+    assert!(said.contains("First interrupt") && !said.contains("Second interrupt"), "{said}");
+    assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
+}
+
+#[test]
+fn the_old_profile_of_a_package_that_does_not_run_is_left_out() {
+    let project = project(suites::NEWEST);
+    project.write("pkg/tagged/coverprofile.out", "mode: other\nold.go:1.1,2.2 1 1\n");
+    let line = "--procs=2 --cover --keep-separate-coverprofiles bin/covered.test pkg/tagged";
+    let _ = start(&project, line).wait().expect(0);
+}
+
+#[test]
+fn merge_has_the_coverage_of_a_command_without_a_run() {
+    let project = project(suites::NEWEST);
+    project.write("pkg/broken/x_test.go", "package plain");
+    let script = r#"printf 'mode: count\nplain.go:1.1,2.2 1 %s\n' "$COUNT" > "${1#*=}""#;
+    write_script(&project, "pkg/broken/built", &format!("#!/bin/sh\n{script}"));
+    for line in ["pkg/a", "COUNT=3 --cover pkg/broken", "COUNT=4 --cover pkg/broken"] {
+        let line = format!("MULTIBEAM_SHARD=1/1 MULTIBEAM_RESULTS=jobs {line}");
+        let _ = start(&project, &line).wait().expect(0);
+    }
+    let _ = project.run(["merge", "jobs"]).expect(0);
+    assert_eq!(project.results().read("coverprofile.out"), "mode: count\nplain.go:1.1,2.2 1 4\n");
+
+    for file in fs::read_dir(project.path().join("jobs")).unwrap().flatten() {
+        if file.path().extension().is_some_and(|extension| extension == "out") {
+            fs::write(file.path(), "mode: count\n").unwrap();
+        }
+    }
+    let ended = project.run(["merge", "jobs"]).expect(2);
+    assert!((ended.stdout + &ended.stderr).contains("coverage profile is missing or damaged"));
 }

@@ -8,7 +8,7 @@ use multibeam_e2e::{Ended, Program, Scratch, assert_same, suites, wait_for};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::{command, content, project};
+use super::{command, content, project, write_script};
 
 const SINGLE: &str = "--procs=1";
 const PARALLEL: &str = "--procs=2";
@@ -27,7 +27,7 @@ fn run(quirk: &str, flags: &str) -> (Scratch, Ended) {
     (project, ended)
 }
 
-fn read(project: &Scratch, name: &str) -> String {
+pub(super) fn read(project: &Scratch, name: &str) -> String {
     fs::read_to_string(project.path().join(name)).unwrap_or_default()
 }
 
@@ -225,4 +225,29 @@ fn on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
         assert!(theirs.len() > 30, "{theirs:?}");
         assert_same(flags, Vec::from_iter(theirs), Vec::from_iter(ours));
     }
+}
+
+#[test]
+fn require_suite_fails_whatever_is_printed_around_gos_warning() {
+    let project = project(suites::NEWEST);
+    let empty = r#"./quirks.test -test.run=none "$@""#;
+    for script in [format!("printf 'setting up... '; {empty}"), format!("{empty}; seq 200000")] {
+        write_script(&project, "bin/empty.test", &format!("#!/bin/sh\n{script}"));
+        for way in [SINGLE, PARALLEL, ENGINE] {
+            for (flag, status) in [("", 0), ("--require-suite", 1)] {
+                let ended = start(&project, &format!("{way} {flag} bin/empty.test")).wait();
+                assert!(ended.expect(status).stderr.contains("Found no test suites"), "{way}");
+            }
+        }
+    }
+}
+
+#[test]
+fn five_pages_are_kept_also_if_one_is_written_twice() {
+    let project = project(suites::NEWEST);
+    // The report says "passed", and then the process fails.
+    let run = |_| start(&project, "QUIRK=test bin/quirks.test").wait().expect(1);
+    let runs = Vec::from_iter((0..6).map(run));
+    let kept = Vec::from_iter(runs.iter().map(|ended| !page(&project, ended).is_empty()));
+    assert_eq!(kept, [false, true, true, true, true, true]);
 }
