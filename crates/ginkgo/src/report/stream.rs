@@ -20,8 +20,6 @@ const MARK: &[u8] = &[0xef, 0xbb, 0xbf];
 /// a [`SpecSummary`](super::SpecSummary), for example, this is the captured output. Returns the parts of
 /// the suites themselves, in the same order.
 ///
-/// This makes many small reads, so files should be buffered.
-///
 /// # Errors
 /// If the input cannot be read, or is not a list of suite reports. `each` has been called for everything
 /// before that.
@@ -37,7 +35,7 @@ pub fn read_reports<T: DeserializeOwned>(
         return Err(ReportError::Stream(serde_json::Error::custom(what)));
     }
     let head = head.strip_prefix(MARK).unwrap_or(&head);
-    let mut stream = serde_json::Deserializer::from_reader(head.chain(json));
+    let mut stream = serde_json::Deserializer::from_reader(std::io::BufReader::new(head.chain(json)));
     let reports = Reports { each: &mut each, of: PhantomData };
     let headers = reports.deserialize(&mut stream).map_err(ReportError::Stream)?;
     stream.end().map_err(ReportError::Stream)?;
