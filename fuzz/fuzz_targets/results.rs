@@ -17,6 +17,7 @@ use multibeam_shards::{Merged, Record};
 
 fuzz_target!(|data: &[u8]| {
     let _ = Merged::read(data);
+    let _ = serde_json::from_slice::<multibeam_results::triage::Triage>(data);
     if let Ok(record) = Record::read(data) {
         let job =
             Job { record: Some(record), summary: Err(String::new()), timeline: Default::default(), plugins: Default::default() };

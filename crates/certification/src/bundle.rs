@@ -12,7 +12,7 @@ use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::suites::required::known;
 use multibeam_text::clean;
 
-use super::evidence::only_a_shard;
+use super::evidence::only_a_part;
 use super::lists::{named_list, of_one_release};
 use super::releases::latest;
 pub use super::submission::{Made, Settings};
@@ -37,7 +37,7 @@ pub fn bundle(
         .into_iter()
         .map(|results| (results.directory, results.summary.for_certificate()))
         .unzip();
-    if let Some(why) = runs.iter().find_map(only_a_shard) {
+    if let Some(why) = runs.iter().find_map(only_a_part) {
         return Err(Error::input(why));
     }
     let file = product()?;

@@ -27,7 +27,7 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
         let real = path.canonicalize().unwrap_or_default();
         let run =
             found.clone().or_else(|| real.ancestors().skip(1).take(2).find_map(RunResults::of));
-        if let Some(why) = run.and_then(|run| only_a_shard(&run.summary)) {
+        if let Some(why) = run.and_then(|run| only_a_part(&run.summary)) {
             whole = false;
             notices.note(why);
         }
@@ -68,10 +68,12 @@ pub fn check_undamaged(evidence: &[Evidence]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Says that a run is a shard, if it is one. Even if all required tests fell to it, the run is not over.
-pub(crate) fn only_a_shard(run: &RunJson) -> Option<String> {
-    let shard = run.targets.iter().find_map(|target| Shard::of(&target.labels))?;
-    Some(format!("run {} cannot be used for a certificate: {}", clean(&run.run), shard.warning()))
+/// Says that a run is a shard or is repeated. Even if a shard or a round has all required tests, it is only a part.
+pub(crate) fn only_a_part(run: &RunJson) -> Option<String> {
+    let shard = run.targets.iter().find_map(|target| Shard::of(&target.labels));
+    let repeated = run.is_repeated().then(|| "it runs its specs several times".to_owned());
+    let why = shard.map(Shard::warning).or(repeated)?;
+    Some(format!("run {} cannot be used for a certificate: {why}", clean(&run.run)))
 }
 
 /// Skips results without conformance tests, and those of plugins, unless there are no others.

@@ -141,6 +141,19 @@ impl Notes {
         self.known.iter().find(|note| note.is_about(test, about))
     }
 
+    /// The line and the reason of each note that says so, for a target with this name and these labels.
+    #[doc(hidden)]
+    pub fn all_known(
+        &self,
+        test: &str,
+        target: &str,
+        labels: &BTreeMap<String, String>,
+    ) -> impl Iterator<Item = (usize, &str)> {
+        let notes =
+            self.known.iter().filter(move |note| note.is_about(test, &About { target, labels }));
+        notes.map(|note| (note.line, note.reason.as_str()))
+    }
+
     /// Since when the results of this test count, in nanoseconds since 1970.
     pub(crate) fn since(&self, test: &str, about: &About<'_>) -> i64 {
         let about = self.fixed.iter().filter(|(_, note)| note.is_about(test, about));

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use multibeam_model::Timestamp;
+use multibeam_results::triage::CONFIRMED;
 
 use crate::error::{FileError, ReadError, Warning};
 use crate::formats::may_be_results;
@@ -41,9 +42,10 @@ pub(crate) fn name(path: &Path) -> std::borrow::Cow<'_, str> {
     path.file_name().unwrap_or_default().to_string_lossy()
 }
 
-/// Whether a file or directory is passed over: what is hidden, and Sonobuoy's copies of what its plugins print.
+/// Whether a file or directory is passed over: what is hidden, Sonobuoy's copies of what its plugins print, and the
+/// logs of specs that ran again.
 pub(crate) fn is_passed_over(name: &str) -> bool {
-    name.starts_with('.') && !is_plain_folder(name) || name == "podlogs"
+    name.starts_with('.') && !is_plain_folder(name) || ["podlogs", CONFIRMED].contains(&name)
 }
 
 /// What a directory has, each by name.

@@ -25,7 +25,7 @@ pub struct Run {
     pub started: Option<Timestamp>,
     /// When its folder or file was changed. That may only be when it was copied.
     pub written: Option<Timestamp>,
-    /// Whether it only repeats the failures of another run.
+    /// Whether it only repeats the failures of another run, or runs its specs several times.
     pub is_rerun: bool,
     /// Its targets.
     pub targets: Vec<TargetRun>,

@@ -260,7 +260,7 @@ impl RunResults {
         let is_own = |it: &&TargetJson| self.summary.targets.iter().any(|own| own.name == it.name);
         let before = runs_in(results).into_iter().rev().filter(|it| it.name() < self.summary.run);
         let others =
-            before.filter_map(|it| Self::of(it.path())).filter(|it| it.summary.rerun_of.is_none());
+            before.filter_map(|it| Self::of(it.path())).filter(|run| !run.summary.is_extra());
         let sized = others.map(|other| {
             let reports = other.summary.targets.iter().filter(is_own).filter_map(|target| {
                 other.directory.join(&target.dir).join(REPORT).metadata().ok()
@@ -298,7 +298,7 @@ pub fn run(
         id: summary.run.clone(),
         name: summary.run.clone(),
         started: Some(timestamp(&summary.started)),
-        is_rerun: summary.rerun_of.is_some(),
+        is_rerun: summary.is_extra(),
         ..Run::default()
     };
     for (target, read) in summary.targets.iter().zip(tests) {

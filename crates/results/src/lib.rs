@@ -19,6 +19,8 @@ pub mod plugins;
 pub mod required_tests;
 pub mod run_json;
 pub mod status;
+#[doc(hidden)]
+pub mod triage;
 
 pub use error::ExportError;
 pub use input::Input;

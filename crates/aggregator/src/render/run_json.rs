@@ -14,7 +14,7 @@ use multibeam_model::secrets::redact_arguments;
 use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp};
 use multibeam_results::run_json::{
     CleanedJson, LostAttemptJson, PlannedJson, RUN_JSON_FORMAT, RunJson, SessionJson,
-    SpecStateJson, SpecsJson, SuiteJson, TargetJson,
+    SpecStateJson, SpecsJson, SuiteJson, TargetJson, UNCERTIFIED,
 };
 use multibeam_shards::Shard;
 
@@ -38,7 +38,7 @@ pub(super) fn summary(
     if let Some(warning) = spec.mode.as_ref().and_then(RunMode::warning) {
         not_certifiable.push(warning);
     } else if !spec.certified {
-        not_certifiable.push("it does not ask for a certified run".to_owned());
+        not_certifiable.push(UNCERTIFIED.to_owned());
     }
     if let Some(other) = &spec.rerun_of {
         not_certifiable.push(format!("it repeats the failures of run {other}"));
