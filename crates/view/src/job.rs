@@ -8,6 +8,7 @@ use multibeam_model::markdown::{block, code};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_results::RunJson;
+use multibeam_results::triage::Triage;
 use multibeam_runner::shards::Shard;
 use multibeam_text::{clean, clean_lines, cut, fit};
 
@@ -44,13 +45,22 @@ pub struct JobView<'a> {
 impl JobView<'_> {
     /// The summary, in Markdown.
     pub fn summary(&self) -> String {
-        let mut parts = vec![format!("## {}\n", self.headline())];
+        self.summary_with_triage(&Triage::default())
+    }
+
+    /// The same for a run whose failures were looked into.
+    #[doc(hidden)]
+    pub fn summary_with_triage(&self, triage: &Triage) -> String {
+        let but =
+            if triage.has_only_known_failures() { ", but only with known failures" } else { "" };
+        let mut parts = vec![format!("## {}{but}\n", self.headline())];
         for (title, more) in self.causes() {
             parts.push(format!("**Cause:** {}\n\n{}", code(&title), block("text", &more)));
         }
         for (target, cause) in self.incomplete() {
             parts.push(format!("**Not everything ran in {}:** {}\n", code(&target), code(&cause)));
         }
+        parts.extend(triage.sections(self.run).iter().map(crate::triage::markdown));
         let failing = by_spec(self.status);
         if !failing.is_empty() {
             parts.push(format!("### {}\n", title(self.status, &failing)));
@@ -86,10 +96,19 @@ impl JobView<'_> {
 
     /// Commands that make GitHub show errors beside the run of the workflow.
     pub fn annotations(&self) -> String {
+        self.annotations_with_triage(&Triage::default())
+    }
+
+    /// The same for a run whose failures were looked into. A job that passes gets warnings instead.
+    #[doc(hidden)]
+    pub fn annotations_with_triage(&self, triage: &Triage) -> String {
+        let level = if triage.has_only_known_failures() { "warning" } else { "error" };
+        let known = || triage.notes.iter().flat_map(|notes| &notes.known);
         let incomplete = self
             .incomplete()
             .map(|(target, cause)| (format!("Not everything ran in {target}"), cause));
-        let failing = by_spec(self.status);
+        let mut failing = by_spec(self.status);
+        failing.sort_by_key(|one| known().any(|note| note.spec == one.spec));
         let failures = failing.iter().map(|one| (line(one.spec), self.reason(one)));
         let mut errors =
             Vec::from_iter(self.causes().chain(incomplete).chain(failures).take(MOST_ANNOTATIONS));
@@ -100,7 +119,7 @@ impl JobView<'_> {
             ));
         }
         let error = |(title, text): &(String, String)| {
-            format!("::error title={}::{}\n", property(title), data(text))
+            format!("::{level} title={}::{}\n", property(title), data(text))
         };
         errors.iter().map(error).collect()
     }

@@ -24,6 +24,7 @@ pub mod narrator;
 mod style;
 pub mod summary;
 mod time;
+mod triage;
 
 pub use apart::fit_apart;
 pub use style::{Line, Role, Style, paint_table};

@@ -8,6 +8,7 @@ use multibeam_model::plan::Planned;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
+use multibeam_results::triage::Section;
 use multibeam_text as text;
 use multibeam_text::{clean, count, fit};
 
@@ -34,12 +35,26 @@ pub fn full_summary(
     results: Option<&str>,
     style: Style,
 ) -> String {
+    summary_with_triage(status, reported, &[], results, style)
+}
+
+/// The same for a run whose failures were looked into.
+#[doc(hidden)]
+#[must_use]
+pub fn summary_with_triage(
+    status: &RunStatus,
+    reported: &Reported,
+    triage: &[Section<'_>],
+    results: Option<&str>,
+    style: Style,
+) -> String {
     let mut lines = known_causes(reported);
     lines.extend(table(status));
     planned(status, &mut lines);
     causes(status, &mut lines);
     failures(status, reported, &mut lines);
     warnings(status, &mut lines);
+    lines.extend(triage.iter().flat_map(crate::triage::lines));
     lines.push(Line::new());
     lines.push(verdict(status));
     if let Some(results) = results {

@@ -9,6 +9,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod times;
+mod triage;
 mod words;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::Verdict;
 use multibeam_pages::{Markup, Page, State, badge, html, visible};
 use multibeam_results::plugins::PluginJson;
+use multibeam_results::triage::Triage;
 use multibeam_text::shorten;
 
 use crate::causes::{Cause, causes};
@@ -40,6 +42,13 @@ pub fn page(run: &Run) -> String {
 /// The same for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
+    page_with_triage(run, plugins, &Triage::default())
+}
+
+/// The same for a run whose failures were looked into.
+#[doc(hidden)]
+#[must_use]
+pub fn page_with_triage(run: &Run, plugins: &[Vec<PluginJson>], triage: &Triage) -> String {
     let run = &*run.with_ends();
     let causes = causes(run);
     let mut links = Links::new();
@@ -54,12 +63,14 @@ pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
         false => (none, certificate::aside(run, &links)),
     };
     let times = times::section(run, &links);
-    let others = first.0.len() + last.0.len() + losses.0.len() + times.0.len();
+    let triage = triage::section(summary, triage);
+    let others = first.0.len() + triage.0.len() + last.0.len() + losses.0.len() + times.0.len();
     Page::new(&format!("{name}: {}", summary.run))
         .heading(name)
         .style(STYLE)
         .wide()
         .introduction(html! { (introduction(run)) (failures::known(&causes)) })
+        .section("triage", "Flaky, steady, or known?", triage)
         .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
         .section("losses", "Lost, cancelled, and left out", losses)

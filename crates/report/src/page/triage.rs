@@ -1,0 +1,59 @@
+//! Whether failures repeat, and which of them were known.
+
+use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_results::RunJson;
+use multibeam_results::triage::{Row, TRIAGE_JSON, Triage};
+use multibeam_text::shorten;
+
+use super::words::count;
+
+/// How many specs a table has.
+const MAX_ROWS: usize = 100;
+
+/// How many failures of a spec are listed.
+const MAX_ROUNDS: usize = 10;
+
+/// Most characters of a name or a reason.
+const MAX_TEXT: usize = 400;
+
+pub(super) fn section(run: &RunJson, triage: &Triage) -> Markup {
+    let columns = [Column::Text("Finding"), Column::Text("Spec")];
+    html! {
+        @for section in triage.sections(run) {
+            h3 { (section.title) }
+            @if !section.rows.is_empty() {
+                (table(&section.title, &columns, &html! { @for one in section.rows.iter().take(MAX_ROWS) { (row(one)) } }))
+            }
+            @if section.rows.len() > MAX_ROWS {
+                p { "And " (section.rows.len() - MAX_ROWS) " more, all in " code { (TRIAGE_JSON) } "." }
+            }
+            @for remark in section.remarks.iter().take(MAX_ROWS) { p { (visible(remark)) } }
+        }
+    }
+}
+
+fn row(row: &Row<'_>) -> Markup {
+    html! {
+        tr {
+            th.short scope="row" { (visible(&row.finding)) }
+            td {
+                (visible(&shorten(&row.subject, MAX_TEXT)))
+                @if !row.reason.is_empty() { br; em { (visible(&shorten(row.reason, MAX_TEXT))) } }
+                @if !row.failures.is_empty() {
+                    details {
+                        summary { (count(row.failures.len(), "failure")) }
+                        ul {
+                            @for failure in row.failures.iter().take(MAX_ROUNDS) {
+                                li {
+                                    "Round " (failure.round) ", log and evidence in "
+                                    code { (visible(&failure.dir)) } ": " (visible(&failure.message))
+                                }
+                            }
+                            @if row.failures.len() > MAX_ROUNDS { li { "The others are in " code { (TRIAGE_JSON) } "." } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
