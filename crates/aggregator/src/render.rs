@@ -29,6 +29,8 @@ use multibeam_results::required_tests;
 use crate::{Handle, LedgerError};
 
 pub use follow::Follower;
+#[doc(hidden)]
+pub use follow::log_lines;
 pub use source::TargetReport;
 pub use source::feed::{Feed, Piece};
 

@@ -68,6 +68,8 @@ pub mod shards;
 pub mod shown_path;
 pub mod snapshot;
 pub mod suites;
+#[doc(hidden)]
+pub mod triage;
 
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};

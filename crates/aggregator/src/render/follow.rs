@@ -128,16 +128,22 @@ impl Follower {
             return Ok(Vec::new());
         }
         let name = spec.targets.get(target.0 as usize).map_or("", |target| target.name.as_str());
-        let seconds = report.run_time as f64 / 1e9;
-        let mut lines = vec![format!("[{name}] {} {text} [{seconds:.3} seconds]", report.state)];
-        let mut indent = |text: &str| {
-            lines.extend(text.lines().map(|line| format!("  {line}")));
-        };
-        if !report.failure.message.is_empty() {
-            indent(&report.failure.message);
-        }
-        indent(&report.captured_ginkgo_writer_output);
-        indent(&report.captured_std_out_err);
-        Ok(lines)
+        Ok(log_lines(name, &text, &report))
     }
+}
+
+/// The lines of the spec with this text in the target with this name.
+#[must_use]
+pub fn log_lines(name: &str, text: &str, report: &SpecReport) -> Vec<String> {
+    let seconds = report.run_time as f64 / 1e9;
+    let mut lines = vec![format!("[{name}] {} {text} [{seconds:.3} seconds]", report.state)];
+    let mut indent = |text: &str| {
+        lines.extend(text.lines().map(|line| format!("  {line}")));
+    };
+    if !report.failure.message.is_empty() {
+        indent(&report.failure.message);
+    }
+    indent(&report.captured_ginkgo_writer_output);
+    indent(&report.captured_std_out_err);
+    lines
 }

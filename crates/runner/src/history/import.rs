@@ -11,7 +11,7 @@ use multibeam_history::{History, Labels};
 use multibeam_model::Timestamp;
 use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::spec_text::squeeze;
-use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, Test, Warning};
+use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, RunResults, Test, Warning};
 
 use super::local::history_of;
 use crate::clock::now;
@@ -93,8 +93,11 @@ impl Imported {
         Ok(())
     }
 
-    /// Takes the durations of the tests that passed at their first attempt.
+    /// Takes the durations of the tests that passed at their first attempt. Runs of `--repeat` are left out.
     fn run(&mut self, place: &Place, labels: &Labels) -> Result<(), ImportError> {
+        if RunResults::of(&place.path).is_some_and(|found| found.summary.is_repeated()) {
+            return Ok(());
+        }
         let run = place.read(now())?;
         self.warnings.extend(run.warnings);
         self.failed.extend(run.errors.into_iter().map(|it| (place.path.clone(), it.into())));

@@ -9,7 +9,7 @@ use multibeam_reader::comparable;
 use multibeam_reader::plugins::{of_target, records};
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
-use multibeam_report::page::page_with_plugins;
+use multibeam_report::page::page_with_triage;
 use multibeam_report::reading::{Reported, read};
 use multibeam_results::TargetJson;
 use multibeam_results::layout::REPORT;
@@ -17,10 +17,11 @@ use multibeam_results::layout::REPORT;
 use super::certificate::certificate;
 use super::evidence::collected;
 use crate::error::{Error, ErrorKind};
-use crate::runs::paste::{RunAt, command};
+use crate::runs::paste::{RunAt, command, rerun_words};
 use crate::runs::read::RunResults;
 use crate::runs::timeline;
 use crate::snapshot::SNAPSHOTS;
+use crate::triage;
 
 /// Reads the results of a run. `results` has earlier runs, which show since when something fails.
 ///
@@ -47,10 +48,11 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
     // Earlier runs only add to what the run itself says, so a target that cannot be read just has no results.
     let earlier = if has_failed { comparable(found.earlier(results)) } else { Vec::new() };
     let run = &found.summary.run;
-    let is_merged = found.directory.join(multibeam_shards::MERGED_JSON).exists();
-    let of =
-        |words: &[&str]| if is_merged { String::new() } else { command(words, place) + " --spec" };
-    let commands = Commands { again: of(&["run", "--rerun-failed", run]), log: of(&["logs", run]) };
+    let of = |words: &[&str]| command(words, place) + " --spec";
+    let commands = Commands {
+        again: of(&rerun_words(&found.summary, &found.directory)),
+        log: of(&["logs", run]),
+    };
     let timeline = timeline::read(&found.directory, run);
     Ok(Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) })
 }
@@ -59,7 +61,7 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
 pub(super) fn page(run: &Run, directory: &Path) -> String {
     let plugins =
         run.summary.targets.iter().map(|it| records(&directory.join(&it.dir)).unwrap_or_default());
-    page_with_plugins(run, &Vec::from_iter(plugins))
+    page_with_triage(run, &Vec::from_iter(plugins), &triage::read(directory).unwrap_or_default())
 }
 
 /// Reads the report of a target, and the results of its plugins.

@@ -13,6 +13,7 @@ use crate::report_dir::ReportDir;
 use crate::shards::Sharding;
 use crate::snapshot::Journals;
 use crate::suites::selection::Selection;
+use crate::triage::Wanted;
 
 /// A run that has not started. Nothing is read before [`Run::start`] or [`Run::resolve`].
 #[derive(Debug)]
@@ -29,6 +30,7 @@ pub struct Run {
     pub(super) keeps_arguments: bool,
     pub(super) plugins: Plugins,
     pub(super) snapshot: Option<Journals>,
+    pub(super) triage: Wanted,
     pub(super) is_detached: bool,
     pub(super) notices: Notices,
 }
@@ -47,9 +49,13 @@ pub(super) enum Source {
     /// A run file, or without one the selection.
     Described(Option<PathBuf>, Box<Selection>),
     Spec(Box<RunSpec>),
+    /// The tries of `--confirm-failures`. Unlike a new run, they are never a shard.
+    Tries(Box<RunSpec>),
     FailuresOf {
         run: String,
         only: Option<String>,
+        file: Option<PathBuf>,
+        flags: Box<Selection>,
     },
     Resume {
         run: Option<String>,
@@ -75,7 +81,22 @@ impl Run {
 
     /// A new run of the specs that failed in an earlier one. With `only`, just of those with this text in their names.
     pub fn failures_of(run: impl Into<String>, only: Option<String>) -> Self {
-        Self::of(Source::FailuresOf { run: run.into(), only })
+        Self::from_failures(run.into(), only, None, Selection::default())
+    }
+
+    /// The same with the settings of a run file or of flags. `run` may also be the path of any results.
+    #[doc(hidden)]
+    pub fn from_failures(
+        run: String,
+        only: Option<String>,
+        file: Option<PathBuf>,
+        flags: Selection,
+    ) -> Self {
+        Self::of(Source::FailuresOf { run, only, file, flags: Box::new(flags) })
+    }
+
+    pub(super) fn from_tries(spec: RunSpec) -> Self {
+        Self::of(Source::Tries(Box::new(spec)))
     }
 
     /// The rest of a run that has not ended; without an id, of the newest one. A cancelled run needs `force`.
@@ -97,6 +118,7 @@ impl Run {
             report_dir: None,
             plugins: Plugins::default(),
             snapshot: None,
+            triage: Wanted::default(),
             is_detached,
             notices,
         }
@@ -161,6 +183,12 @@ impl Run {
     /// needs a program that waits for its end is refused then.
     pub fn detached(self, is_detached: bool) -> Self {
         Self { is_detached, ..self }
+    }
+
+    /// Looks into the failures of the run.
+    #[doc(hidden)]
+    pub fn triage(self, triage: Wanted) -> Self {
+        Self { triage, ..self }
     }
 
     /// Sends warnings and the progress of slow work here.

@@ -4,9 +4,10 @@ use std::path::Path;
 
 use multibeam_model::run::RunSpec;
 use multibeam_probe::Mode as ProbeMode;
-use multibeam_results::RunJson;
 
 use super::describe::{Run, Source};
+use super::rerun::{Failed, join_rounds};
+use super::triage::Triage;
 use super::{adapt, dry};
 use crate::coverage::sources::Sources;
 use crate::error::Error;
@@ -16,12 +17,13 @@ use crate::plugins::plan::Plan;
 use crate::report_dir::ReportDir;
 use crate::run_file::disk::Extent;
 use crate::run_file::load::Loaded;
+use crate::runs::find::has_only_files;
 use crate::runs::{rerun, scrub};
 use crate::services::embedded::Start;
 use crate::shards::Settings;
 use crate::shards::names::ChangingNames;
 use crate::snapshot::Planned;
-use crate::suites::selection::Selection;
+use crate::suites::selection::{FAILED_SPECS, Selection};
 use crate::suites::{releases, repo_list, selection};
 
 /// A run whose description has been read.
@@ -31,8 +33,9 @@ pub struct Resolved {
     pub(super) start: Start,
     /// The run file, for findings about its lines.
     pub(super) file: Option<Loaded>,
-    /// The run whose failures it repeats.
-    pub(super) failures_of: Option<RunJson>,
+    /// The earlier failures that it repeats.
+    pub(super) failed: Option<Failed>,
+    pub(super) triage: Triage,
     /// The run to resume; `None` for the newest.
     pub(super) resumes: Option<String>,
     pub(super) coverage_sources: Option<Sources>,
@@ -52,7 +55,7 @@ pub struct Resolved {
 pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
     let is_dry = dry::take_request(&mut run);
     let (mut location, mut report_dir) = (run.location.clone(), run.report_dir.clone());
-    let (mut file, mut failures_of, mut resumes) = (None, None, None);
+    let (mut file, mut failed, mut resumes) = (None, None, None);
     let is_fresh = matches!(run.source, Source::Described(..) | Source::Spec(_));
     let shards = run.sharding.for_run(is_fresh, &run.notices)?;
     let mut start = match &run.source {
@@ -62,11 +65,14 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
             location.results = Some(loaded.results_at(&location).to_owned());
             Start::New(Box::new(loaded.run.clone()))
         }
-        Source::Spec(spec) => Start::New(spec.clone()),
-        Source::FailuresOf { run: id, only } => {
-            let (spec, first) =
-                rerun::failures_of(&location, id, only.as_deref(), &run.notices).await?;
-            failures_of = Some(first);
+        Source::Spec(spec) | Source::Tries(spec) => Start::New(spec.clone()),
+        Source::FailuresOf { run: id, only, file: path, flags } => {
+            report_dir = ReportDir::of_both(report_dir, &flags.args)?;
+            let (mut spec, mut found) =
+                load_rerun(&run, id, only.as_deref(), path.as_deref(), flags).await?;
+            found.filtered = flags.filtered()?;
+            found.select(&mut spec);
+            failed = Some(found);
             Start::New(Box::new(spec))
         }
         Source::Resume { run: id, force } => {
@@ -91,10 +97,15 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         let plan = |journals| Planned::new(spec, plugins.as_ref(), journals, is_here, &run.notices);
         snapshot = run.snapshot.clone().map(plan).transpose()?;
     }
+    if run.triage.repeat.is_some() && (shards.shard.is_some() || plugins.is_some() || is_dry) {
+        return Err(Error::input("--repeat does not work with shards, plugins, or a dry run"));
+    }
+    let triage = Triage::new(&run, &mut start)?;
     Ok(Resolved {
         start,
         file,
-        failures_of,
+        failed,
+        triage,
         resumes,
         coverage_sources: None,
         changing_names: ChangingNames::default(),
@@ -108,6 +119,42 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         is_dry,
         notices: run.notices,
     })
+}
+
+/// Reads the failures of earlier results, and the settings with which they run again.
+async fn load_rerun(
+    run: &Run,
+    id: &str,
+    only: Option<&str>,
+    file: Option<&Path>,
+    flags: &Selection,
+) -> Result<(RunSpec, Failed), Error> {
+    let Run { location, notices, .. } = run;
+    let failed = if has_only_files(location, Some(id)) {
+        Failed::from_files(location, id, only, notices)?
+    } else {
+        let (mut spec, summary) = rerun::failures_of(location, id, only, notices).await?;
+        let failed = Failed::from_summary(&summary);
+        if file.is_none() && !flags.replaces(&spec)? {
+            if summary.is_repeated() {
+                join_rounds(&mut spec, &summary);
+            }
+            flags.apply_to(&mut spec)?;
+            return Ok((spec, failed));
+        }
+        failed
+    };
+    if file.is_none() {
+        if !flags.names_a_place()? {
+            return Err(Error::input(format!("expected a cluster, a run file, or a suite for the failed specs of {id}"))
+                .hint("name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
+        }
+        notices.note(format_args!(
+            "only the names of specs are taken from {id}, not the suite's arguments or variables"
+        ));
+    }
+    let flags = Selection { focus: vec![FAILED_SPECS.to_owned()], ..flags.clone() };
+    Ok((load(run, file, &flags).await?.run, failed))
 }
 
 /// Reads a run file, or makes one of the selection, and fetches the suites of its releases.

@@ -66,7 +66,10 @@ pub(super) async fn collect(
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
-    if let Some((embedded, _)) = &started.embedded {
+    // The many rounds of one run would push all other runs out of the history.
+    if let Some((embedded, _)) = &started.embedded
+        && !written.as_ref().is_ok_and(RunJson::is_repeated)
+    {
         LocalHistory::of(started.directory.results()).keep(&embedded.durations().await, notices);
     }
     let marked = written.and_then(|summary| match status.verdict {

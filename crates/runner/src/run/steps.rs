@@ -10,6 +10,7 @@
 //! 7. [`clean_up`] removes worker pods and closes the ledger, also after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
 //! 9. [`add_page`] makes the page of the run from its files.
+//! 10. [`triage`] compares the failures with notes and runs them again, if that is wanted.
 //!
 //! [`execute`] calls steps 2 and 3, and [`perform`] the others.
 //! What happens to a test during step 5 is in docs/architecture.md.
@@ -31,6 +32,7 @@ use super::outcome::{Detached, Outcome};
 use super::resolve::{Resolved, resolve};
 use super::started::{Ended, Started, clean_up, collect};
 use super::submit::submit;
+use super::triage::triage;
 use super::{checks, dry, follow};
 use crate::coverage::sources::Sources;
 use crate::coverage::spool::Spool;
@@ -49,6 +51,7 @@ use crate::services::directory::{self, Claim};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
 use crate::shards::Job;
+use crate::triage::repeat;
 use crate::{page, snapshot};
 
 /// Where a run is about to start.
@@ -134,19 +137,21 @@ async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
         Prepared::InThisProcess(_, directory, _) => Some(directory.clone()),
         Prepared::OnService(..) => None,
     };
-    let resumes_passed_run = directory.as_ref().is_some_and(has_passed);
+    let resumes_whole_run = directory.as_ref().is_some_and(is_whole);
     let outcome = perform(run, prepared, front).await;
-    // The summary says "passed", and the job fails all the same. `merge` has to know that.
-    if let Some(directory) = directory.filter(|_| outcome.is_err() && !resumes_passed_run)
-        && has_passed(&directory)
+    // The summary shows at most failed specs, which notes may cover, and the job fails all the same.
+    // `merge` has to know that.
+    if let Some(directory) = directory.filter(|_| outcome.is_err() && !resumes_whole_run)
+        && is_whole(&directory)
     {
         let _ = write_listed(directory.path(), ERROR_MARK, b"");
     }
     outcome
 }
 
-fn has_passed(directory: &RunDirectory) -> bool {
-    find::summary(directory).is_some_and(|summary| summary.verdict == Some(Verdict::Passed))
+fn is_whole(directory: &RunDirectory) -> bool {
+    find::summary(directory)
+        .is_some_and(|summary| matches!(summary.verdict, Some(Verdict::Passed | Verdict::Failed)))
 }
 
 async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Result<Outcome, Error> {
@@ -163,7 +168,8 @@ async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Resu
         }
     };
     let ended = run_plugins(&run, plugins.as_mut(), ended, &front).await?;
-    add_page(&run, ended)
+    let outcome = add_page(&run, ended)?;
+    triage(&run, &outcome, &front.control).await.map(|()| outcome)
 }
 
 async fn check(run: &mut Resolved) -> Result<(), Error> {
@@ -181,22 +187,24 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     if let Some(warning) = spec.mode.as_ref().and_then(|mode| mode.warning()) {
         notices.note(warning);
     }
-    if let Some(coverage) = run.file.as_ref().and_then(|file| file.coverage.as_ref()) {
+    if let Some(coverage) = run.file.as_ref().and_then(|file| file.coverage.as_ref())
+        && run.triage.rounds.is_none()
+    {
         let is_followed = is_here || !run.is_detached;
         run.coverage_sources = Some(Sources::checked(coverage, spec, is_followed, notices).await?);
     }
     let origin = run.file.as_ref().map_or(Origin::EarlierRun, Origin::RunFile);
+    if let Some(failed) = &mut run.failed {
+        failed.find_in_suites(spec, is_here, notices).await?;
+    }
     if is_here {
-        run.changing_names = checks::for_this_process(
-            spec,
-            origin,
-            run.failures_of.as_ref(),
-            run.keeps_arguments,
-            notices,
-        )
-        .await?;
+        run.changing_names =
+            checks::for_this_process(spec, origin, None, run.keeps_arguments, notices).await?;
     } else {
         checks::for_services(spec, origin, notices);
+    }
+    if let Some(rounds) = run.triage.rounds {
+        repeat::expand(spec, rounds);
     }
     Ok(())
 }

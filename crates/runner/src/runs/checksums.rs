@@ -7,6 +7,7 @@ use std::path::Path;
 use multibeam_reader::checksums::{CHECKSUMS, COMMAND, Checksums, ERROR_MARK, is_needed, sha256};
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
+use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
 use crate::error::Error;
@@ -14,8 +15,17 @@ use crate::files::{unwritten, write_beside, write_file};
 use crate::snapshot::SNAPSHOTS;
 
 /// What has checksums beside the targets. Commands write the page, exports, and the API coverage again.
-const LISTED: [&str; 8] =
-    [RUN_JSON, TIMELINE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, COMMAND, ERROR_MARK, SNAPSHOTS];
+const LISTED: [&str; 9] = [
+    RUN_JSON,
+    TRIAGE_JSON,
+    TIMELINE,
+    MATRIX_JUNIT,
+    SHARD_JSON,
+    MERGED_JSON,
+    COMMAND,
+    ERROR_MARK,
+    SNAPSHOTS,
+];
 
 /// Files with these in their names get no checksum: they are renamed on their way into the artifacts of a CI job.
 const UNPORTABLE: [char; 8] = ['"', ':', '<', '>', '|', '*', '?', '\\'];
@@ -63,8 +73,11 @@ fn is_portable(name: &str) -> bool {
 pub(crate) fn unseal(run: &Path, id: &str) -> io::Result<()> {
     match Checksums::read(run) {
         Ok(mut checksums) if run.ends_with(id) && !checksums.files.is_empty() => {
-            let stays =
-                |name: &str| is_needed(name) || name == SHARD_JSON || name.starts_with(SNAPSHOTS);
+            let stays = |name: &str| {
+                is_needed(name)
+                    || [SHARD_JSON, TRIAGE_JSON].contains(&name)
+                    || name.starts_with(SNAPSHOTS)
+            };
             checksums.files.retain(|name, _| name != RUN_JSON && stays(name));
             write(run, &checksums)
         }

@@ -95,6 +95,19 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
     }
 }
 
+/// Whether a name stands for results without a ledger that this user can read: a merged run, an artifact, or the files
+/// of another tool.
+#[doc(hidden)]
+#[must_use]
+pub fn has_only_files(location: &Location, run: Option<&str>) -> bool {
+    let is_path = run.is_some_and(|run| Path::new(run).exists());
+    match find(location.results(), run) {
+        _ if location.endpoint.is_some() => is_path,
+        Ok(directory) => directory.summary().is_file() && !directory.ledger().is_dir(),
+        Err(_) => is_path,
+    }
+}
+
 /// Where a run was found.
 #[derive(Clone, Debug)]
 pub enum Found {

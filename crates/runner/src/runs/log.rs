@@ -1,6 +1,22 @@
-//! The lines of a run's log, as the ledger sends them.
+//! The lines of a run's log, as the ledger sends them, and the same from files.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use multibeam_aggregator::render::log_lines;
+use multibeam_ginkgo::report::{SpecReport, SpecSummary};
+use multibeam_ginkgo::spec::match_text;
 use multibeam_model::SpecState;
+use multibeam_model::spec_text::finds;
+use multibeam_reader::own::is_foreign;
+use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_observed};
+use multibeam_results::layout::REPORT;
+use serde_json::value::RawValue;
+
+use super::read::read;
+use crate::clock::now;
+use crate::error::Error;
+use crate::notice::Notices;
 
 /// What a spec printed is indented, after a line with its target, state, and name.
 pub const INDENT: &str = "  ";
@@ -9,4 +25,91 @@ pub const INDENT: &str = "  ";
 pub fn state_of(line: &str, target: &str) -> Option<SpecState> {
     let rest = line.strip_prefix('[')?.strip_prefix(target)?.strip_prefix("] ")?;
     SpecState::from_word(rest.split(' ').next()?)
+}
+
+/// Which specs of a log are wanted.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Filter<'a> {
+    /// Only those of this target.
+    pub target: Option<&'a str>,
+    /// Only those with this text in their names.
+    pub spec: Option<&'a str>,
+}
+
+/// Makes the log of results that have no ledger. `each` gets the name of a target, and the lines of one of its specs.
+///
+/// # Errors
+/// When the results cannot be read, or lack the target.
+#[doc(hidden)]
+pub fn from_files(
+    results: &Path,
+    run: Option<&str>,
+    filter: Filter<'_>,
+    notices: &Notices,
+    each: &mut dyn FnMut(&str, Vec<String>),
+) -> Result<(), Error> {
+    let mut targets = read(results, run, notices)?.targets;
+    if let Some(name) = filter.target {
+        let known = Vec::from_iter(targets.iter().map(|target| target.name.as_str())).join(", ");
+        targets.retain(|target| target.name == name);
+        if targets.is_empty() {
+            return Err(Error::input(format!("no target {name}, expected one of {known}")));
+        }
+    }
+    let is_wanted = |text: &str| filter.spec.is_none_or(|wanted| finds(wanted, text));
+    let mut reported = BTreeSet::new();
+    let mut show = |directory: &str, spec: &SpecSummary, raw: &RawValue| {
+        let is_own = |target: &&TargetRun| target.directories.iter().any(|own| own == directory);
+        let Some(target) = targets.iter().find(is_own) else { return };
+        reported.insert(&target.name);
+        let text = match_text(&spec.container_texts, &spec.leaf_text);
+        if spec.is_spec() && !spec.is_unselected() && is_wanted(&text) {
+            match SpecReport::parse(raw.get().as_bytes()) {
+                Ok(report) => each(&target.name, log_lines(&target.name, &text, &report)),
+                Err(error) => {
+                    notices.warn(format_args!("cannot read the report of {text}: {error}"))
+                }
+            }
+        }
+    };
+    if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) {
+        read_observed(path, now(), Some(&mut show))?;
+    } else {
+        let found = RunResults::open(results, run)?;
+        for directory in targets.iter().flat_map(|target| &target.directories) {
+            let report = found.directory.join(directory).join(REPORT);
+            if report.is_file() {
+                read_observed(
+                    &report,
+                    now(),
+                    Some(&mut |_, spec, raw| show(directory, spec, raw)),
+                )?;
+            }
+        }
+    }
+    for target in targets.iter().filter(|target| !reported.contains(&target.name)) {
+        for test in target.tests.iter().filter(|test| is_wanted(&test.name)) {
+            each(&target.name, test_lines(&target.name, test));
+        }
+    }
+    Ok(())
+}
+
+/// The lines of a test without a report of Ginkgo. The reader keeps only the beginning of what failed tests printed.
+fn test_lines(target: &str, test: &Test) -> Vec<String> {
+    let (state, mut text) = match &test.outcome {
+        Outcome::Failed { state, message } => (*state, message.clone()),
+        Outcome::Passed | Outcome::Flaked => (SpecState::Passed, String::new()),
+        Outcome::Skipped | Outcome::Interrupted => return Vec::new(),
+    };
+    for excerpt in test.printed.iter().flat_map(|printed| [&printed.failure, &printed.output]) {
+        text = format!("{}\n{}", text.trim_end(), excerpt.text);
+        if excerpt.left_out > 0 {
+            text += &format!("\n… and {} more bytes in the file", excerpt.left_out);
+        }
+    }
+    let seconds = test.took.unwrap_or_default().as_secs_f64();
+    let head = format!("[{target}] {state} {} [{seconds:.3} seconds]", test.name);
+    std::iter::once(head).chain(text.lines().map(|line| format!("{INDENT}{line}"))).collect()
 }

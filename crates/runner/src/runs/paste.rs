@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use multibeam_results::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_text::shell::{with_value, word};
 
@@ -87,6 +88,23 @@ fn shell(words: &[&str]) -> String {
             &format!(" {}", value.map_or_else(|| word(first), |value| with_value(first, value)));
     }
     text
+}
+
+/// The words of the command that runs the failures of the run in a directory again. A merged run has no settings, so
+/// the user has to fill in a cluster for Kubernetes' suite, or else a run file.
+#[doc(hidden)]
+#[must_use]
+pub fn rerun_words<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
+    let mut words = vec!["run", "--rerun-failed", &run.run];
+    if directory.join(multibeam_shards::MERGED_JSON).exists() {
+        let is_kubernetes = run
+            .targets
+            .iter()
+            .flat_map(|target| &target.suite)
+            .any(|suite| suite.version.is_some());
+        words.extend([if is_kubernetes { "--kubeconfig" } else { "--file" }, "FILE"]);
+    }
+    words
 }
 
 #[cfg(test)]

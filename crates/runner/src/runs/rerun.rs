@@ -29,17 +29,7 @@ pub async fn failures_of(
     only: Option<&str>,
     notices: &Notices,
 ) -> Result<(RunSpec, RunJson), Error> {
-    let previous = match look(location, Some(run), notices).await? {
-        Found::Served(served) => earlier(&served.results, &served.run).await,
-        Found::Left(directory) => {
-            let stored = Stored::open(&directory).await?;
-            let previous = earlier(&stored.results, &stored.record.run.0).await;
-            stored.close().await;
-            previous
-        }
-    };
-    let (spec, mut summary) = previous?;
-    let spec = decrypted(&spec)?;
+    let (spec, mut summary) = submitted(location, run, notices).await?;
     if let Some(only) = only {
         keep(only, &mut summary);
         if summary.targets.iter().all(|target| target.failures.is_empty()) {
@@ -54,6 +44,25 @@ pub async fn failures_of(
         )));
     };
     Ok((spec, summary))
+}
+
+/// A run as it was submitted, with its secrets, and its summary.
+pub(crate) async fn submitted(
+    location: &Location,
+    run: &str,
+    notices: &Notices,
+) -> Result<(RunSpec, RunJson), Error> {
+    let previous = match look(location, Some(run), notices).await? {
+        Found::Served(served) => earlier(&served.results, &served.run).await,
+        Found::Left(directory) => {
+            let stored = Stored::open(&directory).await?;
+            let previous = earlier(&stored.results, &stored.record.run.0).await;
+            stored.close().await;
+            previous
+        }
+    };
+    let (spec, summary) = previous?;
+    Ok((decrypted(&spec)?, summary))
 }
 
 /// Leaves only the failures of some specs: the one with exactly this name, or all that a search for it finds.
@@ -110,7 +119,7 @@ pub fn rename(spec: &mut RunSpec, summary: &RunJson, suites: &[(Vec<usize>, Cata
 }
 
 /// The names of specs in a suite. A spec that is not in it keeps its name.
-fn in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
+pub(crate) fn in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
     let known: Vec<String> = suite.specs.iter().map(Spec::match_text).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let names = same_tests([specs, &known].map(|list| list.iter().copied()));
@@ -118,7 +127,7 @@ fn in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
 }
 
 /// A focus for one spec. Ginkgo matches it against the suite's description and the spec's text.
-fn focus(spec: &str) -> String {
+pub(crate) fn focus(spec: &str) -> String {
     format!("{}$", quote_meta(spec))
 }
 

@@ -84,6 +84,9 @@ pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Foun
     for (job, directory, made_of) in runs {
         let left_out = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
             Some(first) => Some(format!("it only repeats the failures of run {first}")),
+            None if job.summary.as_ref().is_ok_and(|run| run.is_repeated()) => {
+                Some("it is a run of --repeat".to_owned())
+            }
             None => made_of
                 .iter()
                 .any(|run| ids.contains(run))

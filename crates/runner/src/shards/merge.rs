@@ -24,7 +24,9 @@ use crate::error::{Error, ErrorKind, OrFail as _};
 use crate::files::{unwritten, write_file, write_whole};
 use crate::history::import;
 use crate::notice::Notices;
+use crate::runs::past;
 use crate::runs::paste::RunAt;
+use crate::triage::{known, stored};
 use crate::{Outcome, page};
 
 /// What to merge.
@@ -51,6 +53,19 @@ pub fn is_merged(directory: &Path) -> bool {
 /// # Errors
 /// When there is no run at all, or the files cannot be written.
 pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
+    merge_with_notes(merge, None, notices)
+}
+
+/// The same, and compares the failures with the notes in a file. The notes of the jobs do not count.
+///
+/// # Errors
+/// Also when the notes cannot be read, or a job is certified.
+pub fn merge_with_notes(
+    merge: &Merge,
+    notes: Option<&Path>,
+    notices: &Notices,
+) -> Result<Outcome, Error> {
+    let notes = notes.map(|path| past::notes(Some(path))).transpose()?;
     let Merge { paths, results, targets, durations } = merge;
     // A file that cannot be used stops the merge before it has made anything.
     if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
@@ -63,7 +78,14 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
     fs::create_dir(&staged).map_err(failed)?;
     let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
     let found = find(paths, scratch.path(), notices);
+    if notes.is_some() && found.jobs.iter().flat_map(|job| &job.summary).any(known::is_certified) {
+        return Err(known::refusal());
+    }
     let (summary, warnings) = write_run(&found, &directory.name(), *targets, &staged)?;
+    if let Some(notes) = &notes {
+        let noted = known::judge(&RunResults::in_directory(staged.clone())?, notes)?;
+        stored::update(&staged, |triage| triage.notes = Some(noted))?;
+    }
     let measured = import(std::slice::from_ref(&staged), &Labels::new()).history();
     write_durations(&staged.join(DURATIONS), &measured)?;
     let mut page = page::add(&staged, results, RunAt::Here(results), notices);
@@ -93,16 +115,24 @@ fn write_run(
         found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
     })?;
     let mut used = BTreeSet::new();
+    let (mut alone, mut unread) = (Vec::new(), Vec::new());
     for target in &mut targets {
         target.problems.extend(found.problems.iter().cloned());
         let joined = write::target(target, &found.directories, to)?;
         used.extend(joined.used.iter().map(|at| (target.parts[*at].run, target.parts[*at].job)));
         summary.add(target, &joined);
+        for part in &joined.used {
+            match write::confirmed(target, *part, &found.directories) {
+                Ok(tallies) => alone.extend(tallies),
+                Err(error) => unread.push(error.to_string()),
+            }
+        }
     }
+    stored::update(to, |triage| triage.alone = alone)?;
     let repeats =
         targets.iter().flat_map(|it| it.repeats.iter().map(|note| format!("{}: {note}", it.name)));
     summary.run.notes.extend(found.repeats.iter().cloned());
-    let repeats = repeats.chain(found.repeats.iter().cloned());
+    let repeats = repeats.chain(found.repeats.iter().cloned()).chain(unread);
     let mut warnings: Vec<String> =
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));

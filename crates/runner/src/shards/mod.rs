@@ -18,6 +18,8 @@ pub use command::Recorder;
 pub use cover::merge_profiles;
 pub use find::FAILED_MARK;
 pub(crate) use job::{Job, shared_durations};
+#[doc(hidden)]
+pub use merge::merge_with_notes;
 pub use merge::{Merge, is_merged, merge};
 pub use multibeam_shards::{Division, MOST_SHARDS, Shard};
 pub use settings::{Settings, Sharding};

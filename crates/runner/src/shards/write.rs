@@ -14,6 +14,7 @@ use multibeam_results::layout::{
     JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
     is_plain_name,
 };
+use multibeam_results::triage::{TRIAGE_JSON, Tally};
 use multibeam_shards::merge::{Entry, Job, Joined, Report, Target, join};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
@@ -22,6 +23,7 @@ use crate::error::Error;
 use crate::files::{unwritten, write_beside};
 use crate::runs::report_file::ReportFile;
 use crate::snapshot::SNAPSHOTS;
+use crate::triage;
 
 /// The durations of a merged run's specs.
 pub(super) const DURATIONS: &str = "durations.csv";
@@ -83,11 +85,29 @@ pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Erro
         [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS, SNAPSHOTS];
     let is_other = |name: &str| {
         !merged.contains(&name)
-            && ![CHECKSUMS, COMMAND].contains(&name)
+            && ![CHECKSUMS, COMMAND, TRIAGE_JSON].contains(&name)
             && summary.targets.iter().all(|it| it.dir != name)
     };
     let to = run.join(JOBS).join(&summary.run);
     copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
+}
+
+/// How the failed specs of a part fared alone, with the names and paths of the merged run.
+pub(super) fn confirmed(
+    target: &Target<'_>,
+    part: usize,
+    directories: &[PathBuf],
+) -> Result<Vec<Tally>, Error> {
+    let part = &target.parts[part];
+    let mut alone = triage::read(&directories[part.job])?.alone;
+    alone.retain(|tally| part.target().is_some_and(|own| own.name == tally.target));
+    for tally in &mut alone {
+        tally.target.clone_from(&target.name);
+        for failure in &mut tally.failures {
+            failure.dir = format!("{JOBS}/{}/{}", part.run, failure.dir);
+        }
+    }
+    Ok(alone)
 }
 
 /// Copies the snapshot of a job's cluster, if there is one, and gives it the cluster's new name.

@@ -1,5 +1,7 @@
 //! A run without a run file: a selection, and what the clusters say about themselves, become the text of one.
 
+mod overrides;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,6 +26,9 @@ use crate::run_file::written::{Described, Known, Settings, Suite};
 
 /// The name of the text in messages about it, if it is not saved.
 const NAME: &str = "flags";
+
+/// The focus of a run of earlier failures, until it gets their names.
+pub(crate) const FAILED_SPECS: &str = "^multibeam selects the failed specs$";
 
 /// How long a cluster may take to say which release it has.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -129,7 +134,7 @@ async fn describe(
         Some(Suite::Binary(path)) => release(Path::new(path)).await?.is_none(),
         _ => false,
     };
-    let named = !args.clusters.kubeconfig.is_empty() || !args.clusters.context.is_empty();
+    let named = args.names_clusters();
     let clusters = match foreign && !named {
         true => vec![Known::without_kubeconfig("local")],
         false => known(args, choose(&args.clusters)?, notices).await?,
@@ -303,6 +308,7 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
         }
         Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
         Some(mode) => format!("mode {mode}{suite}"),
+        None if described.focus == [FAILED_SPECS] => format!("the failed specs{suite}"),
         None if described.settings.label_filter.is_some() => {
             format!("the specs{suite} that the filters select")
         }

@@ -71,8 +71,7 @@ async fn run(served: &Served, run: &str) -> Result<Run, FetchError> {
     let mut read = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
         // The results of a repetition, or of a target that goes on, do not count.
-        let counts =
-            summary.rerun_of.is_none() && target.suite.is_some() && target.verdict.is_some();
+        let counts = !summary.is_extra() && target.suite.is_some() && target.verdict.is_some();
         read.push(if counts {
             let tests = |report| own::tests(report, Path::new(REPORT));
             fetch::parse(&served.results, run, index, REPORT, tests).await?

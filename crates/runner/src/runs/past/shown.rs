@@ -57,7 +57,8 @@ pub fn check(grid: &Grid<'_>, results: &Results, wanted: &Wanted) -> Result<(), 
 /// The error when no target is wanted.
 fn nothing(results: &Results, wanted: &Wanted) -> Error {
     if results.is_empty() {
-        return Error::input("there is no run yet").hint("runs of --rerun-failed do not count");
+        return Error::input("there is no run yet")
+            .hint("runs of --rerun-failed and --repeat do not count");
     }
     let list = |mut names: Vec<String>| {
         names.sort_unstable();

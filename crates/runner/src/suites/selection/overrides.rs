@@ -1,0 +1,88 @@
+//! Flags that change the settings of an earlier run.
+
+use std::path::Path;
+
+use multibeam_model::run::{ClusterSpec, RunSpec};
+
+use super::{Selection, path_of, settled, suite};
+use crate::error::Error;
+use crate::run_file::clusters::choose;
+use crate::run_file::written::Suite;
+
+impl Selection {
+    /// Whether the flags say where to run, or which suite.
+    pub(crate) fn names_a_place(&self) -> Result<bool, Error> {
+        let (given, _) = settled(self)?;
+        Ok(given.names_clusters() || given.suite.is_some())
+    }
+
+    /// The focus, if there is a filter of any kind.
+    pub(crate) fn filtered(&self) -> Result<Option<Vec<String>>, Error> {
+        let (given, settings) = settled(self)?;
+        let has_filter =
+            !given.focus.is_empty() || !given.skip.is_empty() || settings.label_filter.is_some();
+        Ok(has_filter.then_some(given.focus))
+    }
+
+    /// Whether the flags ask for the suite of a release, or the suites of the earlier run are gone from this host and
+    /// the clusters have to say what to fetch. The flags alone describe the run then.
+    pub(crate) fn replaces(&self, earlier: &RunSpec) -> Result<bool, Error> {
+        let is_gone = earlier.pods.is_none()
+            && earlier.targets.iter().any(|target| !Path::new(&target.suite.binary).exists());
+        Ok(self.registry.is_some()
+            || match self.suite.as_deref().map(suite).transpose()? {
+                Some(suite) => matches!(suite, Suite::Release(_)),
+                None => is_gone && self.names_a_place()?,
+            })
+    }
+
+    /// Puts what the flags say in place of the settings of a run. Labels, variables, and arguments are added.
+    pub(crate) fn apply_to(&self, spec: &mut RunSpec) -> Result<(), Error> {
+        let (given, settings) = settled(self)?;
+        if let Some(first) = spec.clusters.first().cloned().filter(|_| given.names_clusters()) {
+            spec.clusters.clear();
+            for one in choose(&given.clusters)? {
+                let kubeconfig = Some(path_of(&one, None)?);
+                spec.clusters.push(ClusterSpec {
+                    name: one.name,
+                    kubeconfig,
+                    context: Some(one.context),
+                    ..first
+                });
+            }
+            let all = Vec::from_iter((0..).take(spec.clusters.len()));
+            spec.targets.iter_mut().for_each(|target| target.clusters.clone_from(&all));
+        }
+        if let Some(processes) = given.processes {
+            spec.clusters
+                .iter_mut()
+                .for_each(|cluster| (cluster.workers, cluster.processes) = (1, processes));
+        }
+        let binary = given.suite.as_deref().map(suite).transpose()?;
+        for target in &mut spec.targets {
+            target.labels.extend(settings.labels.clone());
+            let suite = &mut target.suite;
+            if let Some(Suite::Binary(path)) = &binary {
+                suite.binary.clone_from(path);
+            }
+            if given.flake_attempts.is_some() {
+                // The new number is among the new arguments.
+                suite.flake_attempts = 1;
+                multibeam_ginkgo::argv::given::take(&mut suite.args, &["ginkgo.flake-attempts"]);
+            }
+            suite.skip.extend(given.skip.clone());
+            suite.label_filter = settings.label_filter.clone().or(suite.label_filter.take());
+            suite.timeout = settings.timeout.unwrap_or(suite.timeout);
+            suite.env.extend(settings.env.clone());
+            suite.args.extend(settings.args.clone());
+        }
+        spec.name = settings.name.unwrap_or(std::mem::take(&mut spec.name));
+        spec.seed = settings.seed.or(spec.seed);
+        spec.fail_fast |= settings.fail_fast;
+        Ok(())
+    }
+
+    pub(super) fn names_clusters(&self) -> bool {
+        !self.clusters.kubeconfig.is_empty() || !self.clusters.context.is_empty()
+    }
+}
