@@ -2,8 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
-use multibeam::args::{Cli, did_you_mean, front_end, without_empty_filters};
+use multibeam::args::{did_you_mean, parse};
 use multibeam::error::Exit;
 
 fn main() -> ExitCode {
@@ -15,8 +14,8 @@ fn main() -> ExitCode {
         Ok(args) => args,
         Err(error) => return multibeam::failed(error).into(),
     };
-    match front_end(&args).map_or_else(|| Cli::try_parse_from(without_empty_filters(args)), Ok) {
-        Ok(cli) => multibeam::run(cli).into(),
+    match parse(args) {
+        Ok((cli, triage)) => multibeam::run_with_triage(cli, triage).into(),
         Err(error) => {
             // Help and version are not errors, and go to standard output. Its reader may be gone.
             let _ = error.print();

@@ -86,6 +86,10 @@ const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
     (Some("Probe of the clusters"), &["require_ready", "no_probe"]),
     (Some("Follow"), &["detach", "web", "json", "plain"]),
     (Some("Resume or repeat"), &["resume", "force", "rerun_failed", "spec"]),
+    (
+        Some("Flakes and known failures"),
+        &["confirm_failures", "confirm_specs", "confirm_timeout", "repeat", "notes"],
+    ),
     (Some("Shards"), &["shard", "durations"]),
     (Some("Plugins"), &["plugin", "plugin_env", "plugin_timeout"]),
     (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),

@@ -6,6 +6,8 @@ use clap::Args;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::shards::{Shard, Sharding};
 
+use super::triage::{NotesArgs, flags};
+
 /// Which part of a run this job is.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Shards")]
@@ -28,6 +30,7 @@ impl From<&ShardArgs> for Sharding {
 
 /// `multibeam merge`
 #[derive(Args, Debug)]
+#[command(args = flags::<NotesArgs>())]
 #[command(after_help = "\
 Results are sorted into targets by their names and labels, so those of a whole matrix can be merged at
 once. If a shard was repeated, the newer result counts. If one is missing, cut, or from another run,

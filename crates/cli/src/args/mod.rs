@@ -27,6 +27,7 @@ mod runs;
 mod selection;
 mod shell;
 mod snapshot;
+mod triage;
 mod web;
 mod worker;
 
@@ -35,7 +36,7 @@ pub use aggregator::{
 };
 pub use bundle::BundleArgs;
 use clap::error::{ContextKind, ContextValue};
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 pub use clean::CleanArgs;
 pub use clusters::ClusterArgs;
 pub use compare::{CompareArgs, ExportArgs, ExportFormat};
@@ -60,6 +61,7 @@ pub use images::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, Im
 pub use location::{RunLocation, TlsArgs};
 pub use merge::{MergeArgs, ShardArgs};
 pub use mode::ModeArg;
+use multibeam_runner::triage::Wanted;
 pub use pki::{PkiArgs, PkiCommand, RoleArg};
 pub use plugins::PluginArgs;
 pub use pods::PodArgs;
@@ -211,6 +213,19 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
         _ => None,
     })?;
     Some(Cli { command, color: ColorChoice::Auto, log: std::env::var("MULTIBEAM_LOG").ok() })
+}
+
+/// Reads a whole command line, also the flags that [`Cli`] has no fields for.
+///
+/// # Errors
+/// When it is wrong, or asks for help.
+#[doc(hidden)]
+pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, Wanted), clap::Error> {
+    if let Some(cli) = front_end(&args) {
+        return Ok((cli, Wanted::default()));
+    }
+    let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
+    Ok((Cli::from_arg_matches(&matches)?, triage::wanted(&matches)?))
 }
 
 /// A hint for a wrong command line: the user may have given a run file without `-f`.

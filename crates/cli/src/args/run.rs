@@ -1,5 +1,6 @@
 //! Commands for a run file: `multibeam list`, `multibeam plan`, and `multibeam run`.
 
+use std::convert::identity;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -12,6 +13,7 @@ use super::plugins::PluginArgs;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
 use super::snapshot::JournalArgs;
+use super::triage::{AgainArgs, NotesArgs, flags};
 use super::web::ANY_PORT;
 
 /// `multibeam plan`
@@ -83,6 +85,10 @@ pub struct ListArgs {
        multibeam run --file <FILE> [OPTIONS]
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
+    args = flags::<AgainArgs>(),
+    args = flags::<NotesArgs>(),
+    // The help has its headings in the order of their first flags, and those of services come last.
+    mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"
     )),
@@ -123,8 +129,9 @@ pub struct RunArgs {
     #[arg(long, requires = "resume")]
     pub force: bool,
 
-    /// Start a new run with only the specs that failed in this run. It cannot be used for certification.
-    #[arg(long, value_name = "RUN", conflicts_with = "file", conflicts_with_all = INSTEAD_OF_A_FILE)]
+    /// Start a new run with only the specs that failed in this run, or in the results at this path: an artifact, a
+    /// Sonobuoy archive, a JUnit file. It cannot be used for certification.
+    #[arg(long, value_name = "RUN", conflicts_with = "save")]
     pub rerun_failed: Option<String>,
 
     /// With --rerun-failed: run only specs whose name contains this text.

@@ -25,7 +25,7 @@ pub struct StatusArgs {
 /// `multibeam logs`
 #[derive(Args, Debug)]
 pub struct LogsArgs {
-    /// Id of the run. Default: the newest run.
+    /// Id of the run, or the path of any results. Default: the newest run.
     pub run: Option<String>,
     /// Where the run is.
     #[command(flatten)]

@@ -126,7 +126,7 @@ fn pair(text: &str) -> Result<(String, String), &'static str> {
     Ok((key.to_owned(), value.to_owned()))
 }
 
-fn time_limit(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 

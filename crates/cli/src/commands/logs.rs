@@ -1,14 +1,14 @@
 //! `multibeam logs`
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write};
 
 use multibeam_model::SpecState;
 use multibeam_proto::aggregator::v1::FollowRequest;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::runs::fetch::summary;
-use multibeam_runner::runs::find::{Found, look};
-use multibeam_runner::runs::log::{INDENT, state_of};
+use multibeam_runner::runs::find::{Found, has_only_files, look};
+use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
 use multibeam_runner::runs::stored::Stored;
 use multibeam_text::ci::AsText;
 
@@ -19,7 +19,11 @@ use crate::terminal::{OutputError, clean, note, without_colours};
 
 /// Prints the log of a run up to now, or follows it.
 pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
-    match look(&(&args.location).into(), args.run.as_deref(), &notices()).await? {
+    let location = (&args.location).into();
+    if has_only_files(&location, args.run.as_deref()) {
+        return print_files(&args);
+    }
+    match look(&location, args.run.as_deref(), &notices()).await? {
         Found::Served(served) => print(&served.results, &served.run, &args, args.follow).await,
         Found::Left(directory) => {
             let stored = Stored::open(&directory).await?;
@@ -28,6 +32,29 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
             printed
         }
     }
+}
+
+fn print_files(args: &LogsArgs) -> Result<Exit, CliError> {
+    let filter = Filter { target: args.target.as_deref(), spec: args.spec.as_deref() };
+    let (mut out, mut printed, mut written) = (AsText::new(io::stdout().lock()), false, Ok(()));
+    let on_terminal = io::stdout().is_terminal();
+    from_files(
+        args.location.results(),
+        args.run.as_deref(),
+        filter,
+        &notices(),
+        &mut |target, lines| {
+            if written.is_ok()
+                && lines.first().is_some_and(|head| !args.failed || has_failed(head, target))
+            {
+                printed = true;
+                written =
+                    lines.into_iter().try_for_each(|line| print_line(&mut out, line, on_terminal));
+            }
+        },
+    )?;
+    written?;
+    Ok(finish(args, printed))
 }
 
 async fn print(
@@ -51,8 +78,8 @@ async fn print(
     let request =
         FollowRequest { run: run.to_owned(), target, spec: args.spec.clone(), until_now: !follow };
     let mut lines = results.clone().follow(request).await?.into_inner();
-    let mut out = AsText::new(std::io::stdout().lock());
-    let on_terminal = std::io::stdout().is_terminal();
+    let mut out = AsText::new(io::stdout().lock());
+    let on_terminal = io::stdout().is_terminal();
     let (mut printed, mut wanted) = (false, true);
     while let Some(part) = lines.message().await? {
         for line in part.lines {
@@ -61,12 +88,21 @@ async fn print(
             }
             if wanted {
                 printed = true;
-                // A terminal would obey what a spec has printed.
-                let line = if on_terminal { clean(&without_colours(&line)) } else { line };
-                writeln!(out, "{line}").map_err(OutputError)?;
+                print_line(&mut out, line, on_terminal)?;
             }
         }
     }
+    Ok(finish(args, printed))
+}
+
+fn print_line(out: &mut impl Write, line: String, on_terminal: bool) -> Result<(), OutputError> {
+    // A terminal would obey what a spec has printed.
+    let line = if on_terminal { clean(&without_colours(&line)) } else { line };
+    writeln!(out, "{line}").map_err(OutputError)
+}
+
+/// Says why nothing was printed.
+fn finish(args: &LogsArgs, printed: bool) -> Exit {
     let done = if args.failed { "failed" } else { "run" };
     match &args.spec {
         _ if printed => {}
@@ -74,7 +110,7 @@ async fn print(
         None if args.failed => note("no spec has failed"),
         None => {}
     }
-    Ok(Exit::SUCCESS)
+    Exit::SUCCESS
 }
 
 /// Whether this is the first line of a failed spec of a target.

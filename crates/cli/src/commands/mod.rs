@@ -40,6 +40,7 @@ mod worker;
 use std::path::{Path, PathBuf};
 
 use multibeam_runner::runs::scrub::{scrub, scrub_tree};
+use multibeam_runner::triage::Wanted;
 use multibeam_switching::Tool;
 
 use crate::args::{Cli, Command, HistoryCommand, RunLocation};
@@ -53,7 +54,7 @@ use crate::terminal::color_errors;
 ///
 /// # Errors
 /// When the command fails.
-pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
+pub(crate) fn dispatch(cli: Cli, triage: Wanted) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     color_errors(color);
     settle(&mut command)?;
@@ -79,7 +80,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
         Command::Report(args) => report::run(&args),
-        Command::Merge(args) => merge::run(args, color),
+        Command::Merge(args) => merge::run(args, triage.notes.as_deref(), color),
         Command::Compare(args) => compare::run(&args, color),
         Command::Grid(args) => grid::run(&args, color),
         Command::Export(args) => export::run(&args),
@@ -89,7 +90,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Coverage(args) => coverage::run(&args, color),
         Command::Doctor(args) => runtime::run(log, doctor::run(args, color)),
         Command::Clean(args) => runtime::run(log, clean::run(args, color)),
-        Command::Run(args) => runtime::run(log, run::run(*args, color)),
+        Command::Run(args) => runtime::run(log, run::run(*args, triage, color)),
         Command::Ginkgo(args) => runtime::run(log, ginkgo::run(args)),
         Command::Status(args) => runtime::run(log, status::run(args, color)),
         Command::Logs(args) => runtime::run(log, logs::run(args)),

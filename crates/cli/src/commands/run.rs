@@ -2,6 +2,7 @@
 
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_named;
+use multibeam_runner::triage::Wanted;
 use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
 use multibeam_web::{Source, serve_during};
 
@@ -14,19 +15,26 @@ use crate::terminal::print_line;
 use crate::view::Look;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
-pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliError> {
+pub(super) async fn run(
+    args: RunArgs,
+    triage: Wanted,
+    color: ColorChoice,
+) -> Result<Exit, CliError> {
     refuse_stray_spec(&args)?;
     if args.detach && args.web.is_some() {
         return Err(CliError::input("with --detach, this command does not stay to serve pages")
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     let look = Look { json: args.json, plain: args.plain, color };
-    let run = describe(&args)?.resolve().await?;
+    let has_notes = triage.notes.is_some();
+    let run = describe(&args)?.triage(triage).resolve().await?;
     if args.detach {
         return detach(run, &args, look).await;
     }
     let location = run.location().clone();
-    let shown = async { end::show(&follow(run.start(), look).await?, RunAt::of(&location), look) };
+    let shown = async {
+        end::show(&follow(run.start(), look).await?, RunAt::of(&location), look, has_notes)
+    };
     let Some(address) = args.web else { return shown.await };
     let source = Source::at(location.clone(), notices()).await?;
     serve_during(address, source, None, shown).await
@@ -35,7 +43,12 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
 fn describe(args: &RunArgs) -> Result<Run, CliError> {
     let run = match (&args.resume, &args.rerun_failed, &args.file) {
         (Some(run), ..) => Run::resume(run.clone(), args.force),
-        (_, Some(run), _) => Run::failures_of(run, args.spec.clone()),
+        (_, Some(run), file) => Run::from_failures(
+            run.clone(),
+            args.spec.clone(),
+            file.clone(),
+            (&args.selection).into(),
+        ),
         (.., Some(file)) => Run::from_file(file),
         _ if args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty() => {
             return Err(nothing_named().into());

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunMode;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
@@ -9,20 +10,25 @@ use multibeam_results::RunJson;
 use multibeam_results::status::end_status;
 use multibeam_runner::Outcome;
 use multibeam_runner::page::Written;
-use multibeam_runner::runs::paste::{RunAt, command};
-use multibeam_runner::shards::is_merged;
+use multibeam_runner::runs::paste::{RunAt, command, rerun_words};
+use multibeam_runner::triage;
 use multibeam_view::failed::{Reason, Reported};
-use multibeam_view::summary::full_summary;
+use multibeam_view::summary::summary_with_triage;
 
 use crate::error::{CliError, Exit};
-use crate::terminal::{Style, note, print_text, say, shown_path};
+use crate::terminal::{Style, note, print_text, say, shown_path, warn};
 use crate::view::Look;
 
 /// Prints the summary of a run, and gives its exit status. `place` is where commands find the run.
 ///
 /// # Errors
 /// When it cannot be printed.
-pub(crate) fn show(outcome: &Outcome, place: RunAt<'_>, look: Look) -> Result<Exit, CliError> {
+pub(crate) fn show(
+    outcome: &Outcome,
+    place: RunAt<'_>,
+    look: Look,
+    has_notes: bool,
+) -> Result<Exit, CliError> {
     let Outcome { status, summary, directory, page } = outcome;
     if !look.json {
         let end = end_status(summary, status);
@@ -34,6 +40,12 @@ pub(crate) fn show(outcome: &Outcome, place: RunAt<'_>, look: Look) -> Result<Ex
     if status.verdict.is_none() {
         let resume = command(&["run", "--resume", &summary.run], place);
         say(format_args!("the run was stopped; continue with `{resume}`"));
+    }
+    if has_notes
+        && status.verdict == Some(Verdict::Failed)
+        && triage::read(directory.path())?.has_only_known_failures()
+    {
+        return Ok(Exit::SUCCESS);
     }
     Ok(status.verdict.map_or(Exit::INCOMPLETE, Exit::from))
 }
@@ -49,8 +61,15 @@ pub(crate) fn text(
     style: Style,
 ) -> String {
     let reported = reported(found, directory, written, place);
+    let triage = triage::read(directory).map_err(warn).unwrap_or_default();
     let directory = directory.to_string_lossy();
-    full_summary(status, &reported, Some(&shown_path(&directory)), style)
+    summary_with_triage(
+        status,
+        &reported,
+        &triage.sections(found),
+        Some(&shown_path(&directory)),
+        style,
+    )
 }
 
 /// What the reports of a run say about its failures.
@@ -60,11 +79,7 @@ pub(crate) fn reported(
     written: &Written,
     place: RunAt<'_>,
 ) -> Reported {
-    // These commands need the run's ledger.
-    let is_merged = is_merged(directory);
-    let command =
-        |words: &[&str], place| if is_merged { String::new() } else { command(words, place) };
-    let rerun = ["run", "--rerun-failed", &found.run];
+    let rerun = rerun_words(found, directory);
     let mut reported = Reported { causes: written.causes.clone(), ..Reported::default() };
     for (index, target) in found.targets.iter().enumerate() {
         for (spec, failure) in written.failures(index, target) {
