@@ -13,6 +13,12 @@ inputs:
   shard:
     description: The part of the specs that this job runs, such as 2/4.
     default: ""
+  confirm-failures:
+    description: With `true`, each failed spec runs again alone, and the summary says whether it fails again.
+    default: "false"
+  notes:
+    description: A file with known failures, which do not fail the step. Give it to `run` and to `merge`.
+    default: ""
   version:
     description: The release to install. Default is that of this action.
     default: ""
@@ -132,11 +138,15 @@ runs:
         ARGUMENTS: ${{ inputs.arguments }}
         SHARD: ${{ inputs.shard }}
         WORK: ${{ steps.setup.outputs.home }}
+        CONFIRM: ${{ inputs.confirm-failures }}
+        NOTES: ${{ inputs.notes }}
         DURATIONS: ${{ steps.setup.outputs.durations }}
       run: |
         arguments=(--results "$WORK/results" --durations "$DURATIONS")
         if [ "$COMMAND" = merge ]; then arguments+=("$WORK/jobs"); fi
         if [ -n "$SHARD" ]; then arguments+=(--shard "$SHARD"); fi
+        if [[ $COMMAND == run && $CONFIRM == true ]]; then arguments+=(--confirm-failures); fi
+        if [ -n "$NOTES" ]; then arguments+=(--notes "$NOTES"); fi
         while IFS= read -r line; do
           if [ -n "$line" ]; then arguments+=("$line"); fi
         done <<<"$ARGUMENTS"

@@ -27,6 +27,7 @@ jobs:
       - uses: OWNER/multibeam@v0.4.0
         with:
           shard: ${{ matrix.shard }}/4
+          confirm-failures: "true"
           arguments: --kubeconfig=kubeconfig
 
   # Make this the required check. It must run after a failed shard, too: GitHub takes a skipped check for passed.

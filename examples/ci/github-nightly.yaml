@@ -61,6 +61,7 @@ jobs:
         continue-on-error: true
         with:
           shard: ${{ matrix.shard }}/2
+          confirm-failures: "true"
           arguments: |
             --kubeconfig=kubeconfig
             --name=${{ matrix.version }}-${{ matrix.cni }}-${{ matrix.proxy }}

@@ -31,7 +31,7 @@ test:
       apiVersion: kind.x-k8s.io/v1alpha4
       nodes: [{role: control-plane}, {role: worker}, {role: worker}]
       EOF
-    - ./multibeam run --kubeconfig kubeconfig --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --durations durations.csv --results shards
+    - ./multibeam run --kubeconfig kubeconfig --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --confirm-failures --durations durations.csv --results shards
   after_script:
     - kind delete cluster --name "job-$CI_JOB_ID"
   artifacts:

@@ -104,6 +104,23 @@ fn conformance_in_four_jobs_is_merged_verified_and_bundled() {
 }
 
 #[test]
+fn the_action_confirms_failures_and_takes_notes() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let mut github = set_up(&scratch, &cluster);
+    let mut job = yaml("examples/ci/github-conformance.yaml")["jobs"]["test"].take();
+    let inputs = &mut job["steps"][1]["with"];
+    inputs["shard"] = "1/1".into();
+    inputs["arguments"] =
+        "--kubeconfig=kubeconfig\n--focus=mount an API token\n--env=SHAPED_FAIL=.".into();
+    inputs["notes"] = scratch.write("notes", "known API token").to_str().into();
+    assert!(github.job(&job, Names::new()), "{}", github.log);
+    let shown = summary(&github);
+    assert!(shown.starts_with("## Shard 1/1 failed, but only with known failures"), "{shown}");
+    assert!(shown.contains("fails alone, 3 of 3"), "{shown}");
+}
+
+#[test]
 fn a_night_passes_the_gate_only_with_all_its_targets() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");

@@ -48,5 +48,6 @@ mod switching;
 mod takeover;
 mod text;
 mod tracing;
+mod triage;
 mod unusual_suites;
 mod upgrade;

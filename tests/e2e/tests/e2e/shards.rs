@@ -69,7 +69,10 @@ fn shards_of_the_zoo_give_the_results_of_one_run() {
     assert_eq!(results.target("t")["labels"], json!({}));
     assert!(results.read("junit_matrix.xml").contains("[t] "));
     let page = results.read("index.html");
-    assert!(page.contains("a-shard-3") && !(page + &ended.stdout).contains("--rerun-failed"));
+    assert!(
+        page.contains("a-shard-3")
+            && ended.stdout.contains(&format!("--rerun-failed {} --", results.run()))
+    );
     assert_eq!(
         fs::read_to_string(here.path().join("next.csv")).unwrap(),
         results.read("durations.csv")

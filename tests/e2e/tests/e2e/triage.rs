@@ -1,0 +1,204 @@
+//! After a failure: specs run again, alone or many times, and notes say which failures are known.
+
+mod notes;
+mod rerun;
+
+use std::process::Command;
+
+use multibeam_e2e::{Results, RunFile, Scratch, suites, trace, zoo};
+use serde_json::{Value, json};
+
+use crate::support::lab::{Lab, shaped, target};
+
+const FAILS: &str = "[sig-zoo] States fails";
+const FLAKY: &str = "[sig-zoo] Dangerous crashes once [Disruptive]";
+const PASSES: &str = "[sig-zoo] States passes [Conformance]";
+
+/// The specs of the zoo that match a pattern.
+fn focused(pattern: &str) -> RunFile {
+    zoo(suites::KUBERNETES).set(&["suite", "focus"], json!([pattern])).processes(2)
+}
+
+/// A spec that always fails, one that fails the first time, and one that passes.
+fn three_specs(scratch: &Scratch) -> RunFile {
+    focused(r"States fails$|States passes|Dangerous crashes once \[")
+        .env("ZOO_CRASH_ONCE", scratch.path().join("crashed").to_str().unwrap())
+}
+
+fn words(line: &str) -> Vec<String> {
+    shlex::split(line).unwrap()
+}
+
+/// Runs a command that makes a run. Gives all that it has printed, and the run.
+#[track_caller]
+fn new_run(scratch: &Scratch, line: &str, status: i32) -> (String, Results) {
+    let before = Vec::from_iter(scratch.runs().iter().map(Results::run));
+    let printed = output(scratch, line, status);
+    let mut new =
+        Vec::from_iter(scratch.runs().into_iter().filter(|run| !before.contains(&run.run())));
+    assert_eq!(new.len(), 1, "{printed}");
+    (printed, new.remove(0))
+}
+
+#[track_caller]
+fn output(scratch: &Scratch, line: &str, status: i32) -> String {
+    let ended = scratch.run(words(line)).expect(status);
+    ended.stdout + &ended.stderr
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in {text}");
+}
+
+fn shell(scratch: &Scratch, script: &str) {
+    let status = Command::new("sh").args(["-ec", script]).current_dir(scratch.path()).status();
+    assert!(status.unwrap().success(), "{script}");
+}
+
+fn triage(run: &Results) -> Value {
+    serde_json::from_str(&run.read("triage.json")).unwrap()
+}
+
+fn tally(run: &Results, list: &str, spec: &str) -> Value {
+    let all = triage(run);
+    let found = all[list].as_array().unwrap().iter().find(|tally| tally["spec"] == spec);
+    found.unwrap_or_else(|| panic!("no {spec} in {all}")).clone()
+}
+
+/// The summary and the annotations of a job on GitHub.
+fn job_summary(scratch: &Scratch, run: &Results) -> String {
+    let file = scratch.write("summary.md", "");
+    let mut report = scratch.multibeam(["report", "--github", &run.run()]);
+    let annotations = report.env("GITHUB_STEP_SUMMARY", &file).output().unwrap().stdout;
+    std::fs::read_to_string(file).unwrap() + &String::from_utf8(annotations).unwrap()
+}
+
+#[test]
+fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
+    let scratch = Scratch::new();
+    scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
+    let (printed, run) = new_run(&scratch, "run -f run.yaml --confirm-failures", 1);
+    assert_eq!(tally(&run, "alone", FAILS)["finding"], "fails alone, 3 of 3");
+    assert_eq!(tally(&run, "alone", FLAKY)["finding"], "passed alone, 3 of 3");
+    for (spec, times) in [(FAILS, 4), (FLAKY, 4), (PASSES, 1)] {
+        let mut counts = ["a", "b"].map(|cluster| {
+            let executions = trace::executions(&scratch.trace(cluster));
+            executions.iter().filter(|one| one.start.text == spec).count()
+        });
+        counts.sort_unstable();
+        assert_eq!(counts, [0, times], "{spec}");
+    }
+    assert_eq!(run.target("t")["specs"]["states"]["passed"], 1);
+    assert!(!output(&scratch, "durations export", 0).contains("crashes once"));
+
+    // `results` writes the files from the ledger, which knows nothing of the tries.
+    let files = || ["t/e2e.log", "t/junit_01.xml", "run.json"].map(|name| run.read(name));
+    let (before, page) = (files(), run.read("index.html"));
+    for shown in [printed, page, job_summary(&scratch, &run), output(&scratch, "results", 0)] {
+        assert_has(&shown, "fails alone, 3 of 3");
+        assert_has(&shown, "passed alone, 3 of 3");
+    }
+    assert_eq!(files(), before);
+    shell(
+        &scratch,
+        "test $(find results -name e2e.log -o -name 'junit*' -o -name run.json | wc -l) = 3",
+    );
+}
+
+#[test]
+fn tries_do_not_overlap_and_keep_to_their_budget() {
+    let scratch = Scratch::new();
+    scratch.run_file("run.yaml", focused("States (times out|fails|panics)$").target("t", &["a"]));
+    let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 2", 1);
+    assert_eq!(triage(&run)["alone"][2]["finding"], "not run again: too many failures");
+    let tries = trace::executions(&scratch.trace("a")).split_off(3);
+    assert_eq!((tries.len(), trace::most_at_once(tries.iter())), (6, 1));
+
+    let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-timeout 1ms", 1);
+    let slow = tally(&run, "alone", "[sig-zoo] States times out");
+    assert_eq!(slow["finding"], "no result alone: out of time");
+}
+
+#[test]
+fn the_findings_of_shards_survive_a_merge_without_secrets() {
+    let scratch = Scratch::new();
+    let file =
+        focused("Serial fails alone|States fails$").env("API_TOKEN", "nobody else was there");
+    scratch.run_file("run.yaml", file.target("t", &["a"]));
+    for shard in ["1/2", "2/2"] {
+        let mut job = scratch.multibeam(words("run -f run.yaml --confirm-failures --results jobs"));
+        assert!(job.env("MULTIBEAM_SHARD", shard).output().unwrap().status.code() <= Some(1));
+    }
+    shell(&scratch, "tar -czf jobs.tgz --exclude .multibeam jobs");
+    let (printed, merged) = new_run(&scratch, "merge jobs.tgz", 1);
+    for shown in [printed, merged.read("index.html"), job_summary(&scratch, &merged)] {
+        assert_eq!(shown.matches("fails alone, 3 of 3").count(), 2, "{shown}");
+    }
+    let dir = &tally(&merged, "alone", FAILS)["failures"][2]["dir"];
+    assert_has(&merged.read(&format!("{}/spec.log", dir.as_str().unwrap())), "[FAIL]");
+    shell(&scratch, "! grep -r 'nobody else was there' results jobs");
+}
+
+#[test]
+fn a_stopped_run_gets_its_tries_when_it_is_resumed() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let file = shaped(20000)
+        .env("SHAPED_FAIL", "mount an API token")
+        .set(&["suite", "focus"], json!(["sig-auth"]));
+    scratch.run_file("run.yaml", scratch.gated(file).target_json(target("t", &[&cluster])));
+    scratch.write("notes", "known sig-auth");
+    let first = scratch.start(words("run -f run.yaml --confirm-failures --notes notes"));
+    scratch.wait_for_a_spec("a");
+    first.signal(nix::sys::signal::Signal::SIGINT);
+    assert!(!first.wait().expect(2).stderr.contains("again alone"));
+    scratch.open_gate();
+    assert_has(
+        &output(&scratch, "run --resume --confirm-failures --notes notes", 0),
+        "fails alone, 3 of 3",
+    );
+    assert_eq!(cluster.holder(), None);
+}
+
+#[test]
+fn a_repeated_run_gives_rates_and_stays_out_of_histories() {
+    let scratch = Scratch::new();
+    scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
+    let (printed, run) = new_run(&scratch, "run -f run.yaml --repeat 5", 1);
+    for (spec, finding) in [
+        (FAILS, "always fails, 5 of 5"),
+        (FLAKY, "flaky, failed 1 of 5 (20%)"),
+        (PASSES, "passed, 5 of 5"),
+    ] {
+        assert_eq!(tally(&run, "repeated", spec)["finding"], finding);
+        assert_has(&printed, finding);
+        assert_has(&run.read("index.html"), finding);
+    }
+    let [a, b] = ["a", "b"].map(|cluster| trace::executions(&scratch.trace(cluster)).len());
+    assert!(a + b == 15 && a.min(b) >= 6, "{a} and {b}");
+    assert_has(&output(&scratch, "grid", 3), "do not count");
+    assert_has(&output(&scratch, "merge results", 3), "it is a run of --repeat");
+    let _ = scratch.run(words("durations import results"));
+    assert!(!scratch.run(words("durations export")).stdout.contains("States passes"));
+
+    let (_, again) = new_run(&scratch, &format!("run --rerun-failed {}", run.run()), 1);
+    assert_eq!(again.summary()["targets"].as_array().unwrap().len(), 1);
+    assert_eq!(again.target("t")["specs"]["selected"], 2);
+    assert_has(&output(&scratch, "run -f run.yaml --repeat 257", 3), "256 rounds");
+    assert_has(&output(&scratch, "run -f run.yaml --repeat 2 --shard 1/2", 3), "shards");
+}
+
+#[test]
+fn a_repeated_run_of_all_conformance_specs_proves_nothing() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let cluster = lab.cluster("a");
+    let file = shaped(20000)
+        .set(&["certified"], true)
+        .set(&["suite", "focus"], json!([r"\[Conformance\]"]));
+    scratch.run_file("run.yaml", file.target_json(target("t", &[&cluster])));
+    let (_, run) = new_run(&scratch, "run -f run.yaml --repeat 2", 0);
+    assert_has(&run.summary()["notCertifiable"].to_string(), "each spec 2 times");
+    let verify = format!("verify results/{}/t-round-1", run.run());
+    assert_has(&output(&scratch, &verify, 2), "cannot be used for a certificate");
+}
