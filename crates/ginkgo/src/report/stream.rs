@@ -35,7 +35,8 @@ pub fn read_reports<T: DeserializeOwned>(
         return Err(ReportError::Stream(serde_json::Error::custom(what)));
     }
     let head = head.strip_prefix(MARK).unwrap_or(&head);
-    let mut stream = serde_json::Deserializer::from_reader(std::io::BufReader::new(head.chain(json)));
+    let mut stream =
+        serde_json::Deserializer::from_reader(std::io::BufReader::new(head.chain(json)));
     let reports = Reports { each: &mut each, of: PhantomData };
     let headers = reports.deserialize(&mut stream).map_err(ReportError::Stream)?;
     stream.end().map_err(ReportError::Stream)?;
