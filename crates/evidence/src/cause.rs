@@ -98,6 +98,15 @@ pub fn explain(
             needed::cause(failed, seen, if sign.is_some() { Fit::Shown } else { Fit::Needed })
         })
         .or(stated)
+        .or_else(|| repeated_refusal(name, failed))
+}
+
+/// A spec that tries again until it gives up has the reason only in its log.
+fn repeated_refusal(name: &str, failed: Failed<'_>) -> Option<Proven> {
+    let mut refusals =
+        probed::end_of_log(failed).lines().filter(|line| ADMISSION[0].is_match(line));
+    let is_repeated = refusals.nth(1).is_some();
+    (is_repeated && !tests_admission(name)).then(|| proven(titles::POLICIES, String::new(), ""))
 }
 
 /// The cause of a failure in pods, nodes, or the network. `cluster` has all that was seen of its cluster, also after

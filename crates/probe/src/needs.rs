@@ -19,11 +19,12 @@ pub use step::{Request, Step, Variables, Verdict};
 const MAX_PROOF: usize = 400;
 
 /// If a failure fits several unmet needs equally well, the first one counts.
-const TABLES: [&str; 5] = [
+const TABLES: [&str; 6] = [
     include_str!("needs/admission.yaml"),
     include_str!("needs/doctor.yaml"),
     include_str!("needs/control-plane.yaml"),
     include_str!("needs/pods.yaml"),
+    include_str!("needs/containers.yaml"),
     include_str!("needs/objects.yaml"),
 ];
 

@@ -33,6 +33,10 @@ static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
     ]
 });
 
+/// Finds in a message, or in a name, that a spec judges a pod by its log.
+static READS_LOGS: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"in container output| logs|log output|Kubelet when scheduling"));
+
 /// Who has refused an object.
 static REFUSER: LazyLock<Regex> = LazyLock::new(|| {
     pattern(r#"webhook "[^"]+"|PodSecurity|quota: [\w.-]+|AdmissionPolicy '[^']+'"#)
@@ -159,6 +163,11 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
         Kind::KubeletAccess | Kind::Exec if message.starts_with("exit status") => {
             have_started(spec)
         }
+        Kind::KubeletAccess | Kind::Logs
+            if READS_LOGS.is_match(message) || READS_LOGS.is_match(&spec.name) && has_waited =>
+        {
+            have_started(spec)
+        }
         _ if !has_waited => false,
         Kind::Kubelet => {
             spec.pods.iter().any(|it| it.state.starts_with("Pending") && is_on_node(&it.node))
@@ -175,7 +184,6 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
                 kind => spec.name.contains(kind),
             })
         }
-        Kind::KubeletAccess | Kind::Logs => spec.name.contains(" logs") && have_started(spec),
         Kind::Readiness => is_unready(),
         _ => fault.follow_kinds.contains(&Kind::Readiness) && is_unready(),
     }

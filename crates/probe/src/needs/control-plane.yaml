@@ -103,6 +103,12 @@
   specs: support for API chunking
   expect:
   - {ask: "GET v1/~/configmaps?limit=1", at: /metadata/continue, is-final: true, otherwise: a list with a limit cannot be continued}
+- id: watches
+  fault: watches do not deliver changes
+  advice: look at proxies in front of the API server, and at its storage
+  specs: \] Watchers should
+  symptom: (?i)failed to (see|observe|locate) .*(event|watch)
+  expect: [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"', otherwise: "a watch gives: $GOT"}]
 - id: openapi
   fault: the API server does not publish OpenAPI
   advice: look at proxies in front of it

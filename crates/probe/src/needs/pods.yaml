@@ -49,6 +49,19 @@
   advice: look at the settings of the container runtime
   specs: /etc/hosts
   expect: [{run: cat /etc/hosts, like: '(?s)Kubernetes-managed.*alias\.example', otherwise: "the file has: $GOT"}]
+- id: host-names
+  scope: each-node
+  fault: containers do not get the host name of their pod
+  advice: look at the settings of the container runtime
+  specs: DNS for pods for Hostname|serve a basic image|Granular Checks|Services should serve
+  expect: [{run: hostname, like: ^pod-, otherwise: the name is $GOT}]
+- id: capabilities
+  scope: each-node
+  fault: ordinary containers have other capabilities than usual
+  advice: look at the default capabilities of the container runtime
+  specs: as unprivileged when false
+  # Bit 12 is NET_ADMIN.
+  expect: [{run: grep CapEff /proc/self/status, unlike: '[13579bdf]\w{3}$', otherwise: "they may change their network: $GOT"}]
 - id: limits
   scope: each-node
   since: 35

@@ -48,4 +48,4 @@ node:
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/phase, like: Running, may-be-slow: true, otherwise: the pod on $NODE is $GOT}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/podIP, keep: POD_IP}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/hostIP, keep: HOST_IP}
-- {run: get $(url $POD_IP 8444), like: ^pod-}
+- {run: get $(url $POD_IP 8444), like: ., unlike: "curl:"}

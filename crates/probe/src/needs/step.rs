@@ -35,7 +35,7 @@ pub struct Step {
     pub is_final: bool,
     /// Whether a wrong answer never counts, because a healthy cluster may take any time, as for pulling an image.
     pub may_be_slow: bool,
-    /// Whether the step waits for a controller whose queue specs can fill. It gets half as much time again.
+    /// Whether the step waits for a controller or kubelet whose queue specs can fill. It gets half as much time again.
     pub is_queued: bool,
 }
 
