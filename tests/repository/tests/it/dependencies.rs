@@ -1,4 +1,4 @@
-//! Checks which crates depend on which, with `cargo metadata`. docs/architecture.md has the same table. A
+//! Checks which crates depend on which, with `cargo metadata`. crates/README.md has the same table. A
 //! crate that is not in the table fails here.
 
 use std::collections::{BTreeMap, BTreeSet};
