@@ -1,4 +1,5 @@
-//! Each value on the page of limits is that of the constant which the comment beside it names.
+//! Each value on the page of limits is that of the constant which the comment beside it names. With `UPDATE=1`, the
+//! test writes the values of the constants into the page.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -99,23 +100,25 @@ fn split<'a>(expression: &'a str, operator: &str) -> Option<(&'a str, &'a str)> 
     Some((&expression[..place], &expression[place + operator.len()..]))
 }
 
-/// A value on the page: a number, or a time in nanoseconds.
-fn shown(text: &str) -> u128 {
-    let (number, unit) = text.split_once(' ').unwrap_or((text, ""));
-    let number: u128 =
-        number.replace(',', "").parse().unwrap_or_else(|error| panic!("{text}: {error}"));
-    number
-        * match unit {
-            "" => 1,
-            "KiB" => 1 << 10,
-            "MiB" => 1 << 20,
-            "GiB" => 1 << 30,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "min" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            other => panic!("{text}: no unit {other}"),
-        }
+/// The units of counts and sizes, from the smallest to the largest.
+const SIZES: [(&str, u128); 4] = [("", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
+/// The units of times in nanoseconds, from the smallest to the largest.
+const TIMES: [(&str, u128); 4] =
+    [("ms", 1_000_000), ("s", 1_000_000_000), ("min", 60_000_000_000), ("h", 3_600_000_000_000)];
+
+/// Writes a value in the unit of its `old` text, or in a smaller unit if that one does not divide it.
+fn written(value: u128, old: &str) -> String {
+    let old_unit = old.split_once(' ').map_or("", |(_, unit)| unit);
+    let (unit, factor) = [SIZES, TIMES]
+        .into_iter()
+        .flat_map(|units| units.into_iter().rev().skip_while(|(unit, _)| *unit != old_unit))
+        .find(|(_, factor)| value.is_multiple_of(*factor))
+        .unwrap_or_else(|| panic!("{old}: no unit for {value}"));
+    let mut number = (value / factor).to_string();
+    for place in (1..number.len()).rev().skip(2).step_by(3) {
+        number.insert(place, ',');
+    }
+    format!("{number} {unit}").trim_end().to_owned()
 }
 
 /// The rows of the page that name a constant: file, constant, value.
@@ -132,8 +135,27 @@ fn the_page_has_the_values_of_the_code() {
     let page = fs::read_to_string(root().join(PAGE)).unwrap();
     let sources = Sources::read(["crates", "proto/src"]);
     assert_eq!(rows(&page).count(), page.matches("<!--").count());
-    for (file, name, value) in rows(&page) {
-        let found = sources.value(Path::new(file), name);
-        assert_eq!(found, Some(shown(value)), "{name} of {file} is not {value}");
+    let may_update = std::env::var_os("UPDATE").is_some();
+    let mut updated = page.clone();
+    for (file, name, old) in rows(&page) {
+        let value = sources.value(Path::new(file), name);
+        let new = written(value.unwrap_or_else(|| panic!("{file} has no {name}")), old);
+        assert!(
+            may_update || new == old,
+            "{name} of {file} is {new}, not {old} (hint: run `make reference`)"
+        );
+        let cell = |value: &str| format!("| {value} <!-- {file} {name} -->");
+        updated = updated.replace(&cell(old), &cell(&new));
     }
+    if updated != page {
+        fs::write(root().join(PAGE), updated).unwrap();
+    }
+}
+
+#[test]
+fn a_value_keeps_its_unit_if_it_can() {
+    assert_eq!(written(120_000_000_000, "60 s"), "120 s");
+    assert_eq!(written(90_000_000_000, "5 min"), "90 s");
+    assert_eq!(written(3 << 19, "1 MiB"), "1,536 KiB");
+    assert_eq!(written(1_000_000, "500"), "1,000,000");
 }
