@@ -1,6 +1,6 @@
 # The two commands of the README are `make demo` and `make test`; `make help` lists the rest.
 .DEFAULT_GOAL := help
-.PHONY: help build suites newest-ginkgo demo test quick lint check api bench bench-ledger trial soak image dist fuzz clean
+.PHONY: help build suites newest-ginkgo demo test quick lint check api docs reference bench bench-ledger trial soak image dist fuzz clean
 
 help: ## list the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -40,6 +40,13 @@ check: lint ## the same, and dependency rules and security advisories
 api: ## the public functions and types are still those of the last release
 	@tests/need cargo
 	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} cargo test --workspace --locked --test api
+
+docs: ## check all links, and build the manual as a book in target/manual; needs Node.js
+	tools/manual/build
+
+reference: ## generate docs/reference and the values in docs/limits.md; MULTIBEAM_BIN=FILE saves the build
+	tools/reference/run
+	UPDATE=1 cargo test --quiet --locked -p multibeam-repository limits_page::
 
 bench: ## against `ginkgo -p`, against the limit in virtual time, and the ledger beside etcd
 	@tests/need cargo go

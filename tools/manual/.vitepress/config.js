@@ -1,0 +1,55 @@
+import { slug } from "github-slugger";
+
+import { ROOT, placeOf, sections } from "../pages.js";
+
+// VitePress sends the next two functions to the browser as text, so they cannot use anything outside of themselves.
+
+/** Drops filler words and endings, so that "how do I resume runs" finds "Resume a run". A spec is a test. */
+function processTerm(term) {
+  const word = term.toLowerCase().replace(/^specs?$/, "test");
+  if (/^(an?|and|are|can|do|does|for|how|i|in|is|it|my|of|on|the|to|what|where|with)$/.test(word)) return null;
+  return word.replace(/(?<=...)ie[sd]$/, "y").replace(/(?<=...)(ing|e[sd]?|(?<!s)s)$/, "");
+}
+
+/** Puts the pages for new users first, and those about the design and the history last. */
+function boostDocument(address) {
+  if (/\/(first-run|run|troubleshooting)\.html/.test(address)) return 1.5;
+  return /\/(decisions\/|repository\/|architecture|simulation|performance-|coverage-checks)/.test(address) ? 0.3 : 1;
+}
+
+export default {
+  title: "Multibeam",
+  description: "Run Kubernetes' conformance suite, or any Ginkgo suite, in parallel",
+  base: process.env.MANUAL_BASE ?? "/",
+  srcDir: "pages",
+  outDir: `${ROOT}/target/manual`,
+  markdown: {
+    // A page must have the same anchors and the same text as on GitHub.
+    anchor: { slugify: slug },
+    attrs: { disable: true },
+    linkify: false,
+    languageAlias: { console: "bash" },
+    config(markdown) {
+      // Without `v-pre`, Vue would evaluate `${{ … }}` in code.
+      markdown.renderer.rules.code_inline = (tokens, index) =>
+        `<code v-pre>${markdown.utils.escapeHtml(tokens[index].content)}</code>`;
+    },
+  },
+  // The index of the search is large, and is loaded only for a search.
+  vite: { build: { chunkSizeWarningLimit: 2000 } },
+  themeConfig: {
+    outline: [2, 3],
+    sidebar: sections().map(({ title, pages }) => ({
+      text: title,
+      collapsed: !["Start", "Guides"].includes(title),
+      items: pages.map((page) => ({ text: page.title, link: `/${placeOf(page.file).replace(/(index)?\.md$/, "")}` })),
+    })),
+    search: {
+      provider: "local",
+      options: {
+        detailedView: true,
+        miniSearch: { options: { processTerm }, searchOptions: { fuzzy: 0.1, boostDocument } },
+      },
+    },
+  },
+};

@@ -1,0 +1,43 @@
+// Fails if a link or an anchor leads nowhere, or if a page or a crate is missing from its list.
+
+import path from "node:path";
+
+import { CONTENTS, exists, files, parse, read, sections } from "./pages.js";
+
+const pages = new Map(files("*.md").map((file) => [file, parse(file)]));
+const mistakes = [];
+let checked = 0;
+
+function checkLink(file, { href, target, anchor }) {
+  checked += 1;
+  if (!exists(target)) {
+    mistakes.push(`${file}: ${href} leads to no file`);
+  } else if (anchor && pages.has(target) && !pages.get(target).anchors.includes(anchor)) {
+    mistakes.push(`${file}: ${href} leads to no heading`);
+  }
+}
+
+for (const [file, { links }] of pages) {
+  for (const link of links) checkLink(file, link);
+}
+
+// Messages and comments name pages too.
+for (const file of files("crates/*/src/*.rs", "action.yml", "examples/*.yaml")) {
+  for (const [href, target, anchor] of read(file).matchAll(/(?<![\w/])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)) {
+    checkLink(file, { href, target, anchor });
+  }
+}
+
+const listed = new Set([CONTENTS, ...sections().flatMap((section) => section.pages.map((page) => page.file))]);
+for (const file of files("docs/*.md")) {
+  if (!listed.has(file)) mistakes.push(`${CONTENTS}: ${file} is in no section`);
+}
+
+for (const manifest of files(":(glob)crates/*/Cargo.toml")) {
+  const crate = path.basename(path.dirname(manifest));
+  if (!read("crates/README.md").includes(`\n| \`${crate}\` |`)) mistakes.push(`crates/README.md: ${crate} has no row`);
+}
+
+for (const mistake of mistakes) console.error(mistake);
+console.log(`${checked} links, ${mistakes.length} mistakes`);
+process.exitCode = mistakes.length > 0 ? 1 : 0;
