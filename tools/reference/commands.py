@@ -45,7 +45,7 @@ def commands_page(overview: str, commands: list[Command]) -> Iterator[str]:
     yield from flag_tables(common)
     spellings = {flag.spelling for flag in common}
     for command in commands:
-        yield f"{'###' if ' ' in command.name else '##'} `multibeam {command.name}`"
+        yield f"{'###' if ' ' in command.name else '##'} `{command.name}`"
         summary, _, usage = "\n".join(command.before).partition("\n\n")
         if command.name == "ginkgo":
             # Its help begins with the version, which would make the page stale at each release.

@@ -25,4 +25,4 @@ def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def command_link(name: str) -> str:
-    return f"[`{name}`](commands.md#multibeam-{name.replace(' ', '-')})"
+    return f"[`{name}`](commands.md#{name.replace(' ', '-')})"

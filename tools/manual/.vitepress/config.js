@@ -17,6 +17,21 @@ function boostDocument(address) {
   return /\/(decisions\/|repository\/|architecture|simulation|performance-|coverage-checks)/.test(address) ? 0.3 : 1;
 }
 
+/** Gives each cell of a table the title of its column, which the style sheet shows on narrow screens. */
+function labelCells({ tokens }) {
+  let titles = [];
+  let column = 0;
+  for (const [index, token] of tokens.entries()) {
+    if (token.type === "table_open") titles = [];
+    if (token.type === "tr_open") column = 0;
+    if (token.type === "th_open") titles.push(tokens[index + 1].children.map((child) => child.content).join(""));
+    if (token.type === "td_open") {
+      if (titles[column]) token.attrSet("data-column", titles[column]);
+      column += 1;
+    }
+  }
+}
+
 export default {
   title: "Multibeam",
   description: "Run Kubernetes' conformance suite, or any Ginkgo suite, in parallel",
@@ -30,6 +45,7 @@ export default {
     linkify: false,
     languageAlias: { console: "bash" },
     config(markdown) {
+      markdown.core.ruler.push("label-cells", labelCells);
       // Without `v-pre`, Vue would evaluate `${{ … }}` in code.
       markdown.renderer.rules.code_inline = (tokens, index) =>
         `<code v-pre>${markdown.utils.escapeHtml(tokens[index].content)}</code>`;
