@@ -26,6 +26,8 @@ def meaning(flag: Flag) -> str:
     text = re.sub(r"^- ([\w-]+)", r"\n\n`\1`", text, flags=re.MULTILINE)
     text = re.sub(r"\[default: (.*?)\]", r"\n\nDefault: `\1`", text)
     text = re.sub(r"\[env: (\w+)=?\]", r"\n\nVariable: `\1`", text)
+    text = re.sub(r"\[alias(?:es)?: (.*?)\]", r"\n\nAlso: `\1`", text)
+    text = re.sub(r"\[possible values: (.*?)\]", r"\n\nPossible values: \1", text)
     sentences = filter(None, map(prose, text.split("\n\n")))
     return " ".join(sentence if sentence[-1] in ".:" else f"{sentence}." for sentence in sentences)
 
