@@ -20,7 +20,6 @@ pub(super) fn section(run: &RunJson, triage: &Triage) -> Markup {
     let columns = [Column::Text("Finding"), Column::Text("Spec")];
     html! {
         @for section in triage.sections(run) {
-            h3 { (section.title) }
             @if !section.rows.is_empty() {
                 (table(&section.title, &columns, &html! { @for one in section.rows.iter().take(MAX_ROWS) { (row(one)) } }))
             }
