@@ -47,7 +47,7 @@ fn notes_cover_nothing_but_failed_specs() {
         (
             focused("hangs and listens")
                 .env("ZOO_HANG_POLITE", "1")
-                .set(&["suite", "timeout"], "2s"),
+                .set(&["suite", "timeout"], "5s"),
             1,
             "The job fails: in t",
         ),
