@@ -17,7 +17,7 @@ inputs:
     description: With `true`, each failed spec runs again alone, and the summary says whether it fails again.
     default: "false"
   notes:
-    description: A file with known failures, which do not fail the step. Give it to `run` and to `merge`.
+    description: A file with known failures, which do not fail the step. Give it to `run` and to `merge`. A certified run refuses it, so select the specs with `--focus`.
     default: ""
   version:
     description: The release to install. Default is that of this action.

@@ -29,6 +29,20 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
         Command::Cancel(args) => settle_one(&mut args.location),
         Command::Runs(args) => settle_one(&mut args.location),
         Command::Run(args) if args.resume.is_some() || args.rerun_failed.is_some() => {
+            if let Some(file) = args
+                .file
+                .as_ref()
+                .filter(|_| args.rerun_failed.is_some() && args.location.endpoint.is_none())
+            {
+                // The run reports mistakes in the file.
+                let loaded = Source::read(file)
+                    .ok()
+                    .and_then(|source| examine(source, None, Extent::NOTHING).0);
+                if let Some(loaded) = loaded {
+                    args.location.results =
+                        Some(loaded.results_at(&(&args.location).into()).to_owned());
+                }
+            }
             settle_one(&mut args.location);
         }
         Command::Report(args) => settle_usual(&mut args.results),

@@ -54,7 +54,7 @@ pub(crate) static LIMITS: Object = Object {
         optional(
             "attempts",
             Ty::Int { min: 1, max: 5 },
-            "How often a group of specs is started at most if attempts are lost. There are fewer attempts if a spec ends its own process twice, if the API server is lost twice, or if a spec hangs. A failed spec is never retried. Default 3.",
+            "How often a group of specs is started at most if attempts are lost. There are fewer attempts if the API server is lost twice, or if a spec hangs. A failed spec is retried only with flake attempts. Default 3.",
         ),
         optional(
             "lease",

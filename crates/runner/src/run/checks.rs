@@ -11,7 +11,6 @@ use multibeam_kubernetes::{
     Access, Cluster, ClusterError, Diagnosis, Severity, Timeouts, Wanted, diagnose,
 };
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
-use multibeam_results::RunJson;
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
@@ -21,7 +20,6 @@ use crate::error::Error;
 use crate::notice::{Notice, Notices};
 use crate::run_file::kubeconfigs;
 use crate::run_file::origin::Origin;
-use crate::runs::rerun::rename;
 use crate::shards::names::ChangingNames;
 use crate::suites::discovery::catalogs;
 use crate::suites::releases::{of_cluster, of_suites};
@@ -30,12 +28,11 @@ use crate::suites::required::too_old;
 /// How long a run that is not certified waits for the nodes of a cluster.
 const GLANCE: Duration = Duration::from_secs(5);
 
-/// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. `failures_of` is
-/// the run whose failures it repeats. For a shard, it returns the specs whose names change.
+/// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. For a shard,
+/// it returns the specs whose names change.
 pub(super) async fn for_this_process(
     spec: &mut RunSpec,
     origin: Origin<'_>,
-    failures_of: Option<&RunJson>,
     keeps_arguments: bool,
     notices: &Notices,
 ) -> Result<ChangingNames, Error> {
@@ -52,12 +49,6 @@ pub(super) async fn for_this_process(
         // This host needs no suite. The coordinator compares those of the pods.
         note_uncertified(spec, notices);
         return Ok(ChangingNames::default());
-    }
-    if let Some(first) = failures_of {
-        // The old names may select nothing in a newer suite, so look into the whole suite first.
-        let mut whole = spec.clone();
-        whole.targets.iter_mut().for_each(|target| target.suite.focus.clear());
-        rename(spec, first, &catalogs(&whole, seed, origin, notices).await?);
     }
     let suites = catalogs(spec, seed, origin, notices).await?;
     let changing = ChangingNames::find(spec, &suites, origin, notices).await?;

@@ -163,6 +163,7 @@ async fn run_tries(
                 cut_short = Some(why);
                 handle.control().stop();
             }
+            () = control.next_request(), if cut_short.is_some() => handle.control().leave(),
             event = handle.next_event() => match event {
                 Some(Event::Run(event)) => if let What::TargetEnded { target, verdict, .. } = event.what {
                     let (round, index) = (target.0 as usize / per_round + 1, target.0 as usize % per_round);

@@ -10,6 +10,7 @@ use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::argv::skip_exactly;
 use multibeam_ginkgo::catalog::Spec;
 use multibeam_ginkgo::dryrun::Selection as Selected;
+use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_model::same_tests::same_tests;
 use multibeam_model::spec_text::finds;
@@ -175,7 +176,7 @@ impl Failed {
         found: &RunResults,
         notices: &Notices,
     ) -> Result<(), Error> {
-        let mut skipped = BTreeSet::new();
+        let (mut skipped, mut has_outcome) = (BTreeSet::new(), false);
         for target in found.read().whole()?.targets {
             let wanted =
                 self.specs.get(found.summary.round_of(&target.name).0).into_iter().flatten();
@@ -186,15 +187,22 @@ impl Failed {
             let mut missing = Vec::new();
             for spec in wanted {
                 match ran.get(names[spec]) {
-                    Some(test) => {
-                        skipped.extend(test.outcome.failed().is_none().then(|| spec.to_owned()))
-                    }
+                    Some(test) if test.outcome.failed().is_some() => has_outcome = true,
+                    Some(_) => drop(skipped.insert(spec.to_owned())),
                     None => missing.push(spec.to_owned()),
                 }
             }
             ensure_none(&missing, &target.name)?;
         }
-        if !skipped.is_empty() {
+        if !has_outcome && found.summary.verdict == Some(Verdict::Passed) {
+            return Err(Error::input(format!(
+                "this run shows nothing, because it has skipped {}",
+                named(&Vec::from_iter(skipped))
+            ))
+            .hint(
+                "give the suite the arguments of the earlier run, and a cluster of the same kind",
+            ));
+        } else if !skipped.is_empty() {
             notices.warn(format_args!("this run has skipped {}", named(&Vec::from_iter(skipped))));
         }
         Ok(())

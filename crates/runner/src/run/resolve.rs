@@ -130,7 +130,13 @@ async fn load_rerun(
     flags: &Selection,
 ) -> Result<(RunSpec, Failed), Error> {
     let Run { location, notices, .. } = run;
-    let failed = if has_only_files(location, Some(id)) {
+    // A download may have a ledger too, which must not choose what runs against the user's clusters.
+    let results = location.results().canonicalize().ok();
+    let is_elsewhere = Path::new(id)
+        .canonicalize()
+        .is_ok_and(|path| results.is_none_or(|results| !path.starts_with(results)));
+    let has_settings = file.is_some() || flags.names_a_place()?;
+    let failed = if has_only_files(location, Some(id)) || is_elsewhere && has_settings {
         Failed::from_files(location, id, only, notices)?
     } else {
         let (mut spec, summary) = rerun::failures_of(location, id, only, notices).await?;

@@ -199,7 +199,7 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     }
     if is_here {
         run.changing_names =
-            checks::for_this_process(spec, origin, None, run.keeps_arguments, notices).await?;
+            checks::for_this_process(spec, origin, run.keeps_arguments, notices).await?;
     } else {
         checks::for_services(spec, origin, notices);
     }

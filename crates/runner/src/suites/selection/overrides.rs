@@ -40,6 +40,11 @@ impl Selection {
     pub(crate) fn apply_to(&self, spec: &mut RunSpec) -> Result<(), Error> {
         let (given, settings) = settled(self)?;
         if let Some(first) = spec.clusters.first().cloned().filter(|_| given.names_clusters()) {
+            // The name and the labels of a target describe its clusters.
+            if spec.targets.windows(2).any(|pair| pair[0].clusters != pair[1].clusters) {
+                return Err(Error::input("specs have failed in several targets, which had different clusters")
+                    .hint("give each its new cluster in a run file with -f, or rerun the junit_01.xml of one target"));
+            }
             spec.clusters.clear();
             for one in choose(&given.clusters)? {
                 let kubeconfig = Some(path_of(&one, None)?);

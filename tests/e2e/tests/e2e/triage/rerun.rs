@@ -73,6 +73,35 @@ fn a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
     assert_has(&output(&scratch, &format!("{flags} --skip States"), 3), "select none");
     failed("skips itself");
     assert_has(&output(&scratch, &flags, 0), "this run has skipped 1 failed spec");
+    assert_has(&output(&scratch, &format!("{flags} --spec skips"), 3), "this run shows nothing");
+}
+
+#[test]
+fn a_ledger_from_elsewhere_gives_only_names_and_a_run_file_says_where_its_runs_are() {
+    let scratch = Scratch::new();
+    let file = focused("States fails$").set(&["results", "dir"], json!("download"));
+    scratch.run_file("other.yaml", file.target("t", &["a"]));
+    output(&scratch, "run -f other.yaml", 1);
+    let summary = scratch.run(["results", "--results", "download", "--json"]).stdout;
+    let id = serde_json::from_str::<serde_json::Value>(&summary).unwrap()["run"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    output(&scratch, &format!("run --rerun-failed {id} -f other.yaml"), 1);
+    let line = format!(
+        "run --rerun-failed download/{id} --suite {}",
+        suites::zoo(suites::KUBERNETES).display()
+    );
+    assert_has(&output(&scratch, &line, 1), "only the names of specs are taken");
+}
+
+#[test]
+fn one_new_cluster_does_not_stand_for_several_targets() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    scratch.run_file("run.yaml", focused("States fails$").target("t", &["a"]).target("u", &["b"]));
+    let (first, new) = (new_run(&scratch, "run -f run.yaml", 1).1.run(), lab.cluster("new"));
+    let line = format!("run --rerun-failed {first} --kubeconfig {}", new.kubeconfig.display());
+    assert_has(&output(&scratch, &line, 3), "several targets, which had different clusters");
 }
 
 #[test]
