@@ -31,6 +31,9 @@ pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" deni
 /// Finds the names of specs that have objects refused on purpose, but not the message of a refusal.
 pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
+/// How often the log of a spec has to show a refusal that its message does not.
+const MIN_REFUSALS: usize = 5;
+
 static ADMISSION: LazyLock<[Regex; 2]> = LazyLock::new(|| [REFUSED, TESTS_ADMISSION].map(pattern));
 
 /// Finds the names of specs that fill, taint, or stop nodes on purpose.
@@ -103,9 +106,8 @@ pub fn explain(
 
 /// A spec that tries again until it gives up has the reason only in its log.
 fn repeated_refusal(name: &str, failed: Failed<'_>) -> Option<Proven> {
-    let mut refusals =
-        probed::end_of_log(failed).lines().filter(|line| ADMISSION[0].is_match(line));
-    let is_repeated = refusals.nth(1).is_some();
+    let mut refusals = failed.log.lines().filter(|line| ADMISSION[0].is_match(line));
+    let is_repeated = refusals.nth(MIN_REFUSALS - 1).is_some();
     (is_repeated && !tests_admission(name)).then(|| proven(titles::POLICIES, String::new(), ""))
 }
 

@@ -40,7 +40,7 @@ const ETCD: &str = "etcd did not answer";
 const API_SERVER: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
-static SIGNS: [Sign; 17] = [
+static SIGNS: [Sign; 18] = [
     Sign {
         title: "A webhook did not answer",
         advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
@@ -140,6 +140,14 @@ static SIGNS: [Sign; 17] = [
         message: REFUSED,
         event: REFUSED,
         unless: TESTS_ADMISSION,
+    },
+    // Apart from a missing right, only admission forbids an object.
+    Sign {
+        title: titles::POLICIES.0,
+        advice: titles::POLICIES.1,
+        message: r#"" is forbidden: "#,
+        event: NOWHERE,
+        unless: r#"" cannot |attempting to grant|being terminated|looking up service account|failure condition|\] (?:\w*Admission|ResourceQuota|LimitRange|RuntimeClass)"#,
     },
     Sign {
         title: titles::NO_NODE.0,

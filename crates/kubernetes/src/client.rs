@@ -112,10 +112,13 @@ impl Connection {
         path: &str,
         json: String,
     ) -> Result<Answer, ClusterError> {
-        let request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header(http::header::CONTENT_TYPE, "application/json");
+        let kind = if method == "PATCH" {
+            "application/strategic-merge-patch+json"
+        } else {
+            "application/json"
+        };
+        let request =
+            Request::builder().method(method).uri(path).header(http::header::CONTENT_TYPE, kind);
         let operation = format!("{} {path}", method.to_lowercase());
         self.answer(&operation, request.body(json.into_bytes().into()), Patience::None).await
     }

@@ -119,3 +119,30 @@ fn a_change_by_admission_is_no_cause_by_itself() {
         "Admission changes the user or the groups of pods"
     );
 }
+
+#[test]
+fn a_refusal_is_a_cause_unless_a_right_is_missing_or_the_spec_means_it() {
+    let refusal = r#"pods "a" is forbidden: a reason that nobody has heard of"#;
+    assert_eq!(
+        title("a spec", refusal, &[]),
+        "Policies of the cluster refused objects of the suite"
+    );
+    assert_eq!(title("[sig-scheduling] LimitRange should", refusal, &[]), "");
+    assert_eq!(title("a spec", r#"pods "a" is forbidden: User "u" cannot get"#, &[]), "");
+}
+
+#[test]
+fn a_refusal_in_the_log_counts_only_if_the_spec_met_it_again_and_again() {
+    let has_cause = |times| {
+        let log = "admission webhook \"a\" denied the request\n".repeat(times);
+        let seen = Seen {
+            spec: &Default::default(),
+            cluster: &Default::default(),
+            unmet: &[],
+            checkups: &[],
+        };
+        explain("a spec", Failed { message: "gave up", log: &log, at: at(1) }, &[], Some(seen))
+            .is_some()
+    };
+    assert_eq!([has_cause(1), has_cause(5)], [false, true]);
+}

@@ -80,4 +80,4 @@
       fault: containers do not get the address of their node
       specs: host ?IP
       unless: hostPort
-      expect: [{pod: second-$INDEX, run: printenv NODE_ADDRESS, like: '[.:]', otherwise: "status.hostIP gives: $GOT"}]
+      expect: [{pod: second-$INDEX, run: "env | grep ^NODE_ADDRESS=", like: '[.:]', otherwise: "status.hostIP gives: $GOT"}]

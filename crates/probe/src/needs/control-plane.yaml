@@ -78,7 +78,11 @@
         hostNetwork: true
         securityContext: {seLinuxOptions: {level: s0}, fsGroup: 1001}
         containers:
-        - {name: agnhost, image: $IMAGE, ports: [{containerPort: 24817}], securityContext: {privileged: true, runAsUser: 0}}
+        - name: agnhost
+          image: $IMAGE
+          ports: [{containerPort: 24817}]
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {privileged: true, runAsUser: 0}
         volumes: [{name: host, hostPath: {path: /etc/hosts}}]
 
 - id: aggregation

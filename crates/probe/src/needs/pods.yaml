@@ -73,6 +73,20 @@
   - run: cd /sys/fs/cgroup; echo $(cat cpu.max cpu/cpu.cfs_quota_us memory.max memory/memory.limit_in_bytes 2>/dev/null)
     like: ^100000 (100000 )?536870912$
     otherwise: "for 1 CPU and 512 MiB, the cgroup has: $GOT"
+# A kubelet looks at the volumes of a pod every minute, and whenever the pod changes.
+- id: volume-changes
+  scope: each-node
+  fault: changes do not arrive in the volumes of running containers
+  advice: check that the container runtime mounts volumes and does not copy them, and look at the log of the kubelet
+  specs: updates should be reflected|on modification
+  given:
+  - {run: cat /try/labels/file, like: role}
+  - {ask: PATCH v1/~/pods/pod-$INDEX, with: {metadata: {labels: {changed: "yes"}}}}
+  expect:
+  - run: cat /try/labels/file
+    like: changed
+    is-queued: true
+    otherwise: a new label is not in the pod's downward API volume
 - id: volume-updates
   scope: each-node
   fault: a kubelet takes too long to bring changes into volumes

@@ -39,11 +39,13 @@ node:
         - {name: memory, mountPath: /try/memory}
         - {name: config, mountPath: /try/config}
         - {name: config, mountPath: /try/subpath, subPath: file}
+        - {name: labels, mountPath: /try/labels}
         - {name: secret, mountPath: /try/secret}
       volumes:
       - {name: disk, emptyDir: {}}
       - {name: memory, emptyDir: {medium: Memory}}
       - {name: config, configMap: {name: data}}
+      - {name: labels, downwardAPI: {items: [{path: file, fieldRef: {fieldPath: metadata.labels}}]}}
       - {name: secret, secret: {secretName: data}}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/phase, like: Running, may-be-slow: true, otherwise: the pod on $NODE is $GOT}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/podIP, keep: POD_IP}
