@@ -112,11 +112,14 @@ mod tests {
     #[test]
     fn only_failed_specs_are_selected_by_name() {
         let refused = |line: &[&str]| {
-            let cli = Cli::try_parse_from([&["multibeam", "run"], line].concat()).unwrap();
+            let Ok(cli) = Cli::try_parse_from([&["multibeam", "run"], line].concat()) else {
+                return true;
+            };
             let Command::Run(args) = cli.command else { panic!("{line:?}") };
             refuse_stray_spec(&args).is_err()
         };
         assert!(refused(&["-f", "run.yaml", "--spec", "x"]));
+        assert!(refused(&["--resume", "--spec", "x"]));
         assert!(!refused(&["--rerun-failed", "r", "--spec", "x"]));
         assert!(!refused(&["-f", "run.yaml"]));
     }

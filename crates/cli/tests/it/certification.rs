@@ -197,7 +197,8 @@ fn the_way_to_a_certificate_names_the_releases_that_qualify() {
     // The example also has a version in quotes.
     let product = example("product").replace("'1.30'", "");
     assert_eq!(releases(&product), qualifying, "the example product");
-    assert!(page.contains(&format!("The lists of v1.15 to {newest} are built in.")));
+    let details = include_str!("../../../../docs/submissions.md");
+    assert!(details.contains(&format!("The lists of v1.15 to {newest} are built in.")));
 }
 
 #[test]
