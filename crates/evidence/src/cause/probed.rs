@@ -168,6 +168,8 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
         {
             have_started(spec)
         }
+        // A liveness probe that does not reach its pod restarts it.
+        Kind::Readiness if message.contains("found restarts") => !spec.name.contains(" exec "),
         _ if !has_waited => false,
         Kind::Kubelet => {
             spec.pods.iter().any(|it| it.state.starts_with("Pending") && is_on_node(&it.node))

@@ -84,4 +84,4 @@
   doctor: at-start
   fault: nodes have no internal address in the family of Services
   advice: set `--node-ip` of their kubelets
-  specs: HostPort validates|NodePort service|ExternalName to NodePort
+  symptom: (?i)internal ?IP
