@@ -69,14 +69,33 @@ impl Requested {
         Ok(self.left_of(&each(cluster, "nodes", &api, ListParams::default(), NodeView::of).await?))
     }
 
+    /// Adds up what is free. Nodes in containers, such as kind's, each report their whole host. So the processors and
+    /// the memory of one machine count once.
     fn left_of(&self, nodes: &[NodeView]) -> Option<Room> {
+        let is_fit = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
+        let mut usable = Vec::from_iter(nodes.iter().filter(is_fit));
+        // Specs run on Windows only if the Linux nodes are tainted.
+        if usable.iter().any(|node| node.os != "windows") {
+            usable.retain(|node| node.os != "windows");
+        }
         let (mut left, mut count) = (Amounts::default(), 0);
-        for node in nodes.iter().filter(|node| node.is_usable() && node.pressure.is_empty()) {
-            let taken = self.0.get(&node.name).copied().unwrap_or_default();
-            left.cpu += (node.cpu - taken.cpu).max(0.0);
-            left.memory += (node.memory - taken.memory).max(0.0);
-            left.pods += (node.pods - taken.pods).max(0.0);
+        let mut machines: BTreeMap<&str, (Amounts, Amounts)> = BTreeMap::new();
+        for node in usable {
+            let requested = self.0.get(&node.name).copied().unwrap_or_default();
+            // Windows numbers its boots, so different machines have the same id.
+            let is_known = !node.boot_id.is_empty() && node.os != "windows";
+            let machine = if is_known { &node.boot_id } else { &node.name };
+            let (size, taken) = machines.entry(machine).or_default();
+            size.cpu = size.cpu.max(node.cpu);
+            size.memory = size.memory.max(node.memory);
+            taken.cpu += requested.cpu;
+            taken.memory += requested.memory;
+            left.pods += (node.pods - requested.pods).max(0.0);
             count += 1;
+        }
+        for (size, taken) in machines.into_values() {
+            left.cpu += (size.cpu - taken.cpu).max(0.0);
+            left.memory += (size.memory - taken.memory).max(0.0);
         }
         // The casts saturate.
         (count > 0).then(|| Room {
@@ -146,6 +165,22 @@ mod tests {
         let room = Room { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
         assert_eq!(requested.left_of(&nodes), Some(room));
         assert_eq!(requested.left_of(&nodes[2..]), None);
+
+        let on = |os: &str, machine: &str, name| NodeView {
+            os: os.to_owned(),
+            boot_id: machine.to_owned(),
+            ..node(name)
+        };
+        let size = |nodes: &[NodeView]| {
+            requested
+                .left_of(nodes)
+                .map(|left| (left.millicores, left.memory / 1_000_000_000, left.pods))
+        };
+        let kind = ["a", "b", "c"].map(|name| on("linux", "one", name));
+        assert_eq!(size(&kind), Some((3500, 7, 329)), "one machine counts once");
+        let mixed = [on("linux", "one", "a"), on("windows", "3", "b"), on("windows", "3", "c")];
+        assert_eq!(size(&mixed), Some((3500, 7, 109)));
+        assert_eq!(size(&mixed[1..]), Some((8000, 16, 220)));
     }
 
     #[test]

@@ -22,6 +22,8 @@ pub(crate) struct NodeView {
     pub(crate) os: String,
     /// Such as `amd64`.
     pub(super) arch: String,
+    /// Identifies its running kernel, which nodes in containers share with their host. Empty if it is unknown.
+    pub(super) boot_id: String,
     pub(crate) ips: Vec<IpAddr>,
     /// What it runs short of, such as `DiskPressure`.
     pub(super) pressure: Vec<String>,
@@ -59,6 +61,7 @@ impl NodeView {
             taints: kept_away.map(|taint| taint.key.clone()).collect(),
             os: label("kubernetes.io/os"),
             arch: label("kubernetes.io/arch"),
+            boot_id: status.node_info.as_ref().map(|info| info.boot_id.clone()).unwrap_or_default(),
             ips: addresses
                 .filter(|address| address.type_ == "InternalIP")
                 .filter_map(|address| address.address.parse().ok())

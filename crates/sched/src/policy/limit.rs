@@ -106,7 +106,7 @@ impl Bounds {
         };
         let fitting = u32::try_from(memory / MEMORY).unwrap_or(u32::MAX).min(pods / PODS);
         // Three specs for two processors at first, and up to four for each.
-        let most = (millicores / 250).max(2 * USUAL).min(fitting).clamp(LEAST, MOST_PROCESSES);
+        let most = (millicores / 250).max(4 * USUAL).min(fitting).clamp(LEAST, MOST_PROCESSES);
         let first = (millicores.saturating_mul(3) / 2000).max(USUAL).min(most);
         Self { first, most, specs: (pods / 2).max(LEAST) }
     }
@@ -301,7 +301,7 @@ mod tests {
             (first, most, specs)
         };
         assert_eq!(of(8000, 16, 220), (12, 32, 110));
-        assert_eq!(of(1500, 16, 220), (4, 8, 110), "few processors");
+        assert_eq!(of(1500, 16, 220), (4, 16, 110), "few processors");
         assert_eq!(of(8000, 1, 220), (4, 4, 110), "little memory");
         assert_eq!(of(8000, 16, 24), (6, 6, 12), "few pods");
         assert_eq!(of(0, 0, 0), (2, 2, 2), "something always runs");
