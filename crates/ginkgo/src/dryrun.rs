@@ -146,7 +146,13 @@ fn planned(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
     }
     let text = serde_json::from_slice::<&RawValue>(&listed.raw)?.get();
     let others: Others<'_> = serde_json::from_str(text)?;
-    let state = others.state.filter(|_| listed.selected).map(|old| (old.get(), "\"passed\""));
+    let state = match (listed.selected, listed.header.state) {
+        (true, _) => Some("\"passed\""),
+        // The report comes from a discovery with other filters.
+        (false, SpecState::Passed) => Some("\"skipped\""),
+        (false, _) => None,
+    };
+    let state = others.state.map(RawValue::get).zip(state);
     let parallel = others.running_in_parallel.map(|old| (old.get(), "false"));
     let mut places: Vec<(usize, &str, &str)> = [state, parallel]
         .into_iter()

@@ -1,13 +1,14 @@
-//! Works out what a discovery with another seed would find, without starting the suite.
+//! Works out what a discovery with another seed, focus, or skip would find, without starting the suite.
 //!
-//! A seed only decides the order of a suite, by rules that [`order`](crate::order) knows. The exception is a
-//! suite whose own code looks at the seed while it builds its tree. So callers compare one result of this
-//! module with a real discovery before they rely on it.
+//! A seed only decides the order of a suite, by rules that [`order`](crate::order) knows. Patterns only decide which
+//! specs are selected. But a suite's own code may look at either, and Go reads a few patterns differently. So callers
+//! compare the results of this module with what the suite says.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use regex::Regex;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
 
@@ -18,10 +19,12 @@ use crate::dryrun::{DryRun, Selection, made_of};
 use crate::order::{Order, explanations};
 use crate::priority::inferred;
 use crate::probe::{ListedSpec, ProbeOutcome};
-use crate::protocol::SuiteReport;
+use crate::protocol::{PreRunStats, SuiteReport};
+use crate::report::SpecState;
 
 /// The catalog and the report of the dry run with another seed. `known` and `report` are those of an earlier
-/// discovery with the same binary and options. `None` if they do not reveal the order with certainty.
+/// discovery with the same binary, and with options that differ at most in focus and skip.
+/// `None` if they do not reveal the order with certainty.
 #[must_use]
 pub fn reorder(
     known: &Catalog,
@@ -33,7 +36,11 @@ pub fn reorder(
     if !known.randomize_all || known.own_seed.is_some() {
         return None;
     }
-    let probe = shuffled(&probe_of(known, report)?, seed)?;
+    let mut probe = probe_of(known, report)?;
+    if !has_same_options(known, options) {
+        reselect(&mut probe, known, options)?;
+    }
+    let probe = shuffled(&probe, seed)?;
     let found = conclude(seed, std::slice::from_ref(&probe)).ok()?;
     let report = made_of(&probe, &found.alone, options.interceptor_mode()).ok()?;
     let catalog = Catalog::join(Discovered {
@@ -49,6 +56,42 @@ pub fn reorder(
         lasting: &found.lasting,
     });
     Some((catalog.ok()?, report))
+}
+
+/// Whether a catalog was made with these options.
+#[doc(hidden)]
+#[must_use]
+pub fn has_same_options(known: &Catalog, options: &SuiteOptions) -> bool {
+    known.arguments == multibeam_model::secrets::redact_arguments(&options.effective(known.seed))
+}
+
+/// Selects the specs of a probe by the focus and the skip of `options`, as Ginkgo does.
+fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -> Option<()> {
+    // Priorities are only inferred for selected specs.
+    let has_priorities =
+        probe.specs().any(|listed| listed.selected && inferred(&listed.raw).is_some());
+    let has_own_filters = known.programmatic_focus || !known.filters.label_filter.is_empty();
+    if has_priorities || has_own_filters || !options.selects_by_text() {
+        return None;
+    }
+    let [focus, skip] =
+        [&options.focus, &options.skip].map(|patterns| Regex::new(&patterns.join("|")));
+    let (focus, skip) = (focus.ok()?, skip.ok()?);
+    let mut stats = PreRunStats { specs_that_will_run: 0, ..known.pre_run_stats };
+    for listed in probe.parallel.iter_mut().flatten().chain(&mut probe.serial) {
+        let text = format!("{} {}", known.suite_description, listed.header.key().text);
+        let is_skipped = !skip.as_str().is_empty() && skip.is_match(&text);
+        listed.selected =
+            listed.header.state != SpecState::Pending && focus.is_match(&text) && !is_skipped;
+        stats.specs_that_will_run += u32::from(listed.selected);
+    }
+    // Go writes a list that was never set as `null`.
+    let list =
+        |patterns: &[String]| if patterns.is_empty() { Value::Null } else { patterns.into() };
+    let config = [("FocusStrings", list(&options.focus)), ("SkipStrings", list(&options.skip))];
+    probe.suite = changed(&probe.suite, config, stats)?;
+    // A real discovery explains an empty selection.
+    (stats.specs_that_will_run > 0).then_some(())
 }
 
 /// The probe that led to a catalog.
@@ -93,15 +136,23 @@ fn shuffled(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     if !selected.map(|listed| Reverse(inferred(&listed.raw))).is_sorted() {
         return None;
     }
-    Some(ProbeOutcome { parallel, serial, suite: with_seed(&probe.suite, seed)? })
+    let suite =
+        changed(&probe.suite, [("RandomSeed", seed.into())], probe.suite.header.pre_run_stats)?;
+    Some(ProbeOutcome { parallel, serial, suite })
 }
 
-/// The suite's own report without those of its specs, and with another seed.
-fn with_seed(suite: &SuiteReport, seed: i64) -> Option<SuiteReport> {
+/// The suite's own report without those of its specs, and with other settings and counts.
+fn changed<const N: usize>(
+    suite: &SuiteReport,
+    settings: [(&str, Value); N],
+    stats: PreRunStats,
+) -> Option<SuiteReport> {
     let mut fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(&suite.raw).ok()?;
     let mut config: Map<String, Value> =
         serde_json::from_str(fields.get("SuiteConfig")?.get()).ok()?;
-    config.insert("RandomSeed".to_owned(), seed.into());
+    config.extend(settings.map(|(name, value)| (name.to_owned(), value)));
+    let stats = to_raw_value(&stats).ok()?;
+    fields.insert("PreRunStats", &stats);
     let config = to_raw_value(&config).ok()?;
     fields.insert("SuiteConfig", &config);
     fields.remove("SpecReports");

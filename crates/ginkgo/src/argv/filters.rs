@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde::Serialize;
 
+use super::{SELECTING, SuiteOptions, flag};
 use crate::report::SuiteConfig;
 
 /// The filters that decide which specs run, with those that the suite adds itself. All processes of a run get
@@ -33,5 +34,16 @@ impl From<&SuiteConfig> for Filters {
             label_filter: config.label_filter.clone(),
             sem_ver_filter: config.sem_ver_filter.clone(),
         }
+    }
+}
+
+impl SuiteOptions {
+    /// Whether specs are selected by a focus or a skip, and by nothing else.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn selects_by_text(&self) -> bool {
+        let selects = |word: &String| flag(word).is_some_and(|(name, _)| SELECTING.contains(&name));
+        let has_patterns = !self.focus.is_empty() || !self.skip.is_empty();
+        has_patterns && self.label_filter.is_none() && !self.args.iter().any(selects)
     }
 }

@@ -36,9 +36,13 @@ impl Key {
         Self::with_seed(binary, options, options.seed)
     }
 
-    /// The key that discoveries with all seeds have in common.
+    /// The key that discoveries with all seeds have in common, and with all values of focus and skip.
     pub(super) fn of_any_seed(binary: &Binary, options: &DiscoverOptions) -> Self {
-        Self::with_seed(binary, options, -1)
+        let mut any = options.clone();
+        if any.options.selects_by_text() {
+            (any.options.focus, any.options.skip) = (vec!["*".to_owned()], Vec::new());
+        }
+        Self::with_seed(binary, &any, -1)
     }
 
     fn with_seed(binary: &Binary, options: &DiscoverOptions, seed: i64) -> Self {
@@ -63,7 +67,7 @@ impl Key {
     }
 }
 
-/// What is known about discoveries that differ only in their seed.
+/// What is known about discoveries that differ only in their seed, focus, and skip.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Seeds {
     format: u32,
@@ -270,7 +274,6 @@ fn replace(scratch: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = scratch.join("new");
     let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;
-    file.sync_all()?;
     fs::rename(&temporary, path)
 }
 

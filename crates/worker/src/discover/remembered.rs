@@ -3,6 +3,8 @@
 //! A remembered list is used only if a short start of the suite has as many specs, selects as many, and has the same
 //! filters. The run then shows whether each selected spec really runs. If so, no other spec can have been selected.
 //!
+//! A new focus or skip is applied to the remembered list, and checked in the same way.
+//!
 //! A run without a seed gets a random one. So the order is computed from an earlier discovery, once another one has shown
 //! that this is possible: a suite may look at the seed while it builds its specs.
 
@@ -12,9 +14,10 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use multibeam_ginkgo::catalog::{Catalog, Filters};
 use multibeam_ginkgo::probe::Probe;
-use multibeam_ginkgo::reorder::reorder;
+use multibeam_ginkgo::protocol::SuiteHeader;
+use multibeam_ginkgo::reorder::{has_same_options, reorder};
 
-use super::cache::{Cache, Key};
+use super::cache::{Cache, Key, Seeds};
 use super::conversation::talk;
 use super::steps::Steps;
 use super::{Binary, DiscoverError, DiscoverOptions, compute};
@@ -51,43 +54,78 @@ pub(super) async fn discover(
 ) -> Result<Listed, DiscoverError> {
     let seeds = cache.seeds(&Key::of_any_seed(binary, options));
     let computable = seeds.as_ref().and_then(|seeds| seeds.computable);
-    let (catalog, dry_run) = match same_seed.filter(|(catalog, _)| is_worth_remembering(catalog)) {
-        Some(known) => known,
-        None => {
-            let other_seed = seeds.filter(|_| computable != Some(false));
-            let computed =
-                computed(other_seed.and_then(|seeds| cache.load(&seeds.found())), options);
-            if computable != Some(true) {
-                return start(guard, options, binary, cache, computable, computed).await;
+    let is_exact = same_seed.as_ref().is_some_and(|(catalog, _)| is_worth_remembering(catalog));
+    let known =
+        if is_exact { same_seed } else { seeds.and_then(|seeds| similar(&seeds, cache, options)) };
+    let is_reliable =
+        |(catalog, _): &Known| computable == Some(true) || catalog.seed == options.seed;
+    if !known.as_ref().is_some_and(is_reliable) {
+        return start(guard, options, binary, cache, computable, computed(known, options)).await;
+    }
+    let has_same_filters =
+        known.as_ref().is_some_and(|known| has_same_options(&known.0, &options.options));
+    let scratch = cache.scratch()?;
+    let glance = async { Steps::new(guard, options, binary, scratch.path()).await.glance().await };
+    let listed = if is_exact {
+        let suite = glance.await;
+        known.filter(|(catalog, _)| fits(suite.as_ref(), catalog))
+    } else {
+        let (computed, suite) = tokio::join!(computed(known, options), glance);
+        match computed.filter(|(catalog, _)| fits(suite.as_ref(), catalog)) {
+            Some((catalog, report)) => {
+                let dry_run = cache.store(&Key::of(binary, options), &catalog, &report)?;
+                Some((catalog, dry_run))
             }
-            let Some((catalog, report)) = computed.await else {
-                return start(guard, options, binary, cache, computable, ready(None)).await;
-            };
-            let dry_run = cache.store(&Key::of(binary, options), &catalog, &report)?;
-            (catalog, dry_run)
+            None => None,
         }
     };
-    let scratch = cache.scratch()?;
-    if Steps::new(guard, options, binary, scratch.path()).await.confirms(&catalog).await {
-        return Ok((catalog, dry_run, true));
+    match listed {
+        Some((catalog, dry_run)) => Ok((catalog, dry_run, true)),
+        // With the same filters, the suite has changed, and so may have what was known about its seeds.
+        None => {
+            start(
+                guard,
+                options,
+                binary,
+                cache,
+                computable.filter(|_| !has_same_filters),
+                ready(None),
+            )
+            .await
+        }
     }
-    start(guard, options, binary, cache, None, ready(None)).await
+}
+
+/// An earlier discovery from which this one may be computed.
+fn similar(seeds: &Seeds, cache: &Cache, options: &DiscoverOptions) -> Option<Known> {
+    if seeds.computable == Some(false) {
+        return None;
+    }
+    // If reporting nodes have run, the reports of selected and other specs differ in more than their state.
+    cache
+        .load(&seeds.found())
+        .filter(|(catalog, _)| seeds.quiet || has_same_options(catalog, &options.options))
 }
 
 impl Steps<'_> {
-    /// Whether what the suite now says at its beginning fits a catalog.
-    async fn confirms(&self, catalog: &Catalog) -> bool {
+    /// Starts the suite only to hear what it says at its beginning.
+    async fn glance(&self) -> Option<SuiteHeader> {
         let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
-        let talk = talk(self, "glance.log", Probe::glance(), args).await;
-        talk.ok().and_then(|talk| talk.outcome.ok()).is_some_and(|outcome| {
-            let (suite, config) = (&outcome.suite.header, &outcome.suite.header.suite_config);
-            suite.pre_run_stats == catalog.pre_run_stats
-                && suite.suite_has_programmatic_focus == catalog.programmatic_focus
-                && Filters::from(config) == catalog.filters
-                && config.randomize_all_specs == catalog.randomize_all
-                && config.random_seed == catalog.own_seed.unwrap_or(catalog.seed)
-        })
+        let talk = talk(self, "glance.log", Probe::glance(), args).await.ok()?;
+        Some(talk.outcome.ok()?.suite.header)
     }
+}
+
+/// Whether what a suite says at its beginning fits a catalog.
+fn fits(suite: Option<&SuiteHeader>, catalog: &Catalog) -> bool {
+    suite.is_some_and(|suite| {
+        let config = &suite.suite_config;
+        suite.pre_run_stats == catalog.pre_run_stats
+            && suite.suite_has_programmatic_focus == catalog.programmatic_focus
+            && Filters::from(config) == catalog.filters
+            && config.randomize_all_specs == catalog.randomize_all
+            && config.random_seed == catalog.own_seed.unwrap_or(catalog.seed)
+    })
 }
 
 /// Prepares discoveries with other seeds after the first one, which `options` describe: it starts the suite once
@@ -127,6 +165,13 @@ async fn start(
     let (catalog, report, quiet) = shown?;
     let key = Key::of(binary, options);
     let dry_run = cache.store(&key, &catalog, &report)?;
+    // Another selection says nothing about seeds.
+    let selects_alike = |other: &Catalog| {
+        other.filters == catalog.filters && other.selected_specs() == catalog.selected_specs()
+    };
+    let computed = computed.filter(|(computed, _)| {
+        computed.specs.len() != catalog.specs.len() || selects_alike(computed)
+    });
     let equal = computed.map(|(computed, _)| computed == catalog);
     if equal == Some(false) {
         tracing::info!(
@@ -140,7 +185,7 @@ async fn start(
     Ok((catalog, dry_run, false))
 }
 
-/// What a discovery should find, according to one with another seed.
+/// What a discovery should find, according to one with another seed, focus, or skip.
 async fn computed(known: Option<Known>, options: &DiscoverOptions) -> Option<(Catalog, Bytes)> {
     let (catalog, report) = known.filter(|(catalog, _)| is_worth_remembering(catalog))?;
     let (options, seed) = (options.options.clone(), options.seed);

@@ -149,6 +149,35 @@ async fn the_order_with_another_seed_can_be_computed() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
+    let cases: [(&[&str], &[&str], bool); 5] = [
+        (&["sig-node"], &[], false),
+        (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], true),
+        (&[], &["sig-(node|apps)"], true),
+        // Only in Rust is this an intersection of classes.
+        (&["sig-cli|sig-[a&&b]pps"], &[], false),
+        (&[r"\Q[sig-auth]\E"], &[], false),
+    ];
+    for (number, (focus, skip, is_remembered)) in cases.into_iter().enumerate() {
+        let owned = |patterns: &[&str]| patterns.iter().map(ToString::to_string).collect();
+        (options.options.focus, options.options.skip) = (owned(focus), owned(skip));
+        let found = find(&options).await.unwrap();
+        assert_eq!(found.cached, is_remembered, "{focus:?}");
+        if is_remembered {
+            let anew =
+                DiscoverOptions { cache: dir.path().join(number.to_string()), ..options.clone() };
+            let anew = find(&anew).await.unwrap();
+            assert!(found.catalog == anew.catalog, "{focus:?}");
+            let [found, anew] =
+                [found, anew].map(|found| DryRun::parse(&report_of(&found)).unwrap().suite);
+            assert_eq!(found, anew);
+        }
+    }
+}
+
 /// The orders with two seeds show whether those with others can be computed.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_third_seed_of_a_large_suite_needs_no_listing() {
