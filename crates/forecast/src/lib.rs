@@ -14,6 +14,7 @@ mod play;
 mod process;
 mod rest;
 mod scene;
+mod throughput;
 mod workers;
 
 pub use bound::limit;
@@ -27,3 +28,5 @@ pub use orders::{Next, Orders};
 pub use play::{Takes, play, record};
 pub use rest::rest;
 pub use scene::{ClusterScene, Conditions, Costs, Scene, TargetScene};
+#[doc(hidden)]
+pub use {rest::rest_at, throughput::Throughput};

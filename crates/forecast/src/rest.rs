@@ -12,6 +12,7 @@ use crate::orders::Orders;
 use crate::play::{Event, Play, Takes};
 use crate::process::{Process, Stage};
 use crate::scene::Scene;
+use crate::throughput::Throughput;
 
 /// Simulates the rest of a run from the current state of its scheduler. Returns how long each target that has
 /// not ended will still take, at the pace measured so far. `None` if that is not known, because the run is
@@ -24,10 +25,21 @@ pub fn rest(
     scene: &Scene,
     now: Moment,
 ) -> Option<BTreeMap<TargetId, Duration>> {
+    rest_at(&Throughput::default(), scheduler, scene, now)
+}
+
+/// [`rest`] for a run whose throughput is measured. On saturated clusters, that decides when the parallel specs end.
+#[must_use]
+pub fn rest_at(
+    throughput: &Throughput,
+    scheduler: &Scheduler,
+    scene: &Scene,
+    now: Moment,
+) -> Option<BTreeMap<TargetId, Duration>> {
     if scheduler.is_over() || scheduler.is_cancelled() {
         return None;
     }
-    let takes = at_pace(scheduler, scene, now);
+    let takes = at_pace(throughput, scheduler, scene, now);
     let mut steady = scheduler.clone();
     // The simulation uses the measured pace, so the scheduler must not adapt to it again.
     steady.freeze_concurrency();
@@ -40,14 +52,26 @@ pub fn rest(
     // Without a plan, it is not known how long a target takes.
     let unknown: BTreeSet<TargetId> = scheduler.unprepared().collect();
     let ends = play.course.ends.iter().filter(|(target, _)| !unknown.contains(target));
-    Some(ends.map(|(target, end)| (*target, end.saturating_sub(begun))).collect())
+    let left = |target: TargetId, end: Duration| {
+        let Some(waiting) = throughput.time_left(target) else { return end.saturating_sub(begun) };
+        let parallel = play.course.bars.iter().filter(|bar| bar.target == target && !bar.serial);
+        let parallel_end = parallel.map(|bar| bar.to).max().unwrap_or(begun);
+        let longest = scheduler.longest_left(target, now).min(parallel_end.saturating_sub(begun));
+        waiting.max(longest) + end.saturating_sub(parallel_end)
+    };
+    Some(ends.map(|(target, end)| (*target, left(*target, *end))).collect())
 }
 
 /// How long the groups take at the pace measured so far.
-fn at_pace(scheduler: &Scheduler, scene: &Scene, now: Moment) -> Takes {
+fn at_pace(throughput: &Throughput, scheduler: &Scheduler, scene: &Scene, now: Moment) -> Takes {
     let groups = scene.targets().flat_map(|(id, target)| {
         let paces = scheduler.paces(id, now);
-        target.plan.groups.iter().map(move |group| ((id, group.id), paces.of(group.expected)))
+        target.plan.groups.iter().map(move |group| {
+            // Serial specs run alone, so a crowd that slowed the others down says nothing about them.
+            let is_exempt = group.serial && throughput.was_saturated(id);
+            let time = paces.of(group.expected);
+            ((id, group.id), if is_exempt { time.min(group.expected) } else { time })
+        })
     });
     groups.collect()
 }

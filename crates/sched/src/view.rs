@@ -111,6 +111,35 @@ impl Scheduler {
         lengths.paces()
     }
 
+    /// The expected time and the weight of each parallel group of a target that waits for a process.
+    #[doc(hidden)]
+    pub fn backlog(&self, target: TargetId) -> impl Iterator<Item = (Duration, f64)> {
+        self.run.target(target).into_iter().flat_map(|state| {
+            state.pool.iter().map(|(time, group)| (time.0, state.hints.weight(*group)))
+        })
+    }
+
+    /// The most expected time that is left of any parallel group of a target, running or waiting.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn longest_left(&self, target: TargetId, now: Moment) -> Duration {
+        let processes =
+            self.run.processes_of(target).filter(|(_, process)| !process.is_told_alone());
+        let running = processes.flat_map(|(_, process)| process.running());
+        let left = running.map(|group| group.expected.saturating_sub(now.since(group.since)));
+        left.chain(self.backlog(target).take(1).map(|(time, _)| time)).max().unwrap_or_default()
+    }
+
+    /// Whether the load that `processes: auto` allows on a cluster of a target is nearly used up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_saturated(&self, target: TargetId) -> bool {
+        let sessions = self.run.sessions.values().filter(|session| session.target == target);
+        sessions
+            .map(|session| self.run.usage(session))
+            .any(|usage| usage.weight() > 0 && !usage.is_light())
+    }
+
     /// The targets whose plan has not come.
     pub fn unprepared(&self) -> impl Iterator<Item = TargetId> {
         let open = self.run.targets.iter().filter(|(_, target)| target.ended.is_none());

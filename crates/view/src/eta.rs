@@ -6,10 +6,46 @@
 
 use std::time::Duration;
 
-use multibeam_model::status::RunStatus;
+use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 
-use crate::time::between;
+use crate::time::{between, short};
+
+/// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
+const RANGE: [f64; 2] = [0.72, 1.38];
+
+/// A narrower range is shown as one time.
+const MIN_RANGE: Duration = Duration::from_secs(15);
+
+/// Specs are on time if their durations add up to this part of what was expected.
+const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
+
+/// The time that some targets still take, such as `about 4m10s` or `3m00s to 5m45s`. `None` when nothing is known.
+#[doc(hidden)]
+#[must_use]
+pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp) -> Option<String> {
+    let each =
+        targets.map(|target| Some((remaining(status, target, now)?, &status.targets[target])));
+    let (left, slowest) =
+        each.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(left, _)| *left)?;
+    let unsure = uncertain_part(slowest, left);
+    let [low, high] = RANGE.map(|factor| left - unsure + unsure.mul_f64(factor));
+    Some(if high - low < MIN_RANGE {
+        format!("about {}", short(left))
+    } else {
+        format!("{} to {}", short(low), short(high))
+    })
+}
+
+/// The part of the time left that depends on how busy the clusters are: that of the parallel specs, unless half of the
+/// specs have ended on time.
+fn uncertain_part(target: &TargetStatus, left: Duration) -> Duration {
+    let is_on_time = ON_TIME.contains(&target.ran.div_duration_f64(target.ran_expected));
+    if target.left.parallel.is_zero() || is_on_time && target.done >= target.selected / 2 {
+        return Duration::ZERO;
+    }
+    left.saturating_sub(target.left.serial.div_f64(target.clusters.len().max(1) as f64))
+}
 
 /// How long the target still takes; `None` when nothing is known.
 pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Duration> {
@@ -81,6 +117,20 @@ mod tests {
         story.at(120.0).outlook(0, 300);
         assert_eq!(secs(&story, 120.0), Some(300));
         assert_eq!(secs(&story, 500.0), Some(0), "it may end at any moment");
+    }
+
+    #[test]
+    fn the_time_of_parallel_specs_is_a_range_until_they_prove_to_be_on_time() {
+        let mut status = story().at(100.0).outlook(0, 700).status();
+        let shown = |status: &RunStatus| text(status, 0..1, at(100.0)).unwrap();
+        status.targets[0].left.serial = Duration::from_secs(600);
+        assert_eq!(shown(&status), "about 11m40s");
+        let target = &mut status.targets[0];
+        (target.done, target.left.parallel) = (50, Duration::from_secs(300));
+        (target.ran, target.ran_expected) = (Duration::from_secs(90), Duration::from_secs(60));
+        assert_eq!(shown(&status), "11m12s to 12m18s");
+        status.targets[0].ran = Duration::from_secs(62);
+        assert_eq!(shown(&status), "about 11m40s");
     }
 
     #[test]

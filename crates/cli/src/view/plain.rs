@@ -70,8 +70,8 @@ impl<W: Write> PlainView<W> {
         if target.lost_attempts > 0 {
             text += &format!(", {} lost", target.lost_attempts);
         }
-        if let Some(left) = eta::remaining(status, id.0 as usize, at) {
-            text += &format!(", about {} left", short(left));
+        if let Some(left) = eta::text(status, id.0 as usize..id.0 as usize + 1, at) {
+            text += &format!(", {left} left");
         }
         Some(Note {
             lasting: false,

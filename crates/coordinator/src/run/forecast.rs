@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Conditions, Scene, planned_groups, rest};
+use multibeam_forecast::{Bar, Conditions, Scene, Throughput, planned_groups, rest_at};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
@@ -46,6 +46,7 @@ pub(crate) enum Request {
         scheduler: Box<Scheduler>,
         /// The run as it was planned.
         scene: Arc<Scene>,
+        throughput: Throughput,
         /// The current time.
         now: Moment,
     },
@@ -71,6 +72,7 @@ pub(super) struct Forecasts {
     once: Option<Once>,
     /// When each group should run.
     bars: Vec<Bar>,
+    throughput: Throughput,
     under_way: bool,
     /// When the next one is due, and whether a target has received its plan since the last one.
     next: Moment,
@@ -108,8 +110,8 @@ impl Request {
             Self::Plan(scene, conditions) => {
                 Forecast::Plan(conditions.planned(&scene).unwrap_or_default())
             }
-            Self::Rest { scheduler, scene, now } => {
-                Forecast::Rest(rest(&scheduler, &scene, now).unwrap_or_default())
+            Self::Rest { scheduler, scene, throughput, now } => {
+                Forecast::Rest(rest_at(&throughput, &scheduler, &scene, now).unwrap_or_default())
             }
         }
     }
@@ -123,7 +125,16 @@ impl Forecasts {
     pub(super) fn new(scene: Scene, conditions: Conditions, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
         let once = (!recovered).then_some(Once::Course);
-        Self { scene, conditions, once, bars: Vec::new(), under_way: false, next, changed: false }
+        Self {
+            scene,
+            conditions,
+            once,
+            bars: Vec::new(),
+            throughput: Throughput::default(),
+            under_way: false,
+            next,
+            changed: false,
+        }
     }
 
     /// Takes the next of the forecasts that are made once.
@@ -202,7 +213,11 @@ impl ActiveRun {
         let request = if due && self.targets.iter().any(|it| it.catalog.is_some()) {
             self.forecasts.changed = false;
             let scheduler = Box::new(self.scheduler.clone());
-            Request::Rest { scheduler, scene: Arc::clone(&self.forecasts.scene), now }
+            for target in self.target_ids() {
+                self.forecasts.throughput.measure(&scheduler, target, now);
+            }
+            let throughput = self.forecasts.throughput.clone();
+            Request::Rest { scheduler, scene: Arc::clone(&self.forecasts.scene), throughput, now }
         } else if self.targets.iter().all(known) {
             self.forecasts.next_once()?
         } else {

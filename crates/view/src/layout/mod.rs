@@ -105,8 +105,8 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
                 time.push(Role::Plain, &format!("queued for {took}"));
             } else {
                 time.append(brief.clone());
-                let left = eta::of_run(status, now);
-                let left = left.map_or_else(|| "–".to_owned(), short);
+                let left = eta::text(status, 0..status.targets.len(), now);
+                let left = left.as_deref().map_or("–", |left| left.trim_start_matches("about "));
                 let resumed = since_resumed(status);
                 time.push(Role::Dim, &format!(" elapsed{resumed}, {left} left"));
             }

@@ -95,8 +95,8 @@ impl Shown<'_> {
                 (State::Running, format!("Queued for {}", since(self.now)))
             }
             None => {
-                let left = eta::of_run(status, self.now);
-                let left = left.map(|left| format!(", about {} left", short(left)));
+                let left = eta::text(status, 0..status.targets.len(), self.now);
+                let left = left.map(|left| format!(", {left} left"));
                 (
                     State::Running,
                     format!("Running for {}{}", since(self.now), left.unwrap_or_default()),
