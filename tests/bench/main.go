@@ -22,6 +22,8 @@ type options struct {
 	scale     int
 	extra     int
 	only      string
+	// These are for engineRows.
+	others, kubeconfig, kubernetes, skip string
 }
 
 // scenario is a row of each runner that can do it.
@@ -51,7 +53,11 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "runs of each runner in each scenario")
 	flag.IntVar(&o.scale, "scale", 60, "divides the real durations of the specs")
 	flag.IntVar(&o.extra, "extra", 7500, "unselected specs in the scenario that has some")
-	flag.StringVar(&o.only, "only", "", "one scenario, by the beginning of its name; command is the table of multibeam ginkgo")
+	flag.StringVar(&o.only, "only", "", "one scenario, by the beginning of its name; command is the table of multibeam ginkgo; empty, start, parallel, and serial measure the engine")
+	flag.StringVar(&o.others, "others", "", "more builds of multibeam to compare the engine with, separated by blanks")
+	flag.StringVar(&o.kubeconfig, "kubeconfig", "", "the absolute path of the kubeconfig of a real cluster")
+	flag.StringVar(&o.kubernetes, "kubernetes", "", "the absolute path of a directory with e2e.test and kubectl")
+	flag.StringVar(&o.skip, "skip", `\[Serial\]`, "what the row parallel leaves out")
 	flag.Parse()
 	if o.multibeam == "" || o.suites == "" || o.durations == "" {
 		fail(fmt.Errorf("expected -multibeam, -suites, and -durations (hint: use tests/bench/run)"))
@@ -76,6 +82,12 @@ func bench(o options) error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
+	if row, isEngine := engineRows[o.only]; isEngine {
+		if o.only != "empty" && (o.kubeconfig == "" || o.kubernetes == "") {
+			return fmt.Errorf("%s needs -kubeconfig and -kubernetes", o.only)
+		}
+		return row(o, scratch)
+	}
 	scenarios := []scenario{
 		alone("4 processes", 4, 0),
 		alone("8 processes", 8, 0),
