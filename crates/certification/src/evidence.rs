@@ -68,11 +68,12 @@ pub fn check_undamaged(evidence: &[Evidence]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Says that a run is a shard or is repeated. Even if a shard or a round has all required tests, it is only a part.
+/// Says that a run is a shard, is repeated, or skips idle waits. Even if a shard or a round has all required tests, it is only a part.
 pub(crate) fn only_a_part(run: &RunJson) -> Option<String> {
     let shard = run.targets.iter().find_map(|target| Shard::of(&target.labels));
     let repeated = run.is_repeated().then(|| "it runs its specs several times".to_owned());
-    let why = shard.map(Shard::warning).or(repeated)?;
+    let shortened = run.skips_idle_waits().then(|| "it had --skip-idle-waits".to_owned());
+    let why = shard.map(Shard::warning).or(repeated).or(shortened)?;
     Some(format!("run {} cannot be used for a certificate: {why}", clean(&run.run)))
 }
 

@@ -29,23 +29,23 @@ mod runtime;
 pub mod terminal;
 pub mod view;
 
+use crate::args::added::Added;
 use args::Cli;
 use error::{CliError, Exit};
-use multibeam_runner::triage::Wanted;
 pub use running::background::leave_terminal;
 
 /// Runs a command, and prints the error if it fails. [`Cli`] has no fields for `--confirm-failures`, `--repeat`, and
 /// the `--notes` of `run` and `merge`, so these have no effect here.
 #[must_use]
 pub fn run(cli: Cli) -> Exit {
-    run_with_triage(cli, Wanted::default())
+    run_with_added(cli, Added::default())
 }
 
 /// The same with all that [`args::parse`] has read.
 #[doc(hidden)]
 #[must_use]
-pub fn run_with_triage(cli: Cli, triage: Wanted) -> Exit {
-    commands::dispatch(cli, triage).unwrap_or_else(failed)
+pub fn run_with_added(cli: Cli, added: Added) -> Exit {
+    commands::dispatch(cli, added).unwrap_or_else(failed)
 }
 
 /// Prints an error that ends the program, and gives the exit status.

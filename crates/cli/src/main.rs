@@ -15,7 +15,7 @@ fn main() -> ExitCode {
         Err(error) => return multibeam::failed(error).into(),
     };
     match parse(args) {
-        Ok((cli, triage)) => multibeam::run_with_triage(cli, triage).into(),
+        Ok((cli, added)) => multibeam::run_with_added(cli, added).into(),
         Err(error) => {
             // Help and version are not errors, and go to standard output. Its reader may be gone.
             let _ = error.print();

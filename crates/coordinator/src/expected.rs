@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use multibeam_history::{Durations, History, Labels};
 use multibeam_model::TargetId;
+use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::run::RunSpec;
 use multibeam_rt::backoff::{Backoff, random, retry};
 
@@ -33,10 +34,12 @@ impl Expected {
                 (History::default(), Some(text))
             }
         };
-        let labels: Vec<Labels> = spec.targets.iter().map(|target| target.labels.clone()).collect();
+        let targets = spec.targets.iter();
+        let targets =
+            targets.map(|target| (target.labels.clone(), are_skipped(&target.suite))).collect();
         let known = Arc::clone(known);
         // Reading a large history takes too long to keep heartbeats waiting.
-        let made = tokio::task::spawn_blocking(move || made_of(remembered, &known, labels)).await;
+        let made = tokio::task::spawn_blocking(move || made_of(remembered, &known, targets)).await;
         Self { targets: made.unwrap_or_default(), warning }
     }
 
@@ -47,15 +50,21 @@ impl Expected {
     }
 }
 
-fn made_of(mut history: History, known: &History, targets: Vec<Labels>) -> Vec<Arc<Durations>> {
+/// The durations for each target, which is given by its labels and by whether it skips idle waits.
+fn made_of(
+    mut history: History,
+    known: &History,
+    targets: Vec<(Labels, bool)>,
+) -> Vec<Arc<Durations>> {
     for measurement in known.measurements() {
         history.learn(&measurement);
     }
-    let mut made: BTreeMap<Labels, Arc<Durations>> = BTreeMap::new();
-    let of = |labels: Labels| {
-        let known = made.entry(labels);
-        let make = |labels: &Labels| Arc::new(Durations::of(&history, labels));
-        Arc::clone(known.or_insert_with_key(make))
+    let mut made = BTreeMap::new();
+    let make = |(labels, skips): &(Labels, bool)| {
+        Arc::new(Durations::of(&history, labels).skipping_idle_waits(*skips))
     };
-    targets.into_iter().map(of).collect()
+    targets
+        .into_iter()
+        .map(|target| Arc::clone(made.entry(target).or_insert_with_key(make)))
+        .collect()
 }

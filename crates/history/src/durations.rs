@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use multibeam_model::idle_waits;
 use multibeam_model::spec_text::{TestKey, fold, sig};
 use serde::{Deserialize, Serialize};
 
@@ -75,6 +76,7 @@ pub struct Durations {
     table: Option<&'static Table>,
     sigs: BTreeMap<String, Robust>,
     anything: Option<Robust>,
+    skips_idle_waits: bool,
 }
 
 // === impl Basis ===
@@ -153,7 +155,21 @@ impl Durations {
         let mut by_sig: BTreeMap<String, Vec<Duration>> = table.sigs.clone();
         by_sig.extend(enough);
         let sigs = by_sig.into_iter().filter_map(|(sig, known)| Some((sig, robust(known)?)));
-        Self { same, any, sigs: sigs.collect(), anything, table: Some(table) }
+        Self {
+            same,
+            any,
+            sigs: sigs.collect(),
+            anything,
+            table: Some(table),
+            skips_idle_waits: false,
+        }
+    }
+
+    /// The same durations for a run with or without `--skip-idle-waits`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn skipping_idle_waits(self, skips_idle_waits: bool) -> Self {
+        Self { skips_idle_waits, ..self }
     }
 
     /// The estimate for a spec, by its full text.
@@ -173,6 +189,11 @@ impl Durations {
             .or_else(|| known(self.sigs.get(sig(text)), Basis::Sig))
             .or_else(|| known(self.anything.as_ref(), Basis::Anything));
         let (Robust { typical, spread }, basis) = found.unwrap_or((NOTHING_KNOWN, Basis::Anything));
+        // A spec that is quicker than the wait has run on a cluster with the add-ons.
+        if self.skips_idle_waits && typical >= idle_waits::WAIT && idle_waits::has_wait(text) {
+            let expected = typical - idle_waits::SAVED;
+            return Estimate { expected, spread: spread.min(expected / 2), basis };
+        }
         Estimate { expected: typical, spread, basis }
     }
 

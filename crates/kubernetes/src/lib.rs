@@ -37,6 +37,8 @@ pub mod inspect;
 pub mod kubeconfig;
 pub mod lock;
 mod mark;
+#[doc(hidden)]
+pub mod placeholders;
 pub mod plugins;
 pub mod pods;
 pub mod probe;

@@ -9,6 +9,8 @@ pub mod command;
 pub mod counted;
 pub mod event;
 pub mod github;
+#[doc(hidden)]
+pub mod idle_waits;
 pub mod ids;
 pub mod incident;
 pub mod inventory;

@@ -177,6 +177,15 @@ impl RunJson {
         self.mode.as_ref().is_some_and(|mode| mode.name == REPEAT_MODE)
     }
 
+    /// Whether a target of the run had `--skip-idle-waits`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn skips_idle_waits(&self) -> bool {
+        self.not_certifiable
+            .iter()
+            .any(|why| why.ends_with(multibeam_model::idle_waits::NOT_CERTIFIABLE))
+    }
+
     /// Whether the run only looks into failures. Histories and merges leave such runs out.
     #[doc(hidden)]
     #[must_use]

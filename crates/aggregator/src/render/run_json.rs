@@ -11,7 +11,9 @@ use multibeam_model::plan::Planned;
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
-use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp};
+use multibeam_model::{
+    ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp, idle_waits,
+};
 use multibeam_results::run_json::{
     CleanedJson, LostAttemptJson, PlannedJson, RUN_JSON_FORMAT, RunJson, SessionJson,
     SpecStateJson, SpecsJson, SuiteJson, TargetJson, UNCERTIFIED,
@@ -50,6 +52,9 @@ pub(super) fn summary(
         let catalog = catalog(ledger, record, id)?;
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
             not_certifiable.push(format!("{}: its suite focuses specs itself", target.name));
+        }
+        if idle_waits::are_skipped(&target.suite) {
+            not_certifiable.push(format!("{}: {}", target.name, idle_waits::NOT_CERTIFIABLE));
         }
         let shard = Shard::of(&target.labels);
         not_certifiable.extend(shard.map(|shard| format!("{}: {}", target.name, shard.warning())));

@@ -8,7 +8,7 @@ use multibeam_ledger::merge::Merge;
 use multibeam_model::Timestamp;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
-use multibeam_model::{ClusterId, ProcessNumber, TargetId};
+use multibeam_model::{ClusterId, ProcessNumber, TargetId, idle_waits};
 use serde_json::Value;
 
 use super::FileError;
@@ -23,7 +23,14 @@ pub(super) fn header(
     end: GoTime,
 ) -> Result<SuiteHeader, FileError> {
     let dry_run = parse_reports(&admission.report).map_err(FileError::DryRun)?;
-    let dry_run = dry_run.into_iter().next().map(|report| report.suite).unwrap_or_default();
+    let mut dry_run = dry_run.into_iter().next().map(|report| report.suite).unwrap_or_default();
+    if spec
+        .targets
+        .get(target.0 as usize)
+        .is_some_and(|target| idle_waits::are_skipped(&target.suite))
+    {
+        dry_run.suite_labels.push(idle_waits::LABEL.to_owned());
+    }
     let began = record.targets.get(&target).and_then(|target| target.catalog.as_ref());
     let start = began.map_or_else(GoTime::zero, |catalog| go_time(catalog.at));
     let ran = !start.is_zero() && !end.is_zero();

@@ -1,5 +1,6 @@
 //! The syntax of the command line. Nothing here reads a file or a clock.
 
+pub(crate) mod added;
 mod aggregator;
 mod bundle;
 mod clean;
@@ -27,7 +28,6 @@ mod runs;
 mod selection;
 mod shell;
 mod snapshot;
-mod triage;
 mod web;
 mod worker;
 
@@ -61,7 +61,6 @@ pub use images::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, Im
 pub use location::{RunLocation, TlsArgs};
 pub use merge::{MergeArgs, ShardArgs};
 pub use mode::ModeArg;
-use multibeam_runner::triage::Wanted;
 pub use pki::{PkiArgs, PkiCommand, RoleArg};
 pub use plugins::PluginArgs;
 pub use pods::PodArgs;
@@ -220,12 +219,12 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
 /// # Errors
 /// When it is wrong, or asks for help.
 #[doc(hidden)]
-pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, Wanted), clap::Error> {
+pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::Added), clap::Error> {
     if let Some(cli) = front_end(&args) {
-        return Ok((cli, Wanted::default()));
+        return Ok((cli, added::Added::default()));
     }
     let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
-    Ok((Cli::from_arg_matches(&matches)?, triage::wanted(&matches)?))
+    Ok((Cli::from_arg_matches(&matches)?, added::read(&matches)?))
 }
 
 /// A hint for a wrong command line: the user may have given a run file without `-f`.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use multibeam_runner::shards::MOST_SHARDS;
 
+use super::added::{AgainArgs, IdleWaitArgs, NotesArgs, flags};
 use super::location::RunLocation;
 use super::merge::ShardArgs;
 use super::mode::ModeArg;
@@ -13,11 +14,11 @@ use super::plugins::PluginArgs;
 use super::pods::PodArgs;
 use super::selection::{INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
 use super::snapshot::JournalArgs;
-use super::triage::{AgainArgs, NotesArgs, flags};
 use super::web::ANY_PORT;
 
 /// `multibeam plan`
 #[derive(Args, Debug)]
+#[command(args = flags::<IdleWaitArgs>())]
 pub struct PlanArgs {
     /// The run file. Without one, the flags below describe the suite and its clusters.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = INSTEAD_OF_A_FILE)]
@@ -87,6 +88,8 @@ pub struct ListArgs {
        multibeam run --rerun-failed <RUN> [OPTIONS]",
     args = flags::<AgainArgs>(),
     args = flags::<NotesArgs>(),
+    args = flags::<IdleWaitArgs>(),
+    mut_arg("skip_idle_waits", |flag| flag.conflicts_with("resume")),
     // The help has its headings in the order of their first flags, and those of services come last.
     mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
     mut_arg("results", |results| results.help(

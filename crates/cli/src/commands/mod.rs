@@ -39,8 +39,8 @@ mod worker;
 
 use std::path::{Path, PathBuf};
 
+use crate::args::added::Added;
 use multibeam_runner::runs::scrub::{scrub, scrub_tree};
-use multibeam_runner::triage::Wanted;
 use multibeam_switching::Tool;
 
 use crate::args::{Cli, Command, HistoryCommand, RunLocation};
@@ -54,7 +54,7 @@ use crate::terminal::color_errors;
 ///
 /// # Errors
 /// When the command fails.
-pub(crate) fn dispatch(cli: Cli, triage: Wanted) -> Result<Exit, CliError> {
+pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     color_errors(color);
     settle(&mut command)?;
@@ -74,13 +74,13 @@ pub(crate) fn dispatch(cli: Cli, triage: Wanted) -> Result<Exit, CliError> {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
         Command::List(args) => list::run(&args, color),
-        Command::Plan(args) => plan::run(&args, color),
+        Command::Plan(args) => plan::run(&args, added.skips_idle_waits, color),
         Command::Pki(args) => pki::run(&args),
         Command::Install(args) => install::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
         Command::Report(args) => report::run(&args),
-        Command::Merge(args) => merge::run(args, triage.notes.as_deref(), color),
+        Command::Merge(args) => merge::run(args, added.triage.notes.as_deref(), color),
         Command::Compare(args) => compare::run(&args, color),
         Command::Grid(args) => grid::run(&args, color),
         Command::Export(args) => export::run(&args),
@@ -90,7 +90,7 @@ pub(crate) fn dispatch(cli: Cli, triage: Wanted) -> Result<Exit, CliError> {
         Command::Coverage(args) => coverage::run(&args, color),
         Command::Doctor(args) => runtime::run(log, doctor::run(args, color)),
         Command::Clean(args) => runtime::run(log, clean::run(args, color)),
-        Command::Run(args) => runtime::run(log, run::run(*args, triage, color)),
+        Command::Run(args) => runtime::run(log, run::run(*args, added, color)),
         Command::Ginkgo(args) => runtime::run(log, ginkgo::run(args)),
         Command::Status(args) => runtime::run(log, status::run(args, color)),
         Command::Logs(args) => runtime::run(log, logs::run(args)),

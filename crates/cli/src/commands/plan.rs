@@ -7,6 +7,7 @@ use multibeam_forecast::{Conditions, Scene};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
+use multibeam_model::idle_waits;
 use multibeam_model::load::Load;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::files::write_file;
@@ -27,7 +28,11 @@ use crate::view::plan::shards::PlannedShard;
 use crate::view::plan::{PlanView, bases, html, json, text};
 
 /// Shows how long a run should take, without starting it.
-pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError> {
+pub(super) fn run(
+    args: &PlanArgs,
+    skips_idle_waits: bool,
+    color: ColorChoice,
+) -> Result<Exit, CliError> {
     let mode = args.mode.map(Into::into);
     let shared = Sharding { shard: None, durations: args.durations.clone() }.read(&notices())?;
     let loading = async {
@@ -50,11 +55,16 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     for (targets, catalog) in &suites {
         catalogs.extend(targets.iter().map(|target| (*target, catalog)));
     }
-    let durations: BTreeMap<usize, Durations> = catalogs
-        .keys()
-        .map(|target| (*target, Durations::of(&history, &run.targets[*target].labels)))
-        .collect();
-    let scene_of = |catalogs: &BTreeMap<usize, &Catalog>| {
+    let durations_with = |skips_all: bool| -> BTreeMap<usize, Durations> {
+        let each = run.targets.iter().map(|target| {
+            let skips = skips_all || idle_waits::are_skipped(&target.suite);
+            Durations::of(&history, &target.labels).skipping_idle_waits(skips)
+        });
+        each.enumerate().collect()
+    };
+    let durations = durations_with(skips_idle_waits);
+    let scene_with = |catalogs: &BTreeMap<usize, &Catalog>,
+                      durations: &BTreeMap<usize, Durations>| {
         scene(run, |target| {
             let index = target.0 as usize;
             let (catalog, durations) = (catalogs[&index], &durations[&index]);
@@ -62,6 +72,7 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
             (plan, target_spread(catalog, durations))
         })
     };
+    let scene_of = |catalogs: &BTreeMap<usize, &Catalog>| scene_with(catalogs, &durations);
     let scene = scene_of(&catalogs);
     let loads =
         block_on(look_at_auto(run, Load::ASSUMED.room, &notices)).or_fail(Exit::ENVIRONMENT)?;
@@ -70,6 +81,8 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     });
     let conditions = Conditions { loads, hints: hints.collect() };
     let forecast = conditions.forecast(&scene).or_fail(Exit::INPUT)?;
+    let shortened = scene_with(&catalogs, &durations_with(true));
+    let without_idle_waits = conditions.planned_course(&shortened).or_fail(Exit::INPUT)?.ends;
     let shards =
         args.shards.map(|count| each_shard(count, &shared, &catalogs, &conditions, scene_of));
     let shards = shards.transpose()?.unwrap_or_default();
@@ -79,6 +92,7 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         forecast: &forecast,
         catalogs: &catalogs,
         bases: bases(&catalogs, &durations),
+        without_idle_waits,
         shards: &shards,
         process_memory: args.process_memory << 20,
     };

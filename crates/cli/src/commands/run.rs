@@ -1,8 +1,8 @@
 //! `multibeam run`
 
+use crate::args::added::Added;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_named;
-use multibeam_runner::triage::Wanted;
 use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
 use multibeam_web::{Source, serve_during};
 
@@ -15,19 +15,19 @@ use crate::terminal::print_line;
 use crate::view::Look;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
-pub(super) async fn run(
-    args: RunArgs,
-    triage: Wanted,
-    color: ColorChoice,
-) -> Result<Exit, CliError> {
+pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Result<Exit, CliError> {
     refuse_stray_spec(&args)?;
     if args.detach && args.web.is_some() {
         return Err(CliError::input("with --detach, this command does not stay to serve pages")
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     let look = Look { json: args.json, plain: args.plain, color };
-    let has_notes = triage.notes.is_some();
-    let run = describe(&args)?.triage(triage).resolve().await?;
+    let has_notes = added.triage.notes.is_some();
+    let run = describe(&args)?
+        .triage(added.triage)
+        .skip_idle_waits(added.skips_idle_waits)
+        .resolve()
+        .await?;
     if args.detach {
         return detach(run, &args, look).await;
     }

@@ -173,8 +173,8 @@ rules! {
         "the suite was started without a skip",
         "run without a skip: required tests must not be skipped, and other tests need not be";
     RunDry "run-dry" Error Instructions,
-        "the run was not a dry run",
-        "run the suite against a cluster";
+        "the run was not a dry run, and skipped no waits",
+        "run the suite against a cluster, without --skip-idle-waits";
     LogReadable "log-readable" Error Instructions,
         "e2e.log is a text file",
         "submit the log as the run wrote it, in UTF-8";

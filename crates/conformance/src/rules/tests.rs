@@ -235,5 +235,11 @@ fn dry(junit: &Junit, file: &str, sink: &mut Sink) {
             let message = format!("DryRun is {value:?}");
             found.push(Finding::at(file.to_owned(), line, message));
         }
+        if let Some((labels, line)) = junit.property("SuiteLabels")
+            && labels.contains(multibeam_model::idle_waits::LABEL)
+        {
+            let message = "the run had --skip-idle-waits, so placeholder pods stood in for add-ons";
+            found.push(Finding::at(file.to_owned(), line, message));
+        }
     });
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::run::TargetSpec;
-use multibeam_model::{AttemptId, RunId, TargetId, Timestamp};
+use multibeam_model::{AttemptId, RunId, TargetId, Timestamp, idle_waits};
 
 /// The durations of a run.
 #[derive(Debug, Default)]
@@ -52,6 +52,9 @@ impl Measurements {
             let (sum, count) = by_text.entry(catalog.full_text(spec)).or_default();
             *sum += took;
             *count += 1;
+        }
+        if idle_waits::are_skipped(&target.suite) {
+            by_text.retain(|spec, _| !idle_waits::has_wait(spec));
         }
         let took = |(spec, (sum, count)): (String, (Duration, u32))| {
             let millis = u32::try_from((sum / count).as_millis()).unwrap_or(u32::MAX);

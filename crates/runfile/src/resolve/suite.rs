@@ -103,6 +103,9 @@ pub(super) fn resolve(
         let at = at.within(error.from, error.length);
         out.once(Code::BadLabelFilter, at, message, Some(error.hint));
     }
+    if raw.skips_idle_waits {
+        env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
+    }
     let focus = patterns("focus", suite.focus.as_ref(), row, out);
     let skip = patterns("skip", suite.skip.as_ref(), row, out);
     let workdir = suite.workdir.as_ref().map(|t| filled("suite.workdir", t, row, out));

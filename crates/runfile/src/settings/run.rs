@@ -77,6 +77,11 @@ pub(crate) static RUN: Object = Object {
             Ty::Bool,
             "Whether a target stops at its first failed spec. Default false.",
         ),
+        optional(
+            "skipIdleWaits",
+            Ty::Bool,
+            "Whether placeholder pods end the minute that some of Kubernetes' serial specs wait for nothing. Not allowed in a certified run. Default false.",
+        ),
         optional("specTimeout", Ty::Object(&SPEC_TIMEOUT), "When a spec counts as hung."),
         optional("concurrency", Ty::Object(&CONCURRENCY), "How much can run on a cluster at once."),
         optional(
@@ -184,6 +189,7 @@ pub(crate) struct RawRun {
     pub(crate) run: RunFile,
     /// Where `certified` is written.
     pub(crate) certified_at: Option<Span>,
+    pub(crate) skips_idle_waits: bool,
     /// Where `results.dir` is written.
     pub(crate) results_dir: Option<Span>,
     /// Where `images.dockerConfig` is written.
@@ -232,6 +238,7 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
     let mut raw = RawRun {
         run,
         certified_at: node.get("certified").map(|value| value.span),
+        skips_idle_waits: boolean("skipIdleWaits"),
         results_dir,
         docker_config,
         suite,
@@ -242,6 +249,11 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         labels: Vec::new(),
         targets: Vec::new(),
     };
+    if let Some(value) = node.get("skipIdleWaits").filter(|_| certified && raw.skips_idle_waits) {
+        let message = "skipIdleWaits is not allowed in a certified run".to_owned();
+        let hint = "remove it, or set certified: false".to_owned();
+        sink.error(Code::NotCertifiable, value.span, message, Some(hint));
+    }
     if let Some(defaults) = node.get("defaults") {
         raw.processes = processes(defaults);
         raw.workers = number(defaults, "workers");

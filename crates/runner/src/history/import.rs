@@ -9,6 +9,7 @@ use std::time::Duration;
 use multibeam_history::file::{self, FileError, Mistake, Origin, Problems};
 use multibeam_history::{History, Labels};
 use multibeam_model::Timestamp;
+use multibeam_model::idle_waits;
 use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, RunResults, Test, Warning};
@@ -95,9 +96,12 @@ impl Imported {
 
     /// Takes the durations of the tests that passed at their first attempt. Runs of `--repeat` are left out.
     fn run(&mut self, place: &Place, labels: &Labels) -> Result<(), ImportError> {
-        if RunResults::of(&place.path).is_some_and(|found| found.summary.is_repeated()) {
+        let summary = RunResults::of(&place.path).map(|found| found.summary);
+        if summary.as_ref().is_some_and(|run| run.is_repeated()) {
             return Ok(());
         }
+        // An export or a copied file does not say whether its run has skipped idle waits.
+        let may_skip_waits = summary.is_none_or(|run| run.skips_idle_waits());
         let run = place.read(now())?;
         self.warnings.extend(run.warnings);
         self.failed.extend(run.errors.into_iter().map(|it| (place.path.clone(), it.into())));
@@ -116,6 +120,7 @@ impl Imported {
             if passed.iter().all(|test| test.took == Some(Duration::ZERO)) {
                 passed.clear();
             }
+            passed.retain(|test| !(may_skip_waits && idle_waits::has_wait(&test.name)));
             passed.sort_by_key(|test| test.line);
             let durations =
                 passed.into_iter().filter_map(|test| took(test, &mut problems)).collect();

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_kubernetes::pods::objects::docker_config;
+use multibeam_model::idle_waits;
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
@@ -26,6 +27,18 @@ pub(super) fn place_workers(spec: &mut RunSpec, wanted: Option<&InCluster>) {
 pub(super) fn set_probe(spec: &mut RunSpec, mode: Option<multibeam_probe::Mode>) {
     let Some(mode) = mode else { return };
     spec.targets.iter_mut().for_each(|target| mode.set(&mut target.suite.env));
+}
+
+/// Turns on `--skip-idle-waits` for all targets, if the front end wants that. A run file may have done so already.
+pub(super) fn set_idle_waits(spec: &mut RunSpec, is_wanted: bool) -> Result<(), Error> {
+    if is_wanted {
+        spec.targets.iter_mut().for_each(|target| idle_waits::skip(&mut target.suite));
+    }
+    if spec.certified && spec.targets.iter().any(|target| idle_waits::are_skipped(&target.suite)) {
+        return Err(Error::input("a certified run cannot skip idle waits")
+            .hint("leave out --skip-idle-waits, or the mode or key that asks for a certificate"));
+    }
+    Ok(())
 }
 
 /// Takes out of a run what is only on this host, if its suites run in pods.

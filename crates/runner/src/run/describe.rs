@@ -28,6 +28,7 @@ pub struct Run {
     pub(super) report_dir: Option<ReportDir>,
     pub(super) probe: Option<ProbeMode>,
     pub(super) keeps_arguments: bool,
+    pub(super) skips_idle_waits: bool,
     pub(super) plugins: Plugins,
     pub(super) snapshot: Option<Journals>,
     pub(super) triage: Wanted,
@@ -115,6 +116,7 @@ impl Run {
             in_cluster,
             probe: None,
             keeps_arguments: false,
+            skips_idle_waits: false,
             report_dir: None,
             plugins: Plugins::default(),
             snapshot: None,
@@ -142,6 +144,18 @@ impl Run {
     /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
     pub fn probe(self, probe: Option<ProbeMode>) -> Self {
         Self { probe, ..self }
+    }
+
+    /// Ends the idle waits of Kubernetes' serial specs with placeholder pods. A certified run refuses this.
+    #[must_use]
+    pub fn skip_idle_waits(mut self, skips_idle_waits: bool) -> Self {
+        // So a run of flags is not certified by default, and `--save` keeps the option.
+        if skips_idle_waits && let Source::Described(None, selection) = &mut self.source {
+            selection
+                .env
+                .extend([(multibeam_model::idle_waits::VARIABLE.to_owned(), "1".to_owned())]);
+        }
+        Self { skips_idle_waits, ..self }
     }
 
     /// Adds no flags that let Kubernetes' suite start in spite of nodes that are not ready or have taints.

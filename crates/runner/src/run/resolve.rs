@@ -90,6 +90,7 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         let is_here = location.endpoint.is_none();
         spec.seed = run.seed.or(spec.seed);
         adapt::set_probe(spec, run.probe);
+        adapt::set_idle_waits(spec, run.skips_idle_waits)?;
         adapt::place_workers(spec, run.in_cluster.as_ref());
         shards.apply(spec, &location)?;
         is_here.then(|| repo_list::adopt(spec, &run.notices)).transpose()?;

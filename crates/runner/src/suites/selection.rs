@@ -146,8 +146,9 @@ async fn describe(
     }
     let has_only_plugins =
         !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !selects;
+    let may_certify = !foreign && !settings.env.contains_key(multibeam_model::idle_waits::VARIABLE);
     let mode = mode.or_else(|| {
-        (!foreign && !selects && !has_only_plugins).then_some(Mode::CertifiedConformance)
+        (may_certify && !selects && !has_only_plugins).then_some(Mode::CertifiedConformance)
     });
     let plugins = args
         .plugins
@@ -313,6 +314,11 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
             format!("the specs{suite} that the filters select")
         }
         None if described.focus.is_empty() => format!("all specs{suite}"),
+        None if described.focus == Mode::CertifiedConformance.focus()
+            && described.skip.is_empty() =>
+        {
+            format!("all conformance tests{suite}")
+        }
         None => format!("the specs{suite} that --focus and --skip select"),
     };
     let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();

@@ -128,6 +128,12 @@ fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<Su
     let first = used.first()?;
     let suites = || used.iter().map(|it| &it.report.suite);
     let mut suite = first.report.suite.clone();
+    // A label may rule out a certificate, even if only one shard has it.
+    for label in used.iter().flat_map(|part| &part.report.suite.suite_labels) {
+        if !suite.suite_labels.contains(label) {
+            suite.suite_labels.push(label.clone());
+        }
+    }
     suite.suite_succeeded = verdict == Verdict::Passed;
     suite.start_time = suites().map(|it| it.start_time).min_by(GoTime::cmp_instant)?;
     suite.end_time = suites().map(|it| it.end_time).max_by(GoTime::cmp_instant)?;

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::idle_waits;
 use multibeam_model::link::{Prepare, PrepareError, Prepared};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::Redactor;
@@ -107,7 +108,13 @@ pub(super) fn discovery_of(
         suite: binary.to_owned(),
         options: options(suite),
         seed,
-        env: suite.env.iter().map(|(k, v)| (k.into(), OsString::from(v))).collect(),
+        // That option is for the worker, and is no reason to list the specs again.
+        env: suite
+            .env
+            .iter()
+            .filter(|(name, _)| *name != idle_waits::VARIABLE)
+            .map(|(k, v)| (k.into(), OsString::from(v)))
+            .collect(),
         directory: directory_of(suite, binary),
         cache: cache.to_owned(),
         timeout: DEFAULT_TIMEOUT,
@@ -165,6 +172,8 @@ async fn target(
         has_failures: AtomicBool::new(false),
         last_probe: Default::default(),
         probed: Default::default(),
+        lacks_placeholders: AtomicBool::new(false),
+        images: Default::default(),
         agnhost: Default::default(),
         checkups: Default::default(),
         warned: Default::default(),

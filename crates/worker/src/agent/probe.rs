@@ -53,7 +53,7 @@ const LISTING: Duration = Duration::from_secs(30);
 const READ: u64 = 4 << 20;
 
 /// What a probe needs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Job {
     pub(super) run: RunId,
     pub(super) process: ProcessId,
@@ -262,8 +262,11 @@ impl Job {
         }
     }
 
-    /// Asks the suite for its agnhost image, with the mirror that its specs use. `None` if it names none.
-    async fn settings(&self) -> Option<ProbeSettings> {
+    /// Asks the suite for its images, one in each line, with the mirror that its specs use.
+    pub(super) async fn images(&self) -> Option<&str> {
+        if let Some(images) = self.target.images.get() {
+            return Some(images);
+        }
         let Target { binary, directory, suite, .. } = &*self.target;
         let lease = lease::deadline(lease::now(), LISTING);
         let output = self.directory.join("images.log");
@@ -280,7 +283,12 @@ impl Job {
         let images = listing.wait().await.is_success().then(|| listing.output_tail(READ));
         // The suite may print its secrets whenever it starts.
         let _ = std::fs::remove_file(output);
-        let images = images?;
+        images.map(|images| self.target.images.get_or_init(|| images).as_str())
+    }
+
+    /// The settings of a probe. `None` if the suite names no agnhost image.
+    async fn settings(&self) -> Option<ProbeSettings> {
+        let (suite, images) = (&self.target.suite, self.images().await?);
         let image = agnhost(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
         let secret = suite.images.docker_config.as_ref().and_then(|path| {
             PullSecret::parse(

@@ -2,6 +2,7 @@
 //! ledger. The [`Driver`] decides how its requests are answered.
 
 mod hung;
+pub(super) mod idle_waits;
 mod observe;
 mod stop;
 
@@ -43,6 +44,8 @@ pub(super) enum Done {
     Input(Input),
     /// The grace period of an interrupted process is over.
     GraceOver,
+    /// A process that was held before a spec with an idle wait may go on.
+    HoldOver,
     /// The aggregators refuse this worker's reports.
     CannotShip(String),
     /// There is nothing more to do.
@@ -254,6 +257,7 @@ impl Shell {
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
                     self.end_probes(inbox).await;
+                    self.context.idle_waits.end().await;
                     self.collect_files(&started.originals).await;
                     self.end_observer().await;
                     let ended = self.ended(exit, &started.handle);
@@ -261,6 +265,10 @@ impl Shell {
                 }
             };
             driver.handle(input, &mut out);
+            self.hold_before_idle_wait(&driver, &mut out);
+            if self.interrupted {
+                out.extend(self.context.idle_waits.release());
+            }
             self.perform(&mut out).await;
         }
     }
@@ -297,6 +305,11 @@ impl Shell {
             Ok(Done::CannotShip(message)) => {
                 tell(&self.context, ProcessNews::Mismatch { message }).await;
                 self.control.kill().await;
+                None
+            }
+            Ok(Done::HoldOver) => {
+                let answer = self.context.idle_waits.release();
+                self.perform(&mut Vec::from_iter(answer)).await;
                 None
             }
             Ok(Done::Answered) => None,

@@ -23,6 +23,7 @@ use super::files::Uploader;
 use super::host::{is_kubernetes, needs_kuberc_off};
 use super::originals::Originals;
 use super::probe::Probes;
+use super::process::idle_waits::IdleWaits;
 use super::ship::Shipper;
 use super::target::{REPO_LIST_VARIABLE, Target};
 use crate::guard::clock::BootMillis;
@@ -55,6 +56,7 @@ pub(super) struct Context {
     pub(super) shipper: Shipper,
     pub(super) files: Uploader,
     pub(super) probes: Probes,
+    pub(super) idle_waits: IdleWaits,
     pub(super) reports: Arc<EndReports>,
     /// The cluster's name in run files.
     pub(super) cluster_name: String,

@@ -62,6 +62,10 @@ pub(super) struct Target {
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
     /// Which needs of specs those probes have found met, the oldest first.
     pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
+    /// Whether placeholder pods could not be started. They are not tried again.
+    pub(super) lacks_placeholders: AtomicBool,
+    /// What the suite prints for `--list-images`, once somebody has asked.
+    pub(super) images: std::sync::OnceLock<String>,
     /// The suite's agnhost image, once a probe has asked for it.
     pub(super) agnhost: std::sync::OnceLock<String>,
     /// The ids of the unmet needs that the user was warned of.

@@ -45,6 +45,11 @@ impl Driver {
         self.running().map(|running| running.spec)
     }
 
+    /// The serial spec that the process runs, or is about to.
+    pub(crate) fn running_serial_spec(&self) -> Option<&Expected> {
+        self.serial.running().map(|running| running.spec)
+    }
+
     /// Whether the process is told to abort. One that was interrupted is not, or it would skip its clean-up.
     pub(super) fn aborts_to_retire(&self) -> bool {
         self.retirement == Retirement::Done && self.process.number.is_first() && self.stop.is_none()

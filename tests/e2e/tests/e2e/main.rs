@@ -23,6 +23,7 @@ mod ginkgo_features;
 mod group;
 mod history;
 mod host;
+mod idle_waits;
 mod in_cluster;
 mod input;
 mod jobs;

@@ -29,6 +29,8 @@ pub(crate) struct PlanView<'a> {
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
     /// The number of selected specs by the source of their durations.
     pub(crate) bases: BTreeMap<Basis, usize>,
+    /// When each target would end with `--skip-idle-waits`.
+    pub(crate) without_idle_waits: BTreeMap<multibeam_model::TargetId, std::time::Duration>,
     /// The forecast for each job, if the run is to be divided.
     pub(crate) shards: &'a [shards::PlannedShard],
     /// The assumed memory of a suite process, in bytes.

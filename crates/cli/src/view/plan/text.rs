@@ -25,10 +25,10 @@ pub(crate) fn write(
     style: Style,
     width: usize,
 ) -> io::Result<()> {
-    for (scene, target) in planned.scene.targets.iter().zip(&planned.forecast.targets) {
+    for ((id, scene), target) in planned.scene.targets().zip(&planned.forecast.targets) {
         let name = Line::of(Role::Bold, &scene.name);
         writeln!(out, "{}", name.paint(style))?;
-        for line in figures(planned, target, width) {
+        for line in figures(planned, target, planned.without_idle_waits.get(&id), width) {
             writeln!(out, "{}", line.paint(style))?;
         }
         writeln!(out)?;
@@ -62,7 +62,12 @@ pub(crate) fn write(
     shards::write(out, planned.shards, planned.forecast.course.end())
 }
 
-fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec<Line> {
+fn figures(
+    planned: &PlanView<'_>,
+    target: &TargetForecast,
+    without_idle_waits: Option<&Duration>,
+    width: usize,
+) -> Vec<Line> {
     let (low, high) = target.range;
     let mut lines = Vec::new();
     let mut say = |label: &str, text: String| {
@@ -83,6 +88,9 @@ fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec
     say("clusters", format!("with one more: {}", gain(target.with_cluster)));
     let more = gain(target.with_processes);
     say("processes", format!("with {MORE_PROCESSES} more on each cluster: {more}"));
+    if let Some(then) = without_idle_waits.filter(|then| **then < target.expected) {
+        say("idle waits", format!("with --skip-idle-waits: {}, but no certificate", gain(*then)));
+    }
     let path = &target.critical;
     let serial: Duration = path.iter().filter(|bar| bar.serial).map(Bar::length).sum();
     let parallel: Duration = path.iter().filter(|bar| !bar.serial).map(Bar::length).sum();

@@ -67,6 +67,11 @@ impl HungWatch {
         }
     }
 
+    /// The request with which the process waits for its next spec, if it does.
+    pub(super) fn request_between_specs(&self) -> Option<Ticket> {
+        self.waits_with
+    }
+
     /// Notes that a request was answered.
     pub(super) fn answered(&mut self, ticket: Ticket) {
         if self.waits_with.take_if(|waiting| *waiting == ticket).is_some() {

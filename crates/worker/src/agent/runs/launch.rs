@@ -63,6 +63,7 @@ impl Runs {
         });
         let context = Context {
             directory,
+            idle_waits: process::idle_waits::IdleWaits::new(probe.clone()),
             probes: Probes::new(probe),
             guard: shared.config.guard.clone(),
             memory: shared.config.limits.memory.clone(),

@@ -1,4 +1,4 @@
-//! The flags about flakes and known failures. The structs of `run` and `merge` can get no more fields, so these flags
+//! Flags without a field in the public structs of `run`, `plan`, and `merge`. A new field would break callers, so these flags
 //! are added to their commands, and read beside them.
 
 use std::path::PathBuf;
@@ -37,13 +37,36 @@ pub(super) struct NotesArgs {
     notes: Option<PathBuf>,
 }
 
+#[derive(Args, Debug)]
+pub(super) struct IdleWaitArgs {
+    /// Save six minutes of Kubernetes' serial specs with placeholder pods. The run cannot be used for certification.
+    #[arg(long)]
+    skip_idle_waits: bool,
+}
+
+/// What the flags of this module ask for.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Added {
+    pub(crate) triage: Wanted,
+    pub(crate) skips_idle_waits: bool,
+}
+
 /// The flags of a struct, for another command.
 pub(super) fn flags<A: Args>() -> Vec<Arg> {
     A::augment_args(Command::new("")).get_arguments().cloned().collect()
 }
 
-/// What these flags ask for on a command line.
-pub(crate) fn wanted(matches: &ArgMatches) -> Result<Wanted, clap::Error> {
+/// Reads these flags from a command line.
+pub(super) fn read(matches: &ArgMatches) -> Result<Added, clap::Error> {
+    let skips_idle_waits = match matches.subcommand() {
+        Some(("run" | "plan", matches)) => IdleWaitArgs::from_arg_matches(matches)?.skip_idle_waits,
+        _ => false,
+    };
+    Ok(Added { triage: triage(matches)?, skips_idle_waits })
+}
+
+fn triage(matches: &ArgMatches) -> Result<Wanted, clap::Error> {
     let Some((command @ ("run" | "merge"), matches)) = matches.subcommand() else {
         return Ok(Wanted::default());
     };

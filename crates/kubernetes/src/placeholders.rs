@@ -1,0 +1,158 @@
+//! Placeholder pods for `--skip-idle-waits`, which [`multibeam_model::idle_waits`] explains.
+//!
+//! The pods belong to a Job that runs nothing itself. The Job has a deadline, after which Kubernetes deletes it and its
+//! pods. So the pods go even if this program is killed.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
+use kube::api::{ApiResource, DeleteParams, DynamicObject, ListParams, PostParams};
+use kube::{Api, Client, Resource, ResourceExt as _};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::cluster::Cluster;
+use crate::doctor::node::NodeView;
+use crate::error::ClusterError;
+use crate::pods::objects::MANAGED_BY;
+use crate::read::each;
+use crate::repeat::Patience;
+
+/// The only namespace in which the suite looks for add-ons.
+const NAMESPACE: &str = "kube-system";
+
+/// What the suite looks for in the names of pods.
+const ADD_ONS: &str = "kube-proxy-fluentd-elasticsearch-node-problem-detector";
+
+/// The label whose value is the name of one set of placeholders.
+const INSTANCE: &str = "app.kubernetes.io/instance";
+
+/// After how many seconds Kubernetes deletes the pods. A spec needs them only at its beginning.
+const LIFETIME_SECONDS: u64 = 90;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// One placeholder pod on each node that runs specs.
+#[derive(Clone, Debug)]
+pub struct Placeholders {
+    cluster: Cluster,
+    /// The name of the Job.
+    name: String,
+}
+
+impl Placeholders {
+    /// Chooses a unique name, and creates nothing yet.
+    #[must_use]
+    pub fn new(cluster: &Cluster) -> Self {
+        let name = format!("multibeam-placeholder-{:x}", Timestamp::now().as_millisecond());
+        Self { cluster: cluster.clone(), name }
+    }
+
+    /// Creates the pods from a `pause` image, and waits until all of them run. The caller limits the time.
+    ///
+    /// # Errors
+    /// If the cluster refuses a request.
+    pub async fn start(&self, image: &str) -> Result<(), ClusterError> {
+        let cluster = &self.cluster;
+        let nodes = Api::<Node>::all(self.client());
+        let mut nodes = each(cluster, "nodes", &nodes, ListParams::default(), NodeView::of).await?;
+        nodes.retain(NodeView::is_usable);
+        let job = json!({"metadata": self.metadata(&self.name), "spec": {
+            "parallelism": 0, "activeDeadlineSeconds": LIFETIME_SECONDS, "ttlSecondsAfterFinished": 0,
+            "template": {"spec": pod_spec(image)}}});
+        let job = self.create::<Job>("create a job in kube-system", job).await?;
+        for (number, node) in nodes.iter().enumerate() {
+            let name = format!("{}-{number}-not-{ADD_ONS}", self.name);
+            let mut pod = json!({"metadata": self.metadata(&name), "spec": pod_spec(image)});
+            pod["spec"]["nodeName"] = json!(node.name);
+            pod["metadata"]["ownerReferences"] = json!([{"apiVersion": "batch/v1", "kind": "Job", "name": self.name, "uid": job.uid()}]);
+            self.create::<Pod>("create a pod in kube-system", pod).await?;
+        }
+        let is_running = |pod: DynamicObject| pod.data["status"]["phase"] == "Running";
+        let pods = self.api::<Pod>(NAMESPACE);
+        while each(cluster, "pods", &pods, self.selector(), is_running).await?.contains(&false) {
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the deleted namespaces of earlier specs have no more pods. The caller limits the time.
+    ///
+    /// # Errors
+    /// If the cluster refuses a request.
+    pub async fn await_earlier_pods(&self) -> Result<(), ClusterError> {
+        let (cluster, of_specs) = (&self.cluster, ListParams::default().labels("e2e-framework"));
+        let deleted = |namespace: Namespace| {
+            namespace.metadata.deletion_timestamp.and(namespace.metadata.name)
+        };
+        let namespaces =
+            each(cluster, "namespaces", &Api::all(self.client()), of_specs, deleted).await?;
+        for namespace in namespaces.into_iter().flatten() {
+            let (pods, one) = (self.api::<Pod>(&namespace), ListParams::default().limit(1));
+            while !cluster
+                .connection
+                .explained("list pods", pods.list(&one))
+                .await?
+                .items
+                .is_empty()
+            {
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the pods and their Job. If that fails, Kubernetes does it at the deadline.
+    pub async fn remove(self) {
+        let options = DeleteParams::background();
+        let _ = self.api::<Pod>(NAMESPACE).delete_collection(&options, &self.selector()).await;
+        let _ = self.api::<Job>(NAMESPACE).delete(&self.name, &options).await;
+    }
+
+    async fn create<K: Resource<DynamicType = ()>>(
+        &self,
+        operation: &str,
+        object: Value,
+    ) -> Result<DynamicObject, ClusterError> {
+        let created = async {
+            let object = serde_json::from_value(object).map_err(kube::Error::SerdeError)?;
+            self.api::<K>(NAMESPACE).create(&PostParams::default(), &object).await
+        };
+        self.cluster.connection.explained(operation, created).await
+    }
+
+    fn api<K: Resource<DynamicType = ()>>(&self, namespace: &str) -> Api<DynamicObject> {
+        Api::namespaced_with(self.client(), namespace, &ApiResource::erase::<K>(&()))
+    }
+
+    fn client(&self) -> Client {
+        self.cluster.connection.client(Patience::Short)
+    }
+
+    fn selector(&self) -> ListParams {
+        ListParams::default().labels(&format!("{INSTANCE}={}", self.name))
+    }
+
+    fn metadata(&self, name: &str) -> Value {
+        let (managed_by, program) = MANAGED_BY;
+        json!({
+            "name": name,
+            "labels": {managed_by: program, "app.kubernetes.io/component": "placeholder", INSTANCE: self.name},
+            "annotations": {"kubernetes.io/description":
+                "Made by `multibeam run --skip-idle-waits` to end a wait of a test. It does nothing, and goes by itself."}})
+    }
+}
+
+/// A pod that fits the strictest level of Pod Security, requests nothing, and bears the taints of specs.
+fn pod_spec(image: &str) -> Value {
+    json!({
+        "restartPolicy": "OnFailure",
+        "terminationGracePeriodSeconds": 0,
+        "automountServiceAccountToken": false,
+        "tolerations": [{"operator": "Exists"}],
+        "securityContext": {"runAsNonRoot": true, "runAsUser": 65_534, "seccompProfile": {"type": "RuntimeDefault"}},
+        "containers": [{"name": "pause", "image": image,
+            "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}]})
+}

@@ -1,0 +1,106 @@
+//! `--skip-idle-waits`, with a suite that has the names of Kubernetes' specs, and a stand-in for the API server.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+use multibeam_apiserver::Reply;
+use multibeam_e2e::{Ended, Scratch, suites};
+use serde_json::json;
+
+use crate::support::lab::{Cluster, Lab};
+
+const FLAG: &str = "--skip-idle-waits";
+/// Selects two serial specs with the wait, and one without it.
+const FOCUS: &str = "--focus=NoExecuteTaintManager|should patch a Namespace";
+const JOBS: &str = "/apis/batch/v1/namespaces/kube-system/jobs";
+const PODS: &str = "/api/v1/namespaces/kube-system/pods";
+const EARLIER_PODS: &str = "/api/v1/namespaces/earlier/pods";
+
+fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Ended {
+    let node = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    cluster.server.objects(|objects| objects.put("/api/v1/nodes/west-1", node));
+    let script = format!(
+        "#!/bin/sh\ncase $* in *--list-images*) exec echo mirror.example/pause:3.10;; esac\nSHAPED_SCALE=1000 exec {} \"$@\"\n",
+        suites::shaped(suites::KUBERNETES).display()
+    );
+    let suite = scratch.write("e2e.test", &script);
+    fs::set_permissions(&suite, Permissions::from_mode(0o755)).unwrap();
+    let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|path| path.to_str().unwrap());
+    scratch.run([args, &["--suite", suite, "--kubeconfig", kubeconfig]].concat())
+}
+
+#[test]
+fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    let mut looks = 0;
+    cluster.server.on(move |asked, objects| {
+        if asked.path == PODS {
+            let pods = objects.all.iter_mut().filter(|(path, _)| path.starts_with(PODS));
+            pods.for_each(|(_, pod)| pod["status"] = json!({"phase": "Running"}));
+            let metadata = json!({"labels": {"e2e-framework": "a"}, "deletionTimestamp": "2026-01-01T00:00:00Z"});
+            objects.put("/api/v1/namespaces/earlier", json!({"metadata": metadata}));
+        }
+        // The pod of an earlier spec is gone at every third look.
+        looks += u32::from(asked.path == EARLIER_PODS);
+        let list = json!({"metadata": {}, "items": [{"metadata": {"name": "victim"}}]});
+        (asked.path == EARLIER_PODS && looks % 3 != 0).then(|| Reply::json(200, &list))
+    });
+    let _ = multibeam(&scratch, &cluster, &["run", "--plain", FOCUS, FLAG]).expect(0);
+
+    let log = cluster.server.log();
+    let made = |path| {
+        Vec::from_iter(log.iter().filter(|asked| asked.method == "POST" && asked.path == path))
+    };
+    assert_eq!((made(JOBS).len(), made(PODS).len()), (2, 2));
+    assert_eq!(log.iter().filter(|asked| asked.path == EARLIER_PODS).count(), 6);
+    let (job, pod) = (&made(JOBS)[0].body, &made(PODS)[0].body);
+    assert_eq!(job["spec"]["ttlSecondsAfterFinished"], 0);
+    assert_eq!(pod["metadata"]["ownerReferences"][0]["name"], job["metadata"]["name"]);
+    assert_eq!(pod["spec"]["nodeName"], "west-1");
+    assert_eq!(pod["spec"]["containers"][0]["image"], "mirror.example/pause:3.10");
+    assert!(
+        !cluster.server.objects(|objects| objects.all.keys().any(|path| path.starts_with(JOBS)))
+    );
+
+    let refusal = scratch.run(["bundle"]).expect(2).stderr;
+    assert!(refusal.contains("it had --skip-idle-waits"), "{refusal}");
+    let results = scratch.results();
+    for file in ["e2e.log", "junit_01.xml"] {
+        scratch.write(file, &results.read(&format!("v1.36.2/{file}")));
+    }
+    let verdict = scratch.run(["verify", "e2e.log", "junit_01.xml"]).expect(1).stdout;
+    assert!(verdict.contains("the run had --skip-idle-waits"), "{verdict}");
+
+    let _ = scratch.run(["history", "import", results.path().to_str().unwrap()]).expect(0);
+    let plan = multibeam(&scratch, &cluster, &["plan", FOCUS]).expect(0).stdout;
+    assert!(plan.contains("2 specs from the built-in table"), "{plan}");
+    assert!(plan.contains("(1m50s less), but no certificate"), "{plan}");
+}
+
+#[test]
+fn without_the_right_to_make_placeholders_the_run_says_so_once_and_goes_on() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    cluster
+        .server
+        .on(|asked, _| (asked.path == JOBS).then(|| Reply::failure(403, "Forbidden", "no jobs")));
+    let tries = || cluster.server.log().iter().filter(|asked| asked.path == JOBS).count();
+    let _ = multibeam(&scratch, &cluster, &["run", "--plain", FOCUS, "--save=run.yaml"]).expect(0);
+    assert_eq!(tries(), 0, "the option is never on by itself");
+
+    let file =
+        fs::read_to_string(scratch.path().join("run.yaml")).unwrap() + "skipIdleWaits: true\n";
+    scratch.write("run.yaml", &file);
+    let events = scratch.run(["run", "--json", "-f", "run.yaml"]).expect(0).stdout;
+    assert!(events.contains("idle waits are not skipped on "), "{events}");
+    assert_eq!(tries(), 1);
+
+    scratch.write("run.yaml", &(file + "certified: true\n"));
+    let refusal = scratch.run(["run", "-f", "run.yaml"]).expect(2).stderr;
+    assert!(refusal.contains("skipIdleWaits is not allowed"), "{refusal}");
+    let refusal = multibeam(&scratch, &cluster, &["run", "--mode=certified-conformance", FLAG])
+        .expect(2)
+        .stderr;
+    assert!(refusal.contains("a certified run cannot skip idle waits"), "{refusal}");
+}
