@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 pub use admission::{dry_run, name_mutators};
-use futures::future::join3;
+use futures::future::{join_all, join3};
 use jiff::Timestamp;
 use multibeam_probe::needs::{Believed, Checkup, NEEDS, Unmet};
 pub use objects::{objects_in, seconds_ago};
@@ -79,13 +79,18 @@ pub async fn try_needs(
     let mut checkup =
         Checkup { at: now(), ..outcomes.lock().unwrap_or_else(PoisonError::into_inner).checkup() };
     checkup.untried.extend(error.map(|error| ("all".to_owned(), said(&error))));
-    let webhook = format!(
-        "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{}",
-        scratch.name
-    );
+    let name = &scratch.name;
+    let outside = [
+        format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}"),
+        format!(
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/trials.{name}.example.com"
+        ),
+        format!("/api/v1/persistentvolumes/{name}"),
+    ];
     let removed = async {
         scratch.delete().await;
-        join3(scratch.empty("pods"), scratch.empty("services"), scratch.remove(&webhook)).await
+        let removals = Vec::from_iter(outside.iter().map(|path| scratch.remove(path)));
+        join3(scratch.empty("pods"), scratch.empty("services"), join_all(removals)).await
     };
     let _ = timeout(REMOVAL_TIMEOUT, removed).await;
     Tried { checkup, scratch, poll: settings.poll }
@@ -101,11 +106,14 @@ impl Tried {
     #[must_use]
     pub fn findings(&self, has_other_fault: bool) -> Vec<Finding> {
         let Checkup { unmet, untried, .. } = &self.checkup;
+        let mut untried = untried.clone();
+        untried.retain(|id, _| !NEEDS.iter().any(|need| need.id == *id && need.only_explains));
         let finding = |unmet: &Unmet| {
             let need = unmet.need()?;
             // Many clusters change pods in ways that no spec notices.
             let severity =
                 match (need.fields.is_empty(), need.specs.is_empty() && !need.always_warns) {
+                    _ if need.only_explains => Severity::Info,
                     (true, _) => Severity::Error,
                     (false, false) => Severity::Warning,
                     (false, true) => Severity::Info,

@@ -19,12 +19,15 @@ pub use step::{Request, Step, Variables, Verdict};
 const MAX_PROOF: usize = 400;
 
 /// If a failure fits several unmet needs equally well, the first one counts.
-const TABLES: [&str; 6] = [
+const TABLES: [&str; 9] = [
     include_str!("needs/admission.yaml"),
     include_str!("needs/doctor.yaml"),
     include_str!("needs/control-plane.yaml"),
+    include_str!("needs/requests.yaml"),
     include_str!("needs/pods.yaml"),
+    include_str!("needs/services.yaml"),
     include_str!("needs/containers.yaml"),
+    include_str!("needs/lifecycle.yaml"),
     include_str!("needs/objects.yaml"),
 ];
 
@@ -41,7 +44,7 @@ pub static SETUP: LazyLock<Setup> = LazyLock::new(|| parse(include_str!("needs/s
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Need {
-    /// Its name in stored evidence. A name never changes its meaning.
+    /// The name of the need in stored evidence. A name never changes its meaning.
     pub id: String,
     /// What is wrong if the need is unmet.
     pub fault: String,
@@ -60,6 +63,9 @@ pub struct Need {
     pub is_root: bool,
     /// Whether a run warns of the fault even if `specs` finds none of its specs.
     pub always_warns: bool,
+    /// Whether the fault is only offered as the cause of a failure, because a slow or unusual cluster may show it and
+    /// still pass. `doctor` gives a note, and a run no warning. Such a need has to name its `specs`.
+    pub only_explains: bool,
 
     /// Finds the fields that admission has to leave alone.
     pub fields: Pattern,
@@ -70,7 +76,7 @@ pub struct Need {
 
     /// The first minor release of Kubernetes whose specs have the need.
     pub since: u32,
-    /// Where it is tried.
+    /// Where the need is tried.
     pub scope: Scope,
     /// Steps that prepare the trial, or show that the layers below work. If one fails, the need stays untried.
     pub given: Vec<Step>,
@@ -101,7 +107,7 @@ pub enum Scope {
     EachNode,
 }
 
-/// See [`SETUP`].
+/// The steps that prepare the trials.
 #[derive(Debug, Deserialize)]
 pub struct Setup {
     /// The steps before all trials.
@@ -125,7 +131,7 @@ pub struct Pattern {
 pub struct Unmet {
     /// The [`Need::id`].
     pub kind: String,
-    /// What shows it.
+    /// What shows that the need is unmet.
     pub proof: String,
     /// The nodes that have the fault; empty if it is not a matter of certain nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -139,7 +145,7 @@ pub struct Unmet {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Checkup {
-    /// When it ended, in milliseconds since 1970.
+    /// When the checkup ended, in milliseconds since 1970.
     pub at: u64,
     /// The ids of the needs that were met.
     pub met: BTreeSet<String>,
@@ -172,7 +178,7 @@ impl Need {
     /// Whether the spec with this name cannot pass without the need.
     #[must_use]
     pub fn is_needed_by(&self, spec: &str) -> bool {
-        self.specs.finds(spec) && !self.unless.finds(spec)
+        !self.only_explains && self.specs.finds(spec) && !self.unless.finds(spec)
     }
 }
 
@@ -185,7 +191,7 @@ impl Unmet {
         Self { kind: id.to_owned(), proof, ..Self::default() }
     }
 
-    /// Its row of the table; `None` if only a newer version has it.
+    /// The need's row of the table; `None` if only a newer version has it.
     #[must_use]
     pub fn need(&self) -> Option<&'static Need> {
         NEEDS.iter().find(|need| need.id == self.kind)

@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::{join_all, join3};
+use http_body_util::BodyExt as _;
 use kube::Api;
 use kube::api::ListParams;
 use multibeam_probe::needs::{
     Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
 };
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admission::{dry_run, name_mutators};
@@ -41,6 +42,9 @@ const MAX_TIME_PER_ANSWER: Duration = Duration::from_secs(6);
 /// A status with the body of a success, or with the message of an error.
 type Answer = (u16, Arc<str>);
 
+/// The last outcome of a request, and its time. It is locked while the request is under way.
+type LastAnswer = tokio::sync::Mutex<Option<(Instant, Option<Answer>)>>;
+
 /// How the trials stand.
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
@@ -56,8 +60,8 @@ pub(super) struct Trials<'a> {
     scratch: &'a Scratch,
     settings: &'a ProbeSettings,
     outcomes: &'a Mutex<Outcomes>,
-    /// The answers that do not change, by their paths.
-    finals: Mutex<BTreeMap<String, Arc<OnceCell<Answer>>>>,
+    /// Many trials make the same request, such as for the state of a pod. They share its answer.
+    answers: Mutex<BTreeMap<Request, Arc<LastAnswer>>>,
     scripts: Semaphore,
 }
 
@@ -112,7 +116,7 @@ impl<'a> Trials<'a> {
             scratch,
             settings,
             outcomes,
-            finals: Mutex::default(),
+            answers: Mutex::default(),
             scripts: Semaphore::new(MAX_SCRIPTS),
         }
     }
@@ -139,7 +143,9 @@ impl<'a> Trials<'a> {
         let mut variables = Variables::default();
         variables.set("NS", &scratch.name);
         // Two checkups of one cluster may overlap. These ports are below node ports and ephemeral ones.
-        variables.set("PORT", &(24_000 + super::now() % 1_000).to_string());
+        let port = 24_000 + super::now() % 500;
+        variables.set("PORT", &port.to_string());
+        variables.set("LOCAL_PORT", &(port + 500).to_string());
         variables.set("IMAGE", &settings.image);
         variables.set("DOMAIN", &settings.domain);
         variables.set("NODES", &nodes.len().to_string());
@@ -221,7 +227,9 @@ impl<'a> Trials<'a> {
             let patience = self.settings.patience.mul_f32(if step.is_queued { 1.5 } else { 1.0 });
             let (mut wrong_for, mut last) = (Duration::ZERO, Instant::now());
             loop {
-                let verdict = match self.ask(step.request(variables), step.is_final).await {
+                let limit = if step.must_answer { MAX_TIME_PER_ANSWER } else { Duration::MAX };
+                let answer = timeout(limit, self.ask(step.request(variables), step.is_final)).await;
+                let verdict = match answer.unwrap_or_else(|_| Some((408, "no answer".into()))) {
                     Some((status, body)) => step.judge(status, &body, variables),
                     None => Verdict::Unknown("no answer".to_owned()),
                 };
@@ -245,34 +253,56 @@ impl<'a> Trials<'a> {
         true
     }
 
+    /// Makes a request, unless another trial has just made it, or has got its final answer.
     async fn ask(&self, request: Request, is_final: bool) -> Option<Answer> {
-        match request {
-            Request::Exec { pod, script } => self.exec(&pod, &script).await,
-            Request::Api { method, path, body } if is_final => {
-                let shared = Arc::clone(lock(&self.finals).entry(path.clone()).or_default());
-                let is_lasting =
-                    |(status, _): &Answer| matches!(status, 200..=400 | 403..=405 | 422);
-                let ask =
-                    || async { self.send(&method, &path, body).await.filter(is_lasting).ok_or(()) };
-                shared.get_or_try_init(ask).await.ok().cloned()
-            }
-            Request::Api { method, path, body } => self.send(&method, &path, body).await,
+        let shared = Arc::clone(lock(&self.answers).entry(request.clone()).or_default());
+        let mut last = shared.lock().await;
+        let is_lasting = |(status, _): &Answer| matches!(status, 200..=400 | 403..=406 | 422);
+        let is_valid = |(at, answer): &(Instant, Option<Answer>)| {
+            at.elapsed() < self.settings.poll || is_final && answer.as_ref().is_some_and(is_lasting)
+        };
+        if !last.as_ref().is_some_and(is_valid) {
+            let answer = match request {
+                Request::Exec { pod, script } => self.exec(&pod, &script).await,
+                Request::Api { method, path, headers, body } => {
+                    self.send(&method, &path, headers, body).await
+                }
+            };
+            *last = Some((Instant::now(), answer));
         }
+        last.as_ref()?.1.clone().filter(|answer| !is_final || is_lasting(answer))
     }
 
-    async fn send(&self, method: &str, path: &str, mut body: String) -> Option<Answer> {
+    async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: Vec<(String, String)>,
+        mut body: String,
+    ) -> Option<Answer> {
         if method == "POST" && path.ends_with("/pods") {
-            let mut pod = serde_json::from_str(&body).ok()?;
+            let mut pod: serde_json::Value = serde_json::from_str(&body).ok()?;
+            let restart_policy = pod["spec"]["restartPolicy"].take();
             self.scratch.complete_pod(&mut pod, self.settings.deadline);
+            if restart_policy.is_string() {
+                pod["spec"]["restartPolicy"] = restart_policy;
+            }
             body = pod.to_string();
         }
-        let answer = self.cluster.connection.send(method, path, body).await.ok()?;
-        let text = if answer.status < 300 {
-            String::from_utf8_lossy(&answer.body).into()
+        let mut request = http::Request::builder().method(method).uri(path);
+        for (name, value) in headers {
+            request = request.header(name, value);
+        }
+        let request = request.body(body.into_bytes().into()).ok()?;
+        let response = self.cluster.connection.client(Patience::None).send(request).await.ok()?;
+        let status = response.status().as_u16();
+        let body = response.into_body().collect().await.ok()?.to_bytes();
+        let text = if status < 300 {
+            String::from_utf8_lossy(&body).into()
         } else {
-            message(&answer.body).into()
+            message(&body).into()
         };
-        Some((answer.status, text))
+        Some((status, text))
     }
 
     async fn exec(&self, pod: &str, script: &str) -> Option<Answer> {

@@ -76,6 +76,21 @@
   fault: admission changes the tolerations of pods
   advice: *exempt
   symptom: (?i)failed to evict|existing toleration
+- id: changed-termination-messages
+  fields: \.terminationMessage(Path|Policy)$
+  fault: admission changes where the termination messages of containers come from
+  advice: *exempt
+  symptom: to match Container's Termination Message
+- id: changed-readiness
+  fields: ^spec\.readinessGates
+  fault: admission adds readiness gates to pods
+  advice: *exempt
+  symptom: readiness gate|ReadinessGatesNotReady
+- id: changed-lifetimes
+  fields: ^spec\.(activeDeadlineSeconds|restartPolicy)
+  fault: admission changes when pods end
+  advice: *exempt
+  symptom: active on the node longer|spec\.activeDeadlineSeconds|keeps ending. Completed
 - id: changed-objects
   fields: .
   fault: admission changes the objects of specs

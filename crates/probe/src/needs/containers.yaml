@@ -17,7 +17,10 @@
         securityContext:
           {runAsUser: 1001, runAsGroup: 2002, fsGroup: 3003, sysctls: [{name: kernel.shm_rmid_forced, value: "1"}]}
         initContainers:
-        - {name: first, image: $IMAGE, command: [/bin/sh, -c, "printf bye >/dev/termination-log; true"]}
+        - name: first
+          image: $IMAGE
+          command: [/bin/sh, -c, "printf bye >/dev/termination-log; echo shared >/try/disk/first; seq 3"]
+          volumeMounts: [{name: disk, mountPath: /try/disk}]
         containers:
         - name: agnhost
           image: $IMAGE
@@ -26,7 +29,10 @@
           lifecycle: {postStart: {exec: {command: [/bin/sh, -c, "echo ran >/try/disk/hook; true"]}}}
           startupProbe: {exec: {command: ["true"]}, periodSeconds: 1, timeoutSeconds: 20, failureThreshold: 300}
           readinessProbe: {grpc: {port: 5000}, periodSeconds: 2, timeoutSeconds: 5}
-          env: [{name: NODE_ADDRESS, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]
+          env:
+          - {name: NODE_ADDRESS, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+          - {name: TRY_CPU, valueFrom: {resourceFieldRef: {resource: limits.cpu}}}
+          - {name: TRY_MEMORY, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
           volumeMounts: [{name: disk, mountPath: /try/disk}]
         volumes: [{name: disk, emptyDir: {}}]
   - {ask: GET v1/~/pods/second-$INDEX, at: /status/phase, like: Running, may-be-slow: true, otherwise: the second pod on $NODE is $GOT}
@@ -75,9 +81,44 @@
     resolver:
       fault: pods do not get the DNS settings that they ask for
       specs: configurable pod DNS
-      expect: [{pod: second-$INDEX, run: cat /etc/resolv.conf, like: 192\.0\.2\.53, otherwise: "their resolv.conf has: $GOT"}]
+      expect: [{pod: second-$INDEX, run: cat /etc/resolv.conf, like: '(?s)search\.example.*192\.0\.2\.53|192\.0\.2\.53.*search\.example', otherwise: "their resolv.conf has: $GOT"}]
     variables:
       fault: containers do not get the address of their node
       specs: host ?IP
       unless: hostPort
       expect: [{pod: second-$INDEX, run: "env | grep ^NODE_ADDRESS=", like: '[.:]', otherwise: "status.hostIP gives: $GOT"}]
+    default-limits:
+      fault: containers without limits are not told those of their node
+      advice: look at what the node reports as allocatable
+      specs: node allocatable
+      expect: [{pod: second-$INDEX, run: echo $TRY_CPU $TRY_MEMORY, like: '^[1-9]\d* [1-9]', otherwise: "CPU and memory are: $GOT"}]
+    service-variables:
+      fault: containers do not get the variables of Services
+      specs: environment variables for services
+      # The kubelet may hear of the pod before the Service.
+      only-explains: true
+      expect: [{pod: second-$INDEX, run: echo $ALL_SERVICE_PORT, like: ^8444$, is-final: true, otherwise: the port of a Service is $GOT}]
+    shared-volumes:
+      fault: the containers of a pod do not share its volumes
+      specs: shared volumes between containers|a container that exits|are locally restarted
+      expect: [{pod: second-$INDEX, run: cat /try/disk/first, like: ^shared$}]
+
+- id: logs-$EACH
+  scope: each-node
+  advice: look at the log files of the container runtime, at the kubelet's garbage collection, and at proxies on the way
+  only-explains: true
+  given: *second-pod
+  each:
+    ended:
+      fault: the logs of containers that have ended are missing or changed
+      specs: should print the output to logs|retrieve and filter logs|termination message from log
+      symptom: in container output|(?i:(failed|unable) to (get|retrieve container) logs)
+      expect: [{ask: "GET v1/~/pods/second-$INDEX/log?container=first", like: '(?m)^1\n2\n3$', otherwise: "expected 1 2 3, got: $GOT"}]
+    filtered:
+      fault: logs cannot be filtered by lines, bytes, or time
+      specs: retrieve and filter logs
+      expect:
+      - ask: GET v1/~/pods/second-$INDEX/log?container=first&tailLines=1&timestamps=true&sinceSeconds=86400
+        like: ^\d{4}-\S+ 3$
+        otherwise: "expected the last line with its time, got: $GOT"
+      - {ask: "GET v1/~/pods/second-$INDEX/log?container=first&limitBytes=1", like: ^.$, otherwise: "expected one byte, got: $GOT"}

@@ -6,20 +6,37 @@
   expect: [{ask: "GET $EACH?limit=1", is-final: true, otherwise: "listing them: $GOT"}]
   each:
     admissionregistration.k8s.io/v1/mutatingadmissionpolicies: {since: 36, specs: MutatingAdmissionPolicy}
+    admissionregistration.k8s.io/v1/mutatingadmissionpolicybindings: {since: 36, specs: MutatingAdmissionPolicy.* should (mutate|support \w+Binding)}
     admissionregistration.k8s.io/v1/validatingadmissionpolicies: {since: 30, specs: ValidatingAdmissionPolicy}
+    admissionregistration.k8s.io/v1/validatingadmissionpolicybindings: {specs: ValidatingAdmissionPolicy.* should (validate|allow|support \w+Binding)}
+    apps/v1/controllerrevisions: {specs: ControllerRevision}
+    autoscaling/v1/horizontalpodautoscalers: {specs: should locate the groupVersion}
+    autoscaling/v2/horizontalpodautoscalers: {specs: should locate the groupVersion}
     batch/v1/cronjobs: {specs: CronJob should}
     certificates.k8s.io/v1/certificatesigningrequests: {specs: Certificates API|should locate the groupVersion}
+    coordination.k8s.io/v1/leases: {specs: lease API|should locate the groupVersion}
     events.k8s.io/v1/events: {specs: Events API|should locate the groupVersion}
-    autoscaling/v2/horizontalpodautoscalers: {specs: should locate the groupVersion}
     flowcontrol.apiserver.k8s.io/v1/flowschemas: {since: 29, specs: API priority and fairness}
-    networking.k8s.io/v1/ingresses: {specs: Ingress API|should locate the groupVersion}
+    flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations: {specs: PriorityLevelConfiguration API}
     networking.k8s.io/v1/ingressclasses: {specs: IngressClass API}
+    networking.k8s.io/v1/ingresses: {specs: Ingress API|should locate the groupVersion}
+    networking.k8s.io/v1/ipaddresses: {since: 33, specs: IPAddress API operations}
     networking.k8s.io/v1/servicecidrs: {since: 33, specs: ServiceCIDR and IPAddress}
     node.k8s.io/v1/runtimeclasses: {specs: RuntimeClass|should locate the groupVersion}
     policy/v1/poddisruptionbudgets: {specs: DisruptionController|should locate the groupVersion}
     resource.k8s.io/v1/deviceclasses: {since: 35, specs: resource\.k8s\.io/v1}
+    resource.k8s.io/v1/resourceclaims: {since: 35, specs: v1 ResourceClaim\b}
+    resource.k8s.io/v1/resourceclaimtemplates: {since: 35, specs: v1 ResourceClaimTemplate}
+    resource.k8s.io/v1/resourceslices: {since: 35, specs: v1 ResourceSlice}
+    scheduling.k8s.io/v1/priorityclasses: {specs: SchedulerPreemption|should locate the groupVersion}
+    storage.k8s.io/v1/csidrivers: {specs: CSIInlineVolumes}
+    storage.k8s.io/v1/csinodes: {specs: CSINodes|should locate the groupVersion}
     storage.k8s.io/v1/csistoragecapacities: {specs: CSIStorageCapacity}
+    storage.k8s.io/v1/storageclasses: {specs: StorageClasses}
+    storage.k8s.io/v1/volumeattachments: {specs: VolumeAttachment}
     storage.k8s.io/v1/volumeattributesclasses: {since: 35, specs: VolumeAttributesClass}
+    v1/podtemplates: {specs: PodTemplates|API chunking}
+    v1/replicationcontrollers: {specs: ReplicationController|replication controller|\brc\b}
 
 # The API server counts each call of an admission plugin. The dry run makes sure that all were called.
 - id: plugin-$EACH
@@ -101,12 +118,30 @@
   expect:
   - {ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0, otherwise: "its Endpoints: $GOT"}
   - {ask: GET discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes, at: /endpoints/0, otherwise: "its EndpointSlice: $GOT"}
+- id: api-addresses
+  fault: the Endpoints and the EndpointSlices of the Service kubernetes differ
+  advice: look at `--endpoint-reconciler-type` of the API server, and at other programs that write them
+  specs: pointing to API Server
+  only-explains: true
+  given: [{ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0/ip, keep: API_IP}]
+  expect:
+  - ask: GET discovery.k8s.io/v1/namespaces/default/endpointslices?labelSelector=kubernetes.io/service-name=kubernetes
+    has: {items: [{endpoints: [{addresses: [$API_IP]}]}]}
 - id: chunks
   fault: the API server does not return lists in chunks
   advice: look at its storage, and at proxies in front of it
   specs: support for API chunking
   expect:
   - {ask: "GET v1/~/configmaps?limit=1", at: /metadata/continue, is-final: true, otherwise: a list with a limit cannot be continued}
+- id: compaction
+  fault: the API server does not compact its storage every few minutes
+  advice: set `--etcd-compaction-interval` of the API server to its default of five minutes
+  specs: has been compacted away
+  # etcd may compact by itself.
+  only-explains: true
+  given: [{ask: GET /flagz, is-final: true}]
+  expect:
+  - {ask: GET /flagz, unlike: 'etcd-compaction-interval\W+(0s|\d+h|\d\dm)', is-final: true, otherwise: its interval is off or at least ten minutes}
 - id: watches
   fault: watches do not deliver changes
   advice: look at proxies in front of the API server, and at its storage
@@ -201,3 +236,19 @@
           spec: {storageClassName: $NS, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
       - {ask: DELETE v1/~/persistentvolumeclaims/idle}
       expect: [{ask: GET v1/~/persistentvolumeclaims/idle, status: 404, otherwise: a deleted claim keeps its finalizer}]
+    # The controller puts a missing finalizer back. A trial by deletion would leave the volume in a broken cluster.
+    pv-protection:
+      specs: lifecycle of a PV and a PVC
+      only-explains: true
+      given:
+      - {ask: GET v1/~, at: /metadata/uid, keep: UID}
+      - ask: POST v1/persistentvolumes
+        with:
+          metadata: {name: $NS, ownerReferences: [{apiVersion: v1, kind: Namespace, name: $NS, uid: $UID}]}
+          spec:
+            storageClassName: $NS-unused
+            accessModes: [ReadWriteOnce]
+            capacity: {storage: 1Mi}
+            csi: {driver: probe.multibeam.dev, volumeHandle: $NS}
+      - {ask: PATCH v1/persistentvolumes/$NS, with: {metadata: {finalizers: null}}}
+      expect: [{ask: GET v1/persistentvolumes/$NS, at: /metadata/finalizers/0, otherwise: a volume gets no finalizer}]

@@ -21,6 +21,24 @@
   fault: a kubelet does not resize pods
   advice: look at the reason, and at the policies of that kubelet for CPUs and memory
   specs: InPlace Resize Container
+- id: pods-undisturbed
+  fault: pods of specs were evicted or preempted
+  advice: look at the reason, and pause deschedulers, autoscalers, and upgrades of nodes during a run
+  holds-up: true
+  symptom: pods \\?"[^"]+" not found
+  unless: '(?i)evict|disrupt|preempt|taint|\[sig-scheduling\]'
+- id: scheduler-filters
+  fault: the scheduler puts pods on nodes that do not fit them
+  advice: look at the plugins in the profile of kube-scheduler
+  specs: SchedulerPredicates
+- id: preemption
+  fault: the scheduler does not preempt pods of a lower priority
+  advice: look at the plugin DefaultPreemption in the profile of kube-scheduler, and at policies that set preemptionPolicy
+  specs: SchedulerPreemption.*(validates|PreemptionExecutionPath)
+- id: taint-evictions
+  fault: pods are not evicted from nodes with a NoExecute taint
+  advice: look at `taint-eviction-controller` in `--controllers` of kube-controller-manager, and at programs that remove taints
+  symptom: Failed to evict all Pods
 - id: objects-observed
   fault: a controller has not looked at its object
   advice: look at `--controllers` of kube-controller-manager, and at its log
@@ -34,3 +52,4 @@
   fault: a deleted namespace does not go away
   advice: look at its conditions; if it has none, at the controller `namespace` in kube-controller-manager
   holds-up: true
+  specs: NamespaceDeletion|removed when a namespace is deleted

@@ -15,6 +15,23 @@
   specs: '\[sig-storage\] ConfigMap .*volume'
   expect:
   - {run: "cat /try/config/file; stat -Lc ' %a' /try/config/file", like: ^content 644$, otherwise: "expected `content 644`, got: $GOT"}
+- id: projected-volumes
+  scope: each-node
+  fault: the files of projected or downward API volumes do not arrive in containers
+  advice: look at the mounts of the kubelet, and at the container runtime
+  specs: '\] (Projected|Downward API volume)|(projected|downward) pod|mount projected'
+  given: [&secret-arrives {run: cat /try/secret/file, like: ^content$}]
+  expect: [{run: cat /try/projected/in/file /try/labels/file, like: '(?s)^content.*role='}]
+- id: file-modes
+  scope: each-node
+  fault: the files in volumes do not have the modes that pods ask for
+  advice: look at the file system of the kubelet's directory, at the container runtime, and at policies that set fsGroup
+  specs: '(?i)\[sig-storage\] (.*(mode set|defaultMode|mode on item)|(Secrets|Projected) .*consumable)'
+  given: [*secret-arrives]
+  expect:
+  - run: cd /try; echo $(stat -Lc %a secret/file labels/file projected/in/file)
+    like: ^644 644 400$
+    otherwise: "expected the modes 644, 644, and 400, got: $GOT"
 - id: subpaths
   scope: each-node
   fault: subpaths of volumes do not arrive in containers
@@ -36,6 +53,53 @@
   advice: look at the mounts of the kubelet, and at the container runtime
   specs: EmptyDir volumes .*tmpfs
   expect: [{run: "grep ' /try/memory ' /proc/mounts", like: " tmpfs ", otherwise: "the mount is: $GOT"}]
+- id: tmpfs-modes
+  scope: each-node
+  fault: emptyDir volumes in memory, or new files in them, get a wrong mode
+  advice: look at the options with which the kubelet and the container runtime mount them
+  specs: EmptyDir volumes .*tmpfs
+  expect:
+  - run: cd /try/memory; umask 0; echo >file; echo $(stat -c %a . file)
+    like: ^\d?777 666$
+    otherwise: "expected the modes 777 and 666, got: $GOT"
+- id: variables
+  scope: each-node
+  fault: containers do not get the variables that they ask for
+  advice: look at the container runtime, and at policies that change pods
+  specs: (ConfigMap|Secrets) should be consumable .*env|Variable Expansion should allow composing|as (an )?env var
+  expect: [{run: echo $TRY_CONFIG $TRY_SECRET $TRY_BOTH, like: ^content content content-content$, otherwise: "those of a ConfigMap and a Secret are: $GOT"}]
+- id: pod-fields
+  scope: each-node
+  fault: the downward API does not give containers the fields of their pod
+  advice: look at the kubelet, and at programs that copy pods into another cluster
+  specs: Downward API should provide pod
+  only-explains: true
+  expect:
+  - run: echo $TRY_NAMESPACE $TRY_UID $TRY_ADDRESS | sed 's/^$NS /own /'
+    like: ^own [-0-9a-f]{36} [0-9a-f.:]+$
+    otherwise: "its namespace, UID, and address are: $GOT"
+- id: host-addresses
+  scope: each-node
+  fault: pods do not get the address of their node
+  advice: look at the addresses of the node, and at `--node-ip` and `--cloud-provider` of its kubelet
+  specs: get a host IP|provide host ?IP
+  expect: [{ask: GET v1/~/pods/pod-$INDEX, at: /status/hostIP, otherwise: a running pod has no status.hostIP}]
+- id: node-labels
+  scope: one-node
+  fault: nodes lack the label kubernetes.io/hostname
+  advice: look at programs and policies that change the labels of nodes
+  specs: Granular Checks|minTolerationSeconds
+  only-explains: true
+  given: [{ask: GET v1/nodes/$NODE, is-final: true}]
+  expect: [{ask: GET v1/nodes/$NODE, at: /metadata/labels/kubernetes.io~1hostname, is-final: true, otherwise: $NODE has none}]
+- id: pod-generations
+  scope: each-node
+  since: 35
+  fault: kubelets do not report which generation of a pod they have seen
+  advice: look at the release of the kubelet, and at its feature gate PodObservedGenerationTracking
+  specs: Pod Generation (issue|pod generation)|InPlace Resize
+  only-explains: true
+  expect: [{ask: GET v1/~/pods/pod-$INDEX, at: /status/observedGeneration, otherwise: a running pod has no status.observedGeneration}]
 - id: root-file-system
   scope: each-node
   fault: containers cannot write to their root file system
@@ -47,14 +111,22 @@
   scope: each-node
   fault: containers do not get the kubelet's /etc/hosts
   advice: look at the settings of the container runtime
-  specs: /etc/hosts
+  specs: /etc/hosts|DNS for pods for Hostname
   expect: [{run: cat /etc/hosts, like: '(?s)Kubernetes-managed.*alias\.example', otherwise: "the file has: $GOT"}]
+- id: full-host-names
+  scope: each-node
+  fault: the /etc/hosts of pods lacks their full name in the cluster's domain
+  advice: check that `clusterDomain` of the kubelet is the domain that the suite expects
+  specs: /etc/hosts entries for the cluster|DNS for pods for Hostname
+  only-explains: true
+  given: [{run: cat /etc/hosts, like: Kubernetes-managed}]
+  expect: [{run: "grep -qF .headless.$NS.svc.$DOMAIN /etc/hosts && echo found || grep pod- /etc/hosts", like: ^found$, otherwise: "the file has: $GOT"}]
 - id: host-names
   scope: each-node
   fault: containers do not get the host name of their pod
   advice: look at the settings of the container runtime
-  specs: DNS for pods for Hostname|serve a basic image|Granular Checks|Services should serve
-  expect: [{run: hostname, like: ^pod-, otherwise: the name is $GOT}]
+  specs: DNS for pods for Hostname|serve a basic image|Granular Checks|Services should serve|specified hostname
+  expect: [{run: hostname, like: ^pod-\d+$, otherwise: the name is $GOT}]
 - id: capabilities
   scope: each-node
   fault: ordinary containers have other capabilities than usual
@@ -95,170 +167,27 @@
   given: [{ask: GET v1/nodes/$NODE/proxy/configz, at: /kubeletconfig/syncFrequency, is-final: true}]
   expect:
   - {ask: GET v1/nodes/$NODE/proxy/configz, at: /kubeletconfig/syncFrequency, unlike: 'h|([4-9]|\d\d)m\d', is-final: true, otherwise: its syncFrequency is $GOT}
-
-- id: node-to-pod
+# Each change of the pod makes the kubelet look again. Without one after it has heard of the data, it takes a minute.
+- id: data-changes
+  scope: one-node
+  fault: changes of ConfigMaps or Secrets do not arrive in volumes
+  advice: look at `configMapAndSecretChangeDetectionStrategy` of the kubelet, at its watches, and at the container runtime
+  specs: updates should be reflected
+  only-explains: true
+  given:
+  - *secret-arrives
+  - {ask: PATCH v1/~/configmaps/data, with: {data: {later: new}}}
+  - {ask: PATCH v1/~/secrets/data, with: {stringData: {later: new}}}
+  - {ask: PATCH v1/~/pods/pod-$INDEX, with: {metadata: {labels: {round: first}}}}
+  - {run: cat /try/labels/file, like: first}
+  - {ask: PATCH v1/~/pods/pod-$INDEX, with: {metadata: {labels: {round: second}}}}
+  expect: [{run: cat /try/config/later /try/secret/later, like: ^newnew$, is-queued: true}]
+- id: kubelet-feature-$EACH
   scope: each-node
-  fault: nodes do not reach the pods of other nodes
-  advice: look at the routes and firewalls between the nodes' own addresses and the network of pods
-  specs: node-pod communication
-  given:
-  - &host-pod
-    ask: POST v1/~/pods
-    with:
-      metadata: {name: host-$INDEX}
-      spec: {nodeName: $NODE, hostNetwork: true, containers: [{name: agnhost, image: $IMAGE, args: [pause]}]}
-  - &host-pod-runs {ask: GET v1/~/pods/host-$INDEX, at: /status/phase, like: Running, may-be-slow: true, otherwise: the pod in the network of $NODE is $GOT}
-  - {ask: GET v1/~/pods/pod-$NEXT, at: /status/podIP, keep: OTHER_IP}
-  - {run: get $(url $OTHER_IP 8444), like: ^pod-}
-  expect:
-  - {pod: host-$INDEX, run: get $(url $OTHER_IP 8444), like: ^pod-, otherwise: "from $NODE: $GOT"}
-  - {pod: host-$INDEX, run: echo hostname | nc -u -w 1 $OTHER_IP 8444, like: ^pod-, otherwise: "over UDP, $NODE gets $GOT"}
-- id: host-ports
-  scope: each-node
-  fault: host ports do not lead to their pods
-  advice: check that the network plugin maps ports, for example with `portmap` and its capability `portMappings`
-  specs: HostPort validates
-  given:
-  - *host-pod
-  - *host-pod-runs
-  - {pod: host-$INDEX, run: get $(url $POD_IP 8444), like: ^pod-}
-  expect:
-  - {pod: host-$INDEX, run: get $(url $HOST_IP $PORT), like: ^pod-}
-  - {pod: host-$INDEX, run: echo hostname | nc -u -w 1 $HOST_IP $PORT, like: ^pod-, otherwise: "over UDP, $NODE gets $GOT"}
-- id: session-affinity
-  scope: each-node
-  fault: Services ignore session affinity
-  advice: look at the settings of kube-proxy or of its replacement; with iptables, it needs the kernel module xt_recent
-  specs: session affinity
-  given:
-  - ask: POST v1/~/services
-    with: {metadata: {name: sticky}, spec: {selector: {role: server}, sessionAffinity: ClientIP, ports: [{port: 8444}]}}
-  - {ask: GET v1/~/services/sticky, at: /spec/clusterIP, keep: STICKY_IP}
-  - &service-ip {ask: GET v1/~/services/all, at: /spec/clusterIP, keep: SERVICE_IP}
-  - *host-pod
-  - *host-pod-runs
-  # The same pods take turns behind a Service without affinity.
-  - pod: host-$INDEX
-    run: "[ $(get --fail-early -w '\\n' -H 'Connection: close' $(yes $(url $SERVICE_IP 8444) | head -16) | sort -u | grep -c ^pod-) = $NODES ] && echo all"
-    like: all$
-    otherwise: a Service does not spread requests over its pods
-  expect:
-  - pod: host-$INDEX
-    run: "get --fail-early -w '\\n' -H 'Connection: close' $(yes $(url $STICKY_IP 8444) | head -16) | sort -u"
-    like: ^pod-\d+$
-    otherwise: "16 requests of one client get: $GOT"
-
-# The webhook is only asked about PodTemplates in this namespace, and belongs to the namespace. Its pod speaks no TLS, so
-# the API server's complaint about that proves the connection.
-- id: webhook-calls
-  scope: one-node
-  fault: the API server does not reach webhooks
-  advice: look at the way from the API server to Services, at its variables for proxies, and at `--enable-aggregator-routing`
-  specs: AdmissionWebhook.*(mutate|should work|deny|honor timeout|unconditionally)|ConversionWebhook|Aggregator Should
-  symptom: failed calling webhook|conversion webhook for
-  given:
-  - *service-ip
-  - {run: get $(url $SERVICE_IP 8444), like: ^pod-}
-  - {ask: GET v1/~, at: /metadata/uid, keep: UID}
-  - ask: POST admissionregistration.k8s.io/v1/validatingwebhookconfigurations
-    with:
-      metadata: {name: $NS, ownerReferences: [{apiVersion: v1, kind: Namespace, name: $NS, uid: $UID}]}
-      webhooks:
-      - name: probe.multibeam.dev
-        admissionReviewVersions: [v1]
-        sideEffects: None
-        timeoutSeconds: 4
-        namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: $NS}}
-        rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [podtemplates]}]
-        clientConfig: {service: {namespace: $NS, name: all, port: 8444}}
-  - ask: POST v1/~/podtemplates?dryRun=All
-    with: &hooked {metadata: {name: hooked}, template: {spec: {containers: [{name: agnhost, image: $IMAGE}]}}}
-    status: 500
-    otherwise: the API server calls no webhook
-  expect:
-  - {ask: "POST v1/~/podtemplates?dryRun=All", with: *hooked, status: 500, like: HTTP response to HTTPS client|does not look like a TLS handshake}
-- id: service-proxy
-  scope: one-node
-  fault: the API server does not pass requests on to Services
-  advice: look at proxies in front of the API server, and at its way to pods
-  specs: Proxy version v1|Guestbook
-  given: [{ask: "GET v1/~/pods/pod-$INDEX:8444/proxy/", like: ^pod-}]
-  expect: [{ask: "GET v1/~/services/all:http/proxy/", like: ^pod-}]
-
-- id: root-ca
-  scope: one-node
-  fault: pods cannot verify the certificate of the API server
-  advice: look at `--root-ca-file` of kube-controller-manager, and at the names and addresses in the API server's certificate
-  specs: ServiceAccountIssuerDiscovery|Aggregator Should
-  given:
-  - &api-answers {run: "get -ko /dev/null -w '%{http_code}' https://kubernetes.default.svc/livez", like: '^[24]\d\d$'}
-  - {run: ls /var/run/secrets/kubernetes.io/serviceaccount, like: "(?m)^token$"}
-  expect:
-  - run: |
-      for server in kubernetes.default.svc $(url $KUBERNETES_SERVICE_HOST $KUBERNETES_SERVICE_PORT | cut -d/ -f3); do
-        get --cacert /var/run/secrets/kubernetes.io/serviceaccount/ca.crt -o /dev/null https://$server/livez 2>&1
-      done | head -1
-    unlike: (?i)certificate
-- id: tokens
-  scope: one-node
-  fault: the tokens of service accounts are missing in pods, or not accepted
-  advice: look at the flags `--service-account-*` and `--api-audiences` of the API server, and at `automountServiceAccountToken`
-  specs: ServiceAccounts .*(automount|mount an API token|TokenReview|OIDC discovery)|Aggregator Should
-  given: [*api-answers]
-  expect:
-  - run: |
-      token=$(cat /var/run/secrets/kubernetes.io/serviceaccount/token) &&
-        get -ko /dev/null -w 'status %{http_code}' -H "Authorization: Bearer $token" https://kubernetes.default.svc/api
-    like: status (200|403)
-    otherwise: "a pod that calls the API server gets: $GOT"
-- id: issuer
-  scope: one-node
-  fault: pods cannot discover the issuer of service account tokens
-  advice: "`--service-account-issuer` and `--service-account-jwks-uri` of the API server must be https URLs that pods reach"
-  specs: ServiceAccountIssuerDiscovery
-  given: [*api-answers]
-  expect:
-  - {ask: GET /.well-known/openid-configuration, at: /issuer, keep: ISSUER, is-final: true, otherwise: "the API server's document for discovery: $GOT"}
-  - {ask: GET /.well-known/openid-configuration, at: /jwks_uri, keep: KEYS, is-final: true}
-  # An issuer outside of the cluster has its own address for keys.
-  - run: |
-      curl -gksS -m 4 -o /dev/null --url '$ISSUER' &&
-        case '$ISSUER' in *//kubernetes.default*) get -ko /dev/null --url '$KEYS';; esac
-    unlike: curl
-    otherwise: "the issuer is $ISSUER: $GOT"
-
-- id: dns-search
-  scope: each-node
-  fault: pods do not find Services by their short names
-  advice: look at `search` and `ndots` in the pods' /etc/resolv.conf
-  specs: partial qualified names
-  given:
-  - &dns-answers {run: ask all.$NS.svc.$DOMAIN. A all.$NS.svc.$DOMAIN. AAAA, like: &address '(?m)^[0-9a-f]*[.:][0-9a-f.:]+$'}
-  expect: [{run: ask all.$NS.svc A all.$NS.svc AAAA, like: *address, otherwise: "looking up SERVICE.NAMESPACE.svc gives $GOT"}]
-- id: dns-services
-  scope: one-node
-  fault: DNS lacks the SRV or PTR records of Services
-  advice: check that the cluster's DNS serves the zones in-addr.arpa and ip6.arpa, and all types of records
-  specs: DNS should provide DNS for services|partial qualified names for services
-  given: [*service-ip, *dns-answers]
-  expect:
-  - {run: ask _http._tcp.all.$NS.svc.$DOMAIN. SRV, like: " 8444 ", otherwise: "asking for SRV gives $GOT"}
-  - {run: ask -x $SERVICE_IP, like: ^\w, otherwise: "asking for the name of $SERVICE_IP gives $GOT"}
-- id: dns-pods
-  scope: one-node
-  fault: DNS lacks the records of pods behind headless Services
-  advice: look at the settings of the cluster's DNS, and at its right to watch EndpointSlices
-  specs: DNS for pods for Subdomain|DNS should provide DNS for services|partial qualified names for services
-  given:
-  - {ask: "GET discovery.k8s.io/v1/~/endpointslices?labelSelector=kubernetes.io/service-name=headless", like: '"ready":true'}
-  - *dns-answers
-  expect: [{run: ask headless.$NS.svc.$DOMAIN. A headless.$NS.svc.$DOMAIN. AAAA, like: *address, otherwise: "looking one up gives $GOT"}]
-- id: dns-external-names
-  scope: one-node
-  fault: DNS does not follow ExternalName Services
-  advice: look at the settings of the cluster's DNS, and at how long it caches records
-  specs: DNS for ExternalName|change the type from \w+ to ExternalName
-  given:
-  - *dns-answers
-  expect:
-  - {run: ask +noshort +noall +answer alias.$NS.svc.$DOMAIN. CNAME, like: '\s[1-5]?\d?\d\s+IN\s+CNAME', otherwise: "expected a CNAME that lasts under ten minutes, got $GOT"}
+  fault: a kubelet runs without the feature $EACH
+  advice: look at `featureGates` of the kubelet
+  given: [{ask: GET v1/nodes/$NODE/proxy/configz, is-final: true}]
+  expect: [{ask: GET v1/nodes/$NODE/proxy/configz, unlike: '"$EACH":false', is-final: true, otherwise: its settings say that the feature gate is off}]
+  each:
+    ImageVolume: {since: 36, specs: ImageVolume}
+    InPlacePodVerticalScaling: {since: 35, specs: InPlace Resize}

@@ -2,7 +2,7 @@
 #
 # Variables: $NS is the namespace, $IMAGE the suite's agnhost, and $DOMAIN the domain that the suite expects.
 # $NODE is the name of a node, $INDEX its number, $NEXT the number of another one, and $NODES how many have pods.
-# $PORT is a host port of this checkup.
+# $PORT and $LOCAL_PORT are host ports of this checkup.
 
 # The framework of the suite waits for the same two objects.
 namespace:
@@ -34,6 +34,13 @@ node:
         - {containerPort: 8444, hostPort: $PORT}
         - {containerPort: 8444, hostPort: $PORT, protocol: UDP}
         resources: {requests: {cpu: 10m, memory: 8Mi}, limits: {cpu: "1", memory: 512Mi}}
+        env:
+        - {name: TRY_CONFIG, valueFrom: {configMapKeyRef: {name: data, key: file}}}
+        - {name: TRY_SECRET, valueFrom: {secretKeyRef: {name: data, key: file}}}
+        - {name: TRY_BOTH, value: $(TRY_CONFIG)-$(TRY_SECRET)}
+        - {name: TRY_ADDRESS, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        - {name: TRY_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+        - {name: TRY_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
         volumeMounts:
         - {name: disk, mountPath: /try/disk}
         - {name: memory, mountPath: /try/memory}
@@ -41,13 +48,14 @@ node:
         - {name: config, mountPath: /try/subpath, subPath: file}
         - {name: labels, mountPath: /try/labels}
         - {name: secret, mountPath: /try/secret}
+        - {name: projected, mountPath: /try/projected}
       volumes:
       - {name: disk, emptyDir: {}}
       - {name: memory, emptyDir: {medium: Memory}}
       - {name: config, configMap: {name: data}}
       - {name: labels, downwardAPI: {items: [{path: file, fieldRef: {fieldPath: metadata.labels}}]}}
       - {name: secret, secret: {secretName: data}}
+      - {name: projected, projected: {sources: [{configMap: {name: data, items: [{key: file, path: in/file, mode: 256}]}}]}}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/phase, like: Running, may-be-slow: true, otherwise: the pod on $NODE is $GOT}
 - {ask: GET v1/~/pods/pod-$INDEX, at: /status/podIP, keep: POD_IP}
-- {ask: GET v1/~/pods/pod-$INDEX, at: /status/hostIP, keep: HOST_IP}
 - {run: get $(url $POD_IP 8444), like: ., unlike: "curl:"}

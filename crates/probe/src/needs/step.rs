@@ -6,8 +6,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Pattern;
+use crate::state::items;
 
-/// See the module. Its texts may have variables, such as `$NS`.
+/// A request with its right answer. Its texts may have variables, such as `$NS`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Step {
@@ -15,6 +16,8 @@ pub struct Step {
     ask: String,
     /// The body of the request.
     with: Value,
+    /// Further headers of the request.
+    headers: BTreeMap<String, String>,
     /// A script for `sh`, in place of a request.
     run: String,
     /// The pod that runs the script, if it is not the usual one of the node.
@@ -27,6 +30,8 @@ pub struct Step {
     like: Pattern,
     /// Finds something in a wrong answer.
     unlike: Pattern,
+    /// Fields of the right answer, which may have more. Null stands for an absent field, and lists have no order.
+    has: Value,
     /// The variable that gets the judged part.
     keep: Option<String>,
     /// What a wrong answer means. `$GOT` is the answer.
@@ -37,13 +42,15 @@ pub struct Step {
     pub may_be_slow: bool,
     /// Whether the step waits for a controller or kubelet whose queue specs can fill. It gets half as much time again.
     pub is_queued: bool,
+    /// Whether silence counts as a wrong answer, because that is how a firewall shows.
+    pub must_answer: bool,
 }
 
 /// What a step asks of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Request {
     /// A request to the API server.
-    Api { method: String, path: String, body: String },
+    Api { method: String, path: String, headers: Vec<(String, String)>, body: String },
     /// A script in a pod. Its output counts as an answer with status 200.
     Exec { pod: String, script: String },
 }
@@ -57,7 +64,7 @@ pub enum Verdict {
     Wrong(String),
     /// The cluster is busy.
     Unknown(String),
-    /// The user lacks a right, or the image a program.
+    /// The user lacks a right, or the image a program, or the pod is gone.
     Impossible(String),
 }
 
@@ -112,8 +119,13 @@ impl Step {
             variables.fill(&self.with.to_string())
         };
         // A port is a number in JSON.
-        let body = body.replace(&variables.fill("\"$PORT\""), &variables.fill("$PORT"));
-        Request::Api { method: method.to_owned(), path, body }
+        let ports = ["$PORT", "$LOCAL_PORT"].map(|name| variables.fill(name));
+        let body = ports.iter().fold(body, |body, port| body.replace(&format!("\"{port}\""), port));
+        let format = if method == "PATCH" { "strategic-merge-patch+json" } else { "json" };
+        let mut headers = vec![("Content-Type".to_owned(), format!("application/{format}"))];
+        headers
+            .extend(self.headers.iter().map(|(name, value)| (name.clone(), variables.fill(value))));
+        Request::Api { method: method.to_owned(), path, headers, body }
     }
 
     /// Judges an answer. The body of an error is its message.
@@ -129,6 +141,8 @@ impl Step {
             // An earlier try, or another trial, has made the object.
             409 if self.ask.starts_with("POST") => return Verdict::Right,
             403 if body.contains("\" cannot ") => return Verdict::Impossible(body.to_owned()),
+            // Something has deleted the pod of the trial.
+            404 if body.starts_with("pods \"") => return Verdict::Impossible(body.to_owned()),
             503 if body.contains("error trying to reach") => return wrong(body.trim()),
             401 | 409 | 429 | 500.. => return Verdict::Unknown(body.to_owned()),
             ..300 => return wrong("no error"),
@@ -139,11 +153,16 @@ impl Step {
         {
             return Verdict::Impossible(body.to_owned());
         }
-        let json: Value = if self.at.is_empty() {
+        let json: Value = if self.at.is_empty() && self.has.is_null() {
             Value::Null
         } else {
             serde_json::from_str(body).unwrap_or_default()
         };
+        if !self.has.is_null()
+            && let Some(difference) = difference("", &self.has, &json, variables)
+        {
+            return wrong(difference.trim_start_matches('.'));
+        }
         let got = match json.pointer(&self.at) {
             _ if self.at.is_empty() => body.trim(),
             None | Some(Value::Null) => return wrong(""),
@@ -163,5 +182,27 @@ impl Step {
     #[must_use]
     pub fn patterns(&self) -> [&Pattern; 2] {
         [&self.like, &self.unlike]
+    }
+}
+
+/// Describes the first part of `wanted` that `got` lacks. `field` is the path of both in the answer.
+fn difference(field: &str, wanted: &Value, got: &Value, variables: &Variables) -> Option<String> {
+    match wanted {
+        Value::Object(fields) => fields.iter().find_map(|(key, value)| {
+            difference(&format!("{field}.{key}"), value, &got[key], variables)
+        }),
+        Value::Array(all) => all.iter().find_map(|item| {
+            let compare = |other| difference(field, item, other, variables);
+            let name = item["name"].as_str().map(|name| variables.fill(name));
+            let mut namesakes = items(got)
+                .iter()
+                .filter(|other| name.as_ref().is_none_or(|name| other["name"] == *name));
+            let first = compare(namesakes.next().unwrap_or(&Value::Null))?;
+            namesakes.all(|other| compare(other).is_some()).then_some(first)
+        }),
+        _ => {
+            let (wanted, got) = (variables.fill(&wanted.to_string()), got.to_string());
+            (got != wanted).then(|| format!("{field} is {got}, expected {wanted}"))
+        }
     }
 }

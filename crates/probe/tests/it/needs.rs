@@ -20,6 +20,7 @@ fn every_need_has_its_own_id_its_words_and_valid_patterns() {
             ![&need.id, &need.fault, &need.advice].iter().any(|text| text.is_empty()),
             "{need:?}"
         );
+        assert!(!need.only_explains || !need.specs.is_empty(), "a run would warn of {}", need.id);
         for pattern in [&need.specs, &need.symptom, &need.unless, &need.fields] {
             assert!(!pattern.finds(""), "{}: {pattern:?} finds anything", need.id);
         }
@@ -34,7 +35,7 @@ fn no_need_is_tried_in_a_release_whose_conformance_tests_lack_it() {
     let list = include_str!("../../../conformance/data/required-tests.tsv");
     let mut wrong = Vec::new();
     for need in NEEDS.iter().filter(|need| !need.specs.is_empty()) {
-        let rows = list.lines().filter(|row| need.is_needed_by(row));
+        let rows = list.lines().filter(|row| need.specs.finds(row) && !need.unless.finds(row));
         let first = rows.map(|row| row[2..4].parse::<u32>().unwrap()).min();
         // Multibeam runs the suites from v1.30 on.
         if first.is_none_or(|first| !need.expect.is_empty() && first > need.since.max(30)) {
@@ -87,4 +88,27 @@ fn a_value_of_the_cluster_never_becomes_a_command() {
     let step: Step = from_value(json!({"ask": "GET apps/v1/~/$NODE/$NODES"})).unwrap();
     let Request::Api { path, .. } = step.request(&variables) else { panic!("a script") };
     assert_eq!(path, "/apis/apps/v1/namespaces/own/west-1/2");
+}
+
+#[test]
+fn an_answer_may_have_more_than_a_step_asks_for() {
+    let step =
+        || json!({"ask": "GET /x", "has": {"all": [{"name": "b", "code": 7}], "gone": null}});
+    let all = json!([{"name": "a", "code": 0}, {"name": "b", "code": 7, "more": 1}]);
+    let verdict = |answer: Value| judge(step(), 200, &answer.to_string());
+    assert_eq!(verdict(json!({"all": all})), Verdict::Right);
+    assert_eq!(
+        verdict(json!({"all": all, "gone": 1})),
+        Verdict::Wrong("gone is 1, expected null".into())
+    );
+    let swapped = json!({"all": [{"name": "a", "code": 7}, {"name": "b", "code": 0}]});
+    assert_eq!(verdict(swapped), Verdict::Wrong("all.code is 0, expected 7".into()));
+    assert!(matches!(verdict(json!({})), Verdict::Wrong(_)));
+    assert!(matches!(judge(step(), 404, r#"pods "x" not found"#), Verdict::Impossible(_)));
+}
+
+#[test]
+fn a_need_that_only_explains_holds_up_no_run() {
+    let need = NEEDS.iter().find(|need| need.id == "stop-hooks").unwrap();
+    assert!(need.specs.finds("PreStop should") && !need.is_needed_by("PreStop should"));
 }
