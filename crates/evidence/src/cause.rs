@@ -12,7 +12,6 @@ use multibeam_model::Timestamp;
 use multibeam_probe::needs::{Checkup, Unmet};
 use regex::Regex;
 
-use self::needed::Fit;
 use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
 use crate::signs::{self, PrintedEvent, Sign};
 use crate::titles::{self, Title};
@@ -34,36 +33,50 @@ pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPol
 /// How often the log of a spec has to show a refusal that its message does not.
 const MIN_REFUSALS: usize = 5;
 
-static ADMISSION: LazyLock<[Regex; 2]> = LazyLock::new(|| [REFUSED, TESTS_ADMISSION].map(pattern));
+static REFUSAL: LazyLock<Regex> = LazyLock::new(|| pattern(REFUSED));
+static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| pattern(TESTS_ADMISSION));
 
 /// Finds the names of specs that fill, taint, or stop nodes on purpose.
 static STRAINS_NODES: LazyLock<Regex> = LazyLock::new(|| {
     pattern(r"\[sig-scheduling\]|\[Disruptive\]|ResourceQuota|Eviction|Taint|evicted")
 });
 
+/// How well a failure fits a fault, the weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    /// The spec needs what is broken, or has waited in vain meanwhile.
+    Needed,
+    /// The failure shows the symptom of something that follows from the fault.
+    Consequence,
+    /// The failure shows the symptom of the fault.
+    Shown,
+    /// The failure shows a symptom that would be taken for another fault.
+    Root,
+}
+
 /// What the report of a failed spec says.
 #[derive(Clone, Copy, Debug)]
 pub struct Failed<'a> {
-    /// Its message.
+    /// The message of the failure.
     pub message: &'a str,
-    /// What it printed before it failed.
+    /// What the spec printed before it failed.
     pub log: &'a str,
-    /// When it failed.
+    /// When the spec failed.
     pub at: Timestamp,
 }
 
 /// A cause with its proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proven {
-    /// The same for all failures with this cause.
+    /// A key that all failures with this cause share.
     pub key: String,
     /// What is wrong.
     pub title: String,
     /// What to do.
     pub advice: String,
-    /// What shows it.
+    /// The observation that shows the fault.
     pub proof: String,
-    /// Where it is; empty if it is not a matter of certain nodes.
+    /// The nodes that have the fault; empty if it is not a matter of certain nodes.
     pub nodes: Vec<String>,
 }
 
@@ -95,18 +108,18 @@ pub fn explain(
     let Some(seen) = seen.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
         return stated;
     };
+    // What the message states gives way only to a need whose symptom the failure shows.
+    let least_fit = if sign.is_some() { Fit::Shown } else { Fit::Needed };
     needed::cause(failed, seen, Fit::Root)
         .or_else(|| cause(failed, seen.spec, seen.cluster))
-        .or_else(|| {
-            needed::cause(failed, seen, if sign.is_some() { Fit::Shown } else { Fit::Needed })
-        })
+        .or_else(|| needed::cause(failed, seen, least_fit))
         .or(stated)
         .or_else(|| repeated_refusal(name, failed))
 }
 
-/// A spec that tries again until it gives up has the reason only in its log.
+/// Finds refusals by admission in the log: a spec that tries again until it gives up has the reason only there.
 fn repeated_refusal(name: &str, failed: Failed<'_>) -> Option<Proven> {
-    let mut refusals = failed.log.lines().filter(|line| ADMISSION[0].is_match(line));
+    let mut refusals = failed.log.lines().filter(|line| REFUSAL.is_match(line));
     let is_repeated = refusals.nth(MIN_REFUSALS - 1).is_some();
     (is_repeated && !tests_admission(name)).then(|| proven(titles::POLICIES, String::new(), ""))
 }
@@ -124,11 +137,16 @@ pub fn cause(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Prov
         let fits = has_waited || is_named || is_cut_off && obstacle.kind == Kind::NodeNotReady;
         // A spec may delete its pods just before it says that it has failed.
         let has_lasted = obstacle.until.0 >= failed.at.0.saturating_sub(10 * SECOND);
-        if let Some(title) = title(obstacle, &spec.name).filter(|_| fits && has_lasted) {
-            let is_of_node = matches!(obstacle.kind, Kind::NodeNotReady | Kind::NoKubelet);
-            return lost_node
-                .filter(|_| is_of_node)
-                .or_else(|| Some(proven(title, obstacle.text(), &obstacle.node)));
+        if fits
+            && has_lasted
+            && let Some(title) = title(obstacle, &spec.name)
+        {
+            // The loss of a node says more than what it did to one pod.
+            if lost_node.is_some() && matches!(obstacle.kind, Kind::NodeNotReady | Kind::NoKubelet)
+            {
+                return lost_node;
+            }
+            return Some(proven(title, obstacle.text(), &obstacle.node));
         }
     }
     lost_node.or_else(|| probed::cause(failed, has_waited, spec, cluster))
@@ -152,15 +170,14 @@ fn lost_node(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Prov
 #[must_use]
 pub fn title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
     let says = |words: &[&str]| words.iter().any(|word| obstacle.detail.contains(word));
-    let [refused, tests_admission] = &*ADMISSION;
     Some(match obstacle.kind {
         Kind::NotReady | Kind::Other => return None,
         Kind::NodeNotReady | Kind::NoNode | Kind::Evicted if STRAINS_NODES.is_match(spec) => {
             return None;
         }
-        Kind::Refused if !refused.is_match(&obstacle.detail) || tests_admission.is_match(spec) => {
-            return None;
-        }
+        Kind::Refused if tests_admission(spec) => return None,
+        Kind::Refused if says(&["\" cannot create resource"]) => titles::CONTROLLER_RIGHTS,
+        Kind::Refused if !REFUSAL.is_match(&obstacle.detail) => return None,
         Kind::Volume if spec.contains("hould fail") => return None,
         _ if says(&["no space left on device", "DiskPressure", "ephemeral-storage. "]) => {
             titles::NO_SPACE
@@ -183,7 +200,7 @@ pub fn title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
 #[doc(hidden)]
 #[must_use]
 pub fn tests_admission(spec: &str) -> bool {
-    ADMISSION[1].is_match(spec)
+    ADMISSION_SPEC.is_match(spec)
 }
 
 fn proven((title, advice): Title, proof: String, node: &str) -> Proven {
@@ -197,7 +214,7 @@ fn proven((title, advice): Title, proof: String, node: &str) -> Proven {
     }
 }
 
-/// `21:03:12`, in UTC.
+/// The time of day in UTC, such as `21:03:12`.
 fn clock(at: Timestamp) -> String {
     let seconds = (at.0 / SECOND).rem_euclid(86_400);
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)

@@ -6,11 +6,14 @@ use multibeam_probe::state::Wait;
 use multibeam_text::{list, plural};
 use serde_json::Value;
 
-use crate::snapshot::Snapshot;
-use crate::{condition, containers, items, name, text};
+use crate::snapshot::{Object, Snapshot};
+use crate::{SECOND, condition, containers, items, name, text};
 
 /// A healthy cluster has dealt with an object after so many seconds.
 pub const SETTLED_SECONDS: i64 = 25;
+
+/// The taint with which specs have their pods evicted.
+const EVICTING_TAINT: &str = "kubernetes.io/e2e-evict-taint-key";
 
 /// What the pods of a spec show, also those that it has deleted.
 #[must_use]
@@ -26,12 +29,58 @@ pub fn unmet_in_pods(snapshot: &Snapshot) -> Vec<Unmet> {
                 ..Unmet::new(id, &format!("{subject}: {said}"))
             });
         }
+        if let Some((id, said)) = placement_fault(pod, snapshot) {
+            found.push(Unmet::new(id, &format!("{subject}: {said}")));
+        }
     }
     found
 }
 
+/// The id of the need and the proof, if a pod was not placed, kept, or evicted as it should be.
+fn placement_fault(pod: &Object, snapshot: &Snapshot) -> Option<(&'static str, String)> {
+    let (spec, status) = (&pod.value["spec"], &pod.value["status"]);
+    let disruption = condition(&pod.value, "DisruptionTarget");
+    if disruption["status"] == "True" {
+        return Some(("pods-undisturbed", words(disruption)));
+    }
+    let reason = text(&status["reason"]);
+    if ["NodeAffinity", "NodePorts", "OutOfcpu"].contains(&reason) {
+        return Some(("scheduler-filters", words(status)));
+    }
+    let age = (pod.deleted.unwrap_or(snapshot.at).0 - pod.since.0) / SECOND;
+    // A scheduler that tries to preempt names a node, or says why it has found none.
+    let said = text(&condition(&pod.value, "PodScheduled")["message"]);
+    let has_tried = status["nominatedNodeName"].is_string()
+        || said.contains("preemption:") && !said.contains("Policy=Never");
+    if spec["priority"].as_i64() > Some(0)
+        && said.contains("Insufficient")
+        && !has_tried
+        && age > SETTLED_SECONDS
+    {
+        return Some(("preemption", said.to_owned()));
+    }
+    let toleration =
+        items(&spec["tolerations"]).iter().find(|entry| entry["key"] == EVICTING_TAINT)?;
+    let seconds = toleration["tolerationSeconds"].as_i64()?;
+    let has_acted = snapshot
+        .events
+        .iter()
+        .any(|event| text(&event["message"]).starts_with("Marking for deletion"));
+    (age - SETTLED_SECONDS > seconds && !has_acted).then(|| {
+        (
+            "taint-evictions",
+            format!("it tolerates the taint for {seconds} s, and was not evicted in {age} s"),
+        )
+    })
+}
+
+/// The reason and the message of a state or a condition.
+fn words(state: &Value) -> String {
+    format!("{}: {}", text(&state["reason"]), text(&state["message"]))
+}
+
+/// The id of the need and the proof, if the kubelet could not run a pod as it was asked to.
 fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
-    let words = |state: &Value| format!("{}: {}", text(&state["reason"]), text(&state["message"]));
     if text(&pod["status"]["message"]).starts_with("Pod was rejected") {
         return Some(("pods-accepted", words(&pod["status"])));
     }

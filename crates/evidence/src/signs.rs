@@ -25,9 +25,9 @@ pub struct Sign {
     pub title: &'static str,
     /// Where to look.
     pub advice: &'static str,
-    /// Finds it in a message.
+    /// Finds the sign in a message.
     message: &'static str,
-    /// Finds it in an event, as `REASON: MESSAGE`.
+    /// Finds the sign in an event, as `REASON: MESSAGE`.
     event: &'static str,
     /// Finds, in a message or in the name of a spec, that it is another cause, or what the spec is about.
     unless: &'static str,
@@ -40,7 +40,7 @@ const ETCD: &str = "etcd did not answer";
 const API_SERVER: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
-static SIGNS: [Sign; 18] = [
+static SIGNS: [Sign; 22] = [
     Sign {
         title: "A webhook did not answer",
         advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
@@ -82,6 +82,34 @@ static SIGNS: [Sign; 18] = [
         message: r"x509: (?:certificate|cannot validate)",
         event: NOWHERE,
         unless: r"pull|webhook",
+    },
+    Sign {
+        title: "The API server cannot encrypt or decrypt stored objects",
+        advice: "Look at its `--encryption-provider-config`, and at the KMS plugin.",
+        message: r"unable to transform key|no matching (?:prefix found|key was found for the provided)|failed to (?:en|de)crypt DEK|got unexpected nil transformer|EDEK .*expired",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "The API server does not allow privileged containers",
+        advice: "Start it with `--allow-privileged`.",
+        message: r"privileged: Forbidden: disallowed by cluster policy",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "A node has run out of inotify instances or open files",
+        advice: "Raise `fs.inotify.max_user_instances`, and the kubelet's limit for open files.",
+        message: r"failed to create fsnotify watcher: too many open files",
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "An image is for another architecture than its node",
+        advice: "Check that the mirror has the images for all architectures.",
+        message: r#"(?:^|[\s"])exec (?:/\S+|user process caused): exec format error"#,
+        event: NOWHERE,
+        unless: NOWHERE,
     },
     Sign {
         title: ETCD,

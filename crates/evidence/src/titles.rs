@@ -13,7 +13,7 @@ pub const NO_KUBELET: Title = (
     "Look at the log of the kubelet, and at the load of its node.",
 );
 
-/// No scheduler.
+/// No scheduler has looked at pods.
 pub const NO_SCHEDULER: Title =
     ("The scheduler did not place pods", "Look whether kube-scheduler runs, and holds its lease.");
 
@@ -21,23 +21,23 @@ pub const NO_SCHEDULER: Title =
 pub const NO_NODE: Title =
     ("Pods found no node", "Look at what the nodes have left, and at their taints.");
 
-/// Evictions.
+/// A kubelet evicted pods.
 pub const EVICTED: Title = (
     "A kubelet evicted or refused pods",
     "Look at the memory, the disks, and the limits of the node.",
 );
 
-/// The CNI plugin.
+/// The CNI plugin failed.
 pub const NETWORK: Title =
     ("Pods could not be connected to the network", "Look at the CNI plugin on the node.");
 
-/// The container runtime.
+/// The container runtime failed.
 pub const RUNTIME: Title = (
     "The container runtime could not start pods",
     "Look at the log of the container runtime on the node.",
 );
 
-/// Pulls.
+/// Pulling images failed.
 pub const IMAGES: Title = (
     "Images could not be pulled",
     "Look at the nodes' way to the registry. `multibeam images list` shows what the suite needs.",
@@ -49,7 +49,7 @@ pub const THROTTLED: Title = (
     "Use a mirror: `multibeam images mirror` fills one.",
 );
 
-/// Mounts.
+/// Mounting volumes failed.
 pub const VOLUMES: Title = (
     "Volumes could not be mounted",
     "Look at the volumes that the events name, and at their driver.",
@@ -58,8 +58,14 @@ pub const VOLUMES: Title = (
 /// Full disks.
 pub const NO_SPACE: Title = ("Nodes had no space left", "Look at the disks of the nodes.");
 
-/// Admission.
+/// Admission refused objects.
 pub const POLICIES: Title = (
     "Policies of the cluster refused objects of the suite",
     "The suite needs to create any object. Look at admission webhooks and quotas.",
+);
+
+/// The API server denied a controller the right to create objects.
+pub(crate) const CONTROLLER_RIGHTS: Title = (
+    "A controller lacks the right to create its objects",
+    "Look at its ClusterRole and binding, whose names begin with `system:controller:`.",
 );

@@ -6,24 +6,13 @@ use multibeam_model::Timestamp;
 use multibeam_probe::needs::{Checkup, NEEDS, Need, Unmet};
 
 use super::probed::{SOON, capital, end_of_log, from_millis};
-use super::{Failed, Proven, Seen, WAITED, clock};
+use super::{Failed, Fit, Proven, Seen, WAITED, clock};
 
 /// A longer message prints whole objects, so a name in it says nothing.
 const MAX_MESSAGE_WITH_NAME: usize = 1_500;
 
 /// A shorter name may be in a message by chance.
 const MIN_NAME: usize = 5;
-
-/// How well a failure fits an unmet need, the weakest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fit {
-    /// The spec has the need, or has waited in vain meanwhile.
-    Needed,
-    /// The failure shows the symptom.
-    Shown,
-    /// The failure shows a symptom that would be taken for another fault.
-    Root,
-}
 
 /// The unmet need that a failure fits best, and at least so well.
 pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>, least: Fit) -> Option<Proven> {

@@ -8,7 +8,7 @@ use multibeam_model::Timestamp;
 use multibeam_probe::{Fault, Kind, Probed};
 use regex::Regex;
 
-use super::{Failed, Proven, clock};
+use super::{Failed, Fit, Proven, clock};
 use crate::record::{Evidence, ObstacleKind, Spec};
 use crate::{SECOND, pattern};
 
@@ -56,6 +56,7 @@ pub(super) fn from_millis(millis: u64) -> Timestamp {
     Timestamp(i64::try_from(millis).unwrap_or(0).saturating_mul(1_000_000))
 }
 
+/// The fault of a probe that a failure fits best.
 pub(super) fn cause(
     failed: Failed<'_>,
     has_waited: bool,
@@ -68,28 +69,31 @@ pub(super) fn cause(
     let shows = |pattern: &Regex| {
         pattern.is_match(failed.message) || has_given_up && pattern.is_match(last)
     };
-    let symptom = SYMPTOMS.iter().find(|(pattern, _)| shows(pattern)).map_or(&[][..], |it| it.1);
+    let symptom =
+        SYMPTOMS.iter().find(|(pattern, _)| shows(pattern)).map_or(&[][..], |symptom| symptom.1);
     let fits = |fault: &Fault| {
         let is_seen = |kind: &Kind| symptom.contains(kind) && is_needed(*kind, spec);
         let is_there = fault.nodes.is_empty()
             || fault.kind == Kind::NodePorts
             || spec.pods.iter().any(|pod| fault.nodes.contains(&pod.node));
-        match () {
-            () if fault.is_minor || !is_there => None,
-            () if is_seen(&fault.kind) || is_felt(fault, failed.message, has_waited, spec) => {
-                Some(2)
-            }
-            () if fault.follow_kinds.iter().any(is_seen) => Some(1),
-            () => (has_given_up && fault.breaks(&spec.name) == Some(true) && have_started(spec))
-                .then_some(0),
+        if fault.is_minor || !is_there {
+            None
+        } else if is_seen(&fault.kind) || is_felt(fault, failed.message, has_waited, spec) {
+            Some(Fit::Shown)
+        } else if fault.follow_kinds.iter().any(is_seen) {
+            Some(Fit::Consequence)
+        } else {
+            (has_given_up && fault.breaks(&spec.name) == Some(true) && have_started(spec))
+                .then_some(Fit::Needed)
         }
     };
     let faults = around(&cluster.probes, spec.from, failed.at);
     let rated = faults.filter_map(|(at, fault)| Some((fits(fault)?, at, fault)));
     let (_, at, fault) = rated.min_by_key(|(fit, _, fault)| (Reverse(*fit), fault.kind))?;
-    let follows = match fault.follows.is_empty() {
-        true => String::new(),
-        false => format!(". Therefore also broken: {}", fault.follows.join("; ")),
+    let follows = if fault.follows.is_empty() {
+        String::new()
+    } else {
+        format!(". Therefore also broken: {}", fault.follows.join("; "))
     };
     Some(Proven {
         key: format!("{} {:?}", cluster.cluster, fault.kind),
@@ -112,18 +116,18 @@ fn around(
     failed: Timestamp,
 ) -> impl Iterator<Item = (Timestamp, &Fault)> {
     let at = |probe: &Probed| from_millis(probe.at);
-    let before = probes.iter().rfind(|it| at(it) <= failed);
-    let after = probes.iter().find(|it| at(it) > failed);
+    let before = probes.iter().rfind(|probe| at(probe) <= failed);
+    let after = probes.iter().find(|probe| at(probe) > failed);
     // What was found before the spec began, and never again, may have been mended by then.
     let has_lasted = move |probe: &Probed, fault: &Fault| {
         at(probe) >= from
-            || after.is_none_or(|next| next.faults.iter().any(|it| it.kind == fault.kind))
+            || after.is_none_or(|next| next.faults.iter().any(|later| later.kind == fault.kind))
     };
-    let soon = after.filter(|it| at(it).0.saturating_sub(failed.0) <= SOON);
+    let soon = after.filter(|probe| at(probe).0.saturating_sub(failed.0) <= SOON);
     let all = before
         .into_iter()
         .chain(soon)
-        .flat_map(|probe| probe.faults.iter().map(move |it| (probe, it)));
+        .flat_map(|probe| probe.faults.iter().map(move |fault| (probe, fault)));
     all.filter(move |(probe, fault)| has_lasted(probe, fault))
         .map(move |(probe, fault)| (at(probe), fault))
 }
@@ -131,13 +135,15 @@ fn around(
 /// Whether a spec has what it takes to run into this kind of fault.
 fn is_needed(kind: Kind, spec: &Spec) -> bool {
     let nodes: BTreeSet<&str> = spec.pods.iter().map(|pod| pod.node.as_str()).collect();
-    let mut served = spec.services.iter().filter(|it| it.endpoints > 0);
+    let mut served = spec.services.iter().filter(|service| service.endpoints > 0);
     match kind {
         Kind::SameNode => spec.pods.len() > nodes.len(),
         Kind::AcrossNodes => nodes.len() > 1,
         Kind::Udp => spec.name.to_lowercase().contains("udp"),
         Kind::Services => served.next().is_some(),
-        Kind::NodePorts => served.any(|it| it.kind == "NodePort" || it.kind == "LoadBalancer"),
+        Kind::NodePorts => {
+            served.any(|service| service.kind == "NodePort" || service.kind == "LoadBalancer")
+        }
         _ => true,
     }
 }
@@ -151,12 +157,14 @@ fn have_started(spec: &Spec) -> bool {
 fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool {
     let is_on_node = |node: &String| fault.nodes.is_empty() || fault.nodes.contains(node);
     let is_unready = || {
-        spec.obstacles.iter().any(|it| it.kind == ObstacleKind::NotReady && is_on_node(&it.node))
+        spec.obstacles
+            .iter()
+            .any(|obstacle| obstacle.kind == ObstacleKind::NotReady && is_on_node(&obstacle.node))
     };
     match fault.kind {
         Kind::Admission => REFUSER.find(&fault.proof).is_some_and(|who| {
             let held_up = spec.obstacles.iter().filter(|_| has_waited);
-            let mut said = held_up.map(|it| it.detail.as_str()).chain([message]);
+            let mut said = held_up.map(|obstacle| obstacle.detail.as_str()).chain([message]);
             said.any(|text| text.contains(who.as_str()))
         }),
         // Some specs say no more than this of a `kubectl exec` that has failed.
@@ -172,17 +180,24 @@ fn is_felt(fault: &Fault, message: &str, has_waited: bool, spec: &Spec) -> bool 
         Kind::Readiness if message.contains("found restarts") => !spec.name.contains(" exec "),
         _ if !has_waited => false,
         Kind::Kubelet => {
-            spec.pods.iter().any(|it| it.state.starts_with("Pending") && is_on_node(&it.node))
+            spec.pods.iter().any(|pod| pod.state.starts_with("Pending") && is_on_node(&pod.node))
+        }
+        // Every spec waits for this ConfigMap before it makes a pod.
+        Kind::Controllers if fault.what.contains("kube-root-ca.crt") && spec.pods.is_empty() => {
+            true
         }
         Kind::Controllers => {
             // The probe names the kinds of objects on which nothing acts.
             let mut kinds =
-                fault.what.split([' ', ',']).filter(|it| it.starts_with(char::is_uppercase));
+                fault.what.split([' ', ',']).filter(|word| word.starts_with(char::is_uppercase));
             kinds.any(|kind| match kind.trim_end_matches('s') {
                 "ServiceAccount" => {
                     message.contains("service account") || spec.name.contains("[sig-apps]")
                 }
-                "EndpointSlice" => spec.services.iter().any(|it| it.endpoints == 0),
+                "EndpointSlice" => spec.services.iter().any(|service| service.endpoints == 0),
+                "DaemonSet" => ["Daemon set", "DaemonSet", "ControllerRevision"]
+                    .iter()
+                    .any(|part| spec.name.contains(part)),
                 kind => spec.name.contains(kind),
             })
         }

@@ -2,11 +2,12 @@
 
 use multibeam_evidence::SECOND;
 use multibeam_evidence::cause::{Failed, Seen, explain};
-use multibeam_evidence::objects::unmet_in;
+use multibeam_evidence::objects::{unmet_in, unmet_in_pods};
 use multibeam_evidence::record::Record;
+use multibeam_evidence::store::Resource;
 use serde_json::{Value, json};
 
-use crate::at;
+use crate::{at, pod, snapshot, store};
 
 const OLD: &str = "2026-01-01T00:00:00Z";
 const NEW: &str = "2026-01-01T00:01:00Z";
@@ -145,4 +146,40 @@ fn a_refusal_in_the_log_counts_only_if_the_spec_met_it_again_and_again() {
             .is_some()
     };
     assert_eq!([has_cause(1), has_cause(5)], [false, true]);
+}
+
+/// The ids of the needs that a pod of this age shows to be unmet.
+fn shown_by_pod(spec: Value, status: Value, age: i64) -> String {
+    let (mut store, mut pod) = (store(), pod("own", "web", status));
+    pod["spec"] = spec;
+    store.put(Resource::Pods, pod, at(0));
+    unmet_in_pods(&snapshot(&store, 0, age))
+        .iter()
+        .map(|unmet| unmet.need().unwrap().id.as_str())
+        .collect()
+}
+
+#[test]
+fn preemption_is_missing_only_if_the_scheduler_has_not_tried_it() {
+    let waiting = |priority, message| {
+        let status = json!({"conditions": [{"type": "PodScheduled", "message": message}]});
+        shown_by_pod(json!({"priority": priority}), status, 60)
+    };
+    assert_eq!(waiting(9, "2 Insufficient cpu."), "preemption");
+    assert_eq!(waiting(0, "2 Insufficient cpu."), "");
+    assert_eq!(waiting(9, "2 Insufficient cpu. preemption: no victims"), "");
+}
+
+#[test]
+fn an_eviction_counts_if_it_is_overdue_or_the_spec_did_not_mean_it() {
+    let spec = || json!({"tolerations": [{"key": "kubernetes.io/e2e-evict-taint-key", "tolerationSeconds": 5}]});
+    assert_eq!(shown_by_pod(spec(), json!({}), 20), "");
+    assert_eq!(shown_by_pod(spec(), json!({}), 110), "taint-evictions");
+    let evicted = json!({"conditions": [{"type": "DisruptionTarget", "status": "True"}]});
+    assert_eq!(shown_by_pod(spec(), evicted, 110), "pods-undisturbed");
+    let of = |name| title(name, "timed out", &[unmet(50, "pods-undisturbed", &[])]);
+    assert_eq!(
+        [of("a spec"), of("should block an eviction")],
+        ["Pods of specs were evicted or preempted", ""]
+    );
 }
