@@ -11,15 +11,15 @@ use crate::record::{Incident, IncidentKind};
 use crate::{SECOND, condition, containers, items, name, text};
 
 /// How many incidents are kept. The oldest that are over give way.
-const MOST_INCIDENTS: usize = 500;
+const MAX_INCIDENTS: usize = 500;
 
-/// Every new pod is not ready for a moment.
+/// A pod that is not ready for a shorter time is no incident: every new pod needs a moment.
 const BRIEF: i64 = 15 * SECOND;
 
 /// The nodes and system pods of a cluster, and what went wrong with them.
 #[derive(Debug, Default)]
 pub(crate) struct System {
-    /// Only what tells something about their health.
+    /// The nodes by name, with only the fields that show their health.
     pub(crate) nodes: BTreeMap<String, Value>,
     /// The containers of each pod, with their restarts.
     pub(crate) pods: BTreeMap<String, BTreeMap<String, u64>>,
@@ -49,7 +49,8 @@ impl System {
     pub(crate) fn put_pod(&mut self, pod: &Value, now: Timestamp) {
         let node = text(&pod["spec"]["nodeName"]);
         let is_over = has_ended(text(&pod["status"]["phase"]));
-        let waiting = containers(pod).find_map(|it| it["state"]["waiting"]["reason"].as_str());
+        let waiting =
+            containers(pod).find_map(|status| status["state"]["waiting"]["reason"].as_str());
         let is_down = !is_over && condition(pod, "Ready")["status"] != "True";
         let problem = is_down.then(|| waiting.unwrap_or_default());
         self.note(IncidentKind::PodNotReady, node, name(pod), problem, now);
@@ -78,7 +79,7 @@ impl System {
         }
         if restarts.is_empty() {
             let planned = items(&pod["spec"]["containers"]).iter();
-            restarts.extend(planned.map(|it| (text(&it["name"]).to_owned(), 0)));
+            restarts.extend(planned.map(|container| (text(&container["name"]).to_owned(), 0)));
         }
         self.pods.insert(name(pod).to_owned(), restarts);
     }
@@ -90,7 +91,7 @@ impl System {
 
     /// The incidents so far, without pods that were only starting.
     pub(crate) fn incidents(&self, now: Timestamp) -> impl Iterator<Item = &Incident> {
-        self.incidents.iter().filter(move |it| !is_brief(it, now))
+        self.incidents.iter().filter(move |incident| !is_brief(incident, now))
     }
 
     /// Begins or ends an incident.
@@ -102,15 +103,15 @@ impl System {
         problem: Option<&str>,
         now: Timestamp,
     ) {
-        let is_open = |it: &Incident| {
-            it.kind == kind
-                && it.to.is_none()
-                && it.pod == pod
-                && (it.node == node || !pod.is_empty())
+        let is_open = |incident: &Incident| {
+            incident.kind == kind
+                && incident.to.is_none()
+                && incident.pod == pod
+                && (incident.node == node || !pod.is_empty())
         };
         match (
             self.incidents.iter().position(is_open),
-            problem.map(|it| shorten(it, 300).to_string()),
+            problem.map(|words| shorten(words, 300).to_string()),
         ) {
             (Some(at), None) if is_brief(&self.incidents[at], now) => {
                 drop(self.incidents.remove(at))
@@ -132,8 +133,11 @@ impl System {
     }
 
     fn add(&mut self, incident: Incident) {
-        if self.incidents.len() >= MOST_INCIDENTS {
-            let Some(over) = self.incidents.iter().position(|it| it.to.is_some()) else { return };
+        if self.incidents.len() >= MAX_INCIDENTS {
+            let Some(over) = self.incidents.iter().position(|incident| incident.to.is_some())
+            else {
+                return;
+            };
             self.incidents.remove(over);
         }
         self.incidents.push(incident);

@@ -8,20 +8,20 @@ use regex::Regex;
 use crate::pattern;
 
 /// How many lines of an object are kept.
-const MOST_LINES: usize = 12;
+const MAX_LINES: usize = 12;
 
 /// Gomega's line before an object in YAML, such as `<*v1.Pod | 0xc000a1b2c0>: `.
 static TYPE: LazyLock<Regex> =
     LazyLock::new(|| pattern(r"<(?:\[\])?\*?v1\w*\.\w+(?: \|[^>]*)?>: *$"));
 
-/// The fields that say how an object is.
+/// Finds the YAML fields that show the state of an object.
 static FIELD: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r"^(?:- )?(?:nodeName|phase|reason|message|exitCode|waiting|terminated|\w*[rR]eplicas): \S",
     )
 });
 
-/// The same in a Go value on one line.
+/// Finds the fields that show the state of an object in a Go value on one line.
 static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r#"\b(?:NodeName|Phase|Reason|Message|ExitCode): ?(?:"(?:[^"\\]|\\.)+"|[^",{}\s][^",{}]*)"#,
@@ -39,12 +39,13 @@ pub fn fold(message: &str) -> Cow<'_, str> {
     while let Some(line) = lines.get(at) {
         out.push(fold_go(line));
         at += 1;
-        let below =
-            lines[at..].iter().take_while(|it| it.trim().is_empty() || indent(it) > indent(line));
+        let below = lines[at..]
+            .iter()
+            .take_while(|next| next.trim().is_empty() || indent(next) > indent(line));
         let object = &lines[at..at + if TYPE.is_match(line) { below.count() } else { 0 }];
-        if object.iter().any(|it| it.trim_start_matches([' ', '-']) == "metadata:") {
+        if object.iter().any(|line| line.trim_start_matches([' ', '-']) == "metadata:") {
             let blanks = " ".repeat(indent(line) + 4);
-            out.extend(fold_yaml(object).iter().map(|it| format!("{blanks}{it}")));
+            out.extend(fold_yaml(object).iter().map(|line| format!("{blanks}{line}")));
             at += object.len();
         }
     }
@@ -63,12 +64,14 @@ fn fold_yaml(object: &[&str]) -> Vec<String> {
             text.starts_with("name: ") && fields.take_if(|depth| *depth == indent(line)).is_some();
         if text.trim_start_matches("- ") == "metadata:" {
             fields = object.get(at + 1).map(|next| indent(next));
-        } else if (is_name || FIELD.is_match(text)) && kept.len() < MOST_LINES {
+        } else if (is_name || FIELD.is_match(text)) && kept.len() < MAX_LINES {
             let text = text.trim_start_matches("- ");
             // A long text goes on in the next lines.
             let depth = line.len() - line.trim_start_matches([' ', '-']).len();
-            let rest =
-                object[at + 1..].iter().take_while(|it| indent(it) > depth).map(|it| it.trim());
+            let rest = object[at + 1..]
+                .iter()
+                .take_while(|line| indent(line) > depth)
+                .map(|line| line.trim());
             let whole = [text].into_iter().chain(rest).collect::<Vec<_>>().join(" ");
             if !kept.contains(&whole) {
                 kept.push(whole);
@@ -84,8 +87,8 @@ fn fold_go(line: &str) -> String {
         return line.to_owned();
     };
     let mut kept: Vec<&str> = Vec::new();
-    for field in GO_FIELD.find_iter(&line[begin..]).map(|it| it.as_str()) {
-        if kept.len() < MOST_LINES && !kept.contains(&field) {
+    for field in GO_FIELD.find_iter(&line[begin..]).map(|found| found.as_str()) {
+        if kept.len() < MAX_LINES && !kept.contains(&field) {
             kept.push(field);
         }
     }

@@ -43,7 +43,7 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
     for Object { value: pod, since, deleted, added } in &snapshot.pods {
         let until = deleted.unwrap_or(snapshot.at);
         if let Some(what) =
-            of_pod(snapshot, pod, until.0 - since.0).or_else(|| outlived(pod, added))
+            pod_obstacle(snapshot, pod, until.0 - since.0).or_else(|| outlived(pod, added))
         {
             add(format!("pod {}", name(pod)), text(&pod["spec"]["nodeName"]), until, what);
         }
@@ -51,8 +51,8 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
     let refused = snapshot
         .events
         .iter()
-        .rfind(|it| it["reason"] == "FailedCreate" || it["reason"] == "SuccessfulCreate");
-    if let Some(event) = refused.filter(|it| it["reason"] == "FailedCreate") {
+        .rfind(|event| event["reason"] == "FailedCreate" || event["reason"] == "SuccessfulCreate");
+    if let Some(event) = refused.filter(|event| event["reason"] == "FailedCreate") {
         let [kind, name] = ["kind", "name"].map(|key| text(&event["involvedObject"][key]));
         add(
             format!("{kind} {name}"),
@@ -74,12 +74,12 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
             );
         }
     }
-    found.sort_by_key(|it| it.kind);
+    found.sort_by_key(|obstacle| obstacle.kind);
     found
 }
 
 /// What holds up a pod of this age.
-fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> {
+fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> {
     let (status, node) = (&pod["status"], snapshot.nodes.get(text(&pod["spec"]["nodeName"])));
     let (phase, reason) = (text(&status["phase"]), text(&status["reason"]));
     let ready = node.map(|node| condition(node, "Ready"));
@@ -87,16 +87,16 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
         return Some((Kind::Evicted, format!("{reason}: {}", text(&status["message"]))));
     }
     // A container that cannot be started ends its pod at once.
-    let ended = containers(pod).filter(|it| it["state"]["running"].is_null());
-    let mut ends =
-        ended.flat_map(|it| [&it["state"]["terminated"], &it["lastState"]["terminated"]]);
+    let ended = containers(pod).filter(|status| status["state"]["running"].is_null());
+    let mut ends = ended
+        .flat_map(|status| [&status["state"]["terminated"], &status["lastState"]["terminated"]]);
     if let Some(end) = ends.find(|end| is_start_error(text(&end["reason"]))) {
         return Some(cannot_start(text(&end["message"])));
     }
     if age < LASTING || has_ended(phase) {
         return None;
     }
-    if let Some(ready) = ready.filter(|it| it["status"] != "True") {
+    if let Some(ready) = ready.filter(|ready| ready["status"] != "True") {
         return Some((
             Kind::NodeNotReady,
             format!("the node is not ready: {}", text(&ready["message"])),
@@ -107,18 +107,22 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
     }
     let is_own = |event: &&Value| event["involvedObject"]["uid"] == pod["metadata"]["uid"];
     let events: Vec<&Value> = snapshot.events.iter().filter(is_own).collect();
-    if let Some(found) = containers(pod).find_map(|container| of_container(container, &events)) {
+    if let Some(found) =
+        containers(pod).find_map(|container| container_obstacle(container, &events))
+    {
         return Some(found);
     }
     if phase == "Running" {
-        let said = events.iter().rfind(|it| it["reason"] == "Unhealthy");
+        let said = events.iter().rfind(|event| event["reason"] == "Unhealthy");
         let said = said.filter(|_| condition(pod, "Ready")["status"] != "True")?;
         return Some((Kind::NotReady, text(&said["message"]).to_owned()));
     }
     // The last thing that the kubelet has said about it.
-    let last =
-        events.iter().rfind(|it| it["reason"] != "Scheduled" && it["reason"] != "FailedScheduling");
-    let (reason, message) = last.map_or(("", ""), |it| (text(&it["reason"]), text(&it["message"])));
+    let last = events
+        .iter()
+        .rfind(|event| event["reason"] != "Scheduled" && event["reason"] != "FailedScheduling");
+    let (reason, message) =
+        last.map_or(("", ""), |event| (text(&event["reason"]), text(&event["message"])));
     let is_network = ["network", "cni"].iter().any(|word| message.to_lowercase().contains(word));
     let kind = match reason {
         "NetworkNotReady" => Kind::Network,
@@ -137,7 +141,7 @@ fn of_pod(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> 
         _ => return Some((Kind::Other, "has not started".to_owned())),
     };
     // The id of a sandbox is long, and says nothing.
-    let words = message.rsplit_once("for sandbox \"").and_then(|(_, it)| it.split_once("\": "));
+    let words = message.rsplit_once("for sandbox \"").and_then(|(_, rest)| rest.split_once("\": "));
     Some((kind, words.map_or(message.to_owned(), |(_, why)| format!("gets no network: {why}"))))
 }
 
@@ -174,16 +178,17 @@ fn unscheduled(pod: &Value, age: i64) -> Option<(Kind, String)> {
     Some((if is_full { Kind::NoNode } else { Kind::Other }, format!("finds no node: {message}")))
 }
 
-fn of_container(container: &Value, events: &[&Value]) -> Option<(Kind, String)> {
+fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, String)> {
     let (waiting, image) = (&container["state"]["waiting"], text(&container["image"]));
     let (reason, message) = (text(&waiting["reason"]), text(&waiting["message"]));
     Some(match Wait::from_reason(reason) {
         Wait::PullFailed | Wait::ImageUnusable => {
-            let mut said = events.iter().rev().map(|it| text(&it["message"]));
-            let why = said.find(|it| it.starts_with("Failed to pull image")).unwrap_or(message);
+            let mut said = events.iter().rev().map(|event| text(&event["message"]));
+            let why =
+                said.find(|words| words.starts_with("Failed to pull image")).unwrap_or(message);
             // It may be the image of a volume.
             let named =
-                why.strip_prefix("Failed to pull image \"").and_then(|it| it.split('"').next());
+                why.strip_prefix("Failed to pull image \"").and_then(|rest| rest.split('"').next());
             let image = named.unwrap_or(image);
             // The runtime repeats the name of the image in front of its reason.
             let why = why.rsplit_once(&format!("{image}\": ")).map_or(why, |(_, why)| why);

@@ -11,14 +11,14 @@ pub const FORMAT: u32 = 1;
 /// The folder below a target's results that has a folder for each failure.
 pub const FOLDER: &str = "evidence";
 
-/// The name of the file in such a folder.
+/// The name of the summary in the folder of a failure.
 pub const FILE: &str = "evidence.json";
 
-/// The content of the file.
+/// What was seen of a cluster and of a failed spec: the content of [`FILE`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Evidence {
-    /// [`FORMAT`].
+    /// The version of the file's format: see [`FORMAT`].
     pub format: u32,
     /// The name of the cluster.
     pub cluster: String,
@@ -58,21 +58,21 @@ pub struct Record {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Spec {
-    /// Its full text.
+    /// The full text of the spec.
     pub name: String,
-    /// When it began.
+    /// When the spec began.
     pub from: Timestamp,
-    /// When it ended.
+    /// When the spec ended.
     pub to: Timestamp,
-    /// Its namespaces; none if the cluster could not be watched.
+    /// The spec's namespaces; none if the cluster could not be watched.
     pub namespaces: Vec<String>,
-    /// Its pods, also those that it has deleted.
+    /// The spec's pods, also those that it has deleted.
     pub pods: Vec<Pod>,
-    /// Its Services.
+    /// The spec's Services.
     pub services: Vec<Service>,
     /// What held its pods up at the end.
     pub obstacles: Vec<Obstacle>,
-    /// The files beside this one.
+    /// The other files in the folder of the failure.
     pub files: Vec<String>,
     /// What could not be collected, and why.
     pub gaps: Vec<String>,
@@ -81,20 +81,20 @@ pub struct Spec {
 /// A pod before its deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pod {
-    /// Its name.
+    /// The name of the pod.
     pub name: String,
-    /// Its node; empty if it has none.
+    /// The pod's node; empty if it has none.
     pub node: String,
-    /// Its state in words, such as `Running, not ready, 2 restarts`.
+    /// The pod's state in words, such as `Running, not ready, 2 restarts`.
     pub state: String,
 }
 
 /// A Service before its deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    /// Its name.
+    /// The name of the Service.
     pub name: String,
-    /// Its type, such as `NodePort`.
+    /// The type of the Service, such as `NodePort`.
     #[serde(rename = "type")]
     pub kind: String,
     /// How many of its endpoints were ready.
@@ -104,15 +104,15 @@ pub struct Service {
 /// Something that has held up an object for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Obstacle {
-    /// What it is.
+    /// What holds the object up.
     pub kind: ObstacleKind,
-    /// Such as `pod web-0`.
+    /// The object, such as `pod web-0`.
     pub object: String,
-    /// Its node; empty if it has none.
+    /// The object's node; empty if it has none.
     pub node: String,
-    /// What the cluster says about it.
+    /// What the cluster says about the obstacle.
     pub detail: String,
-    /// When it was last seen.
+    /// When the obstacle was last seen.
     pub until: Timestamp,
 }
 
@@ -120,29 +120,29 @@ pub struct Obstacle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ObstacleKind {
-    /// Its node is not ready.
+    /// The pod's node is not ready.
     NodeNotReady,
-    /// Its kubelet has not noticed it.
+    /// The kubelet has not noticed the pod.
     NoKubelet,
-    /// No scheduler has looked at it.
+    /// No scheduler has looked at the pod.
     NoScheduler,
-    /// No node has room for it, or takes pods.
+    /// No node has room for the pod, or takes pods at all.
     NoNode,
-    /// Its kubelet has evicted or refused it.
+    /// The kubelet has evicted or refused the pod.
     Evicted,
-    /// It gets no network.
+    /// The pod gets no network.
     Network,
-    /// The runtime cannot make its sandbox or its containers.
+    /// The runtime cannot make the pod's sandbox or containers.
     Runtime,
-    /// Its image cannot be pulled.
+    /// An image cannot be pulled.
     Image,
     /// A volume cannot be mounted.
     Volume,
-    /// Its image is still being pulled.
+    /// An image is still being pulled.
     Pulling,
     /// The API server refuses the pods of a controller.
     Refused,
-    /// It runs, and its readiness probe fails.
+    /// The pod runs, and its readiness probe fails.
     NotReady,
     /// Anything else, and what specs bring about on purpose.
     #[serde(other)]
@@ -152,15 +152,15 @@ pub enum ObstacleKind {
 /// Something that went wrong with a node or a system pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incident {
-    /// What it was.
+    /// What went wrong.
     pub kind: IncidentKind,
     /// The node.
     pub node: String,
     /// The pod in kube-system; empty for a node.
     pub pod: String,
-    /// When it was noticed.
+    /// When the incident was noticed.
     pub from: Timestamp,
-    /// When it was over, if it was. A restart takes no time.
+    /// When the incident was over, if it was. A restart takes no time.
     pub to: Option<Timestamp>,
     /// What the cluster said.
     pub detail: String,
@@ -181,10 +181,10 @@ pub enum IncidentKind {
 /// Why a file is not evidence that can be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
-    /// It is damaged.
+    /// The file is damaged.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    /// It is of a newer version.
+    /// A newer version has written the file.
     #[error("it has format {0}, expected {FORMAT}")]
     Format(u32),
 }
@@ -217,26 +217,27 @@ impl Evidence {
     pub fn add(&mut self, other: &Self) {
         for incident in &other.incidents {
             // Two workers notice the same thing at slightly different times.
-            let is_same = |it: &&mut Incident| {
-                (it.kind, &it.node, &it.pod) == (incident.kind, &incident.node, &incident.pod)
-                    && it.from.0.abs_diff(incident.from.0) < 2_000_000_000
+            let is_same = |known: &&mut Incident| {
+                (known.kind, &known.node, &known.pod)
+                    == (incident.kind, &incident.node, &incident.pod)
+                    && known.from.0.abs_diff(incident.from.0) < 2_000_000_000
             };
             match self.incidents.iter_mut().find(is_same) {
                 Some(known) => known.to = known.to.or(incident.to),
                 None => self.incidents.push(incident.clone()),
             }
         }
-        self.incidents.sort_by_key(|it| it.from);
+        self.incidents.sort_by_key(|incident| incident.from);
         self.probes.extend(other.probes.iter().cloned());
-        self.probes.sort_by_key(|it| it.at);
-        self.probes.dedup_by_key(|it| it.at);
+        self.probes.sort_by_key(|probe| probe.at);
+        self.probes.dedup_by_key(|probe| probe.at);
     }
 }
 
 // === impl Obstacle ===
 
 impl Obstacle {
-    /// Such as `pod web-0 on west-1: cannot pull kitten:1.8`.
+    /// The obstacle in words, such as `pod web-0 on west-1: cannot pull kitten:1.8`.
     #[must_use]
     pub fn text(&self) -> String {
         let on = if self.node.is_empty() { "" } else { " on " };
@@ -247,13 +248,13 @@ impl Obstacle {
 // === impl Incident ===
 
 impl Incident {
-    /// Whether a part of it falls between two times.
+    /// Whether a part of the incident falls between two times.
     #[must_use]
     pub fn is_during(&self, from: Timestamp, to: Timestamp) -> bool {
         self.from <= to && self.to.is_none_or(|end| end >= from)
     }
 
-    /// Such as `node west-1 was not ready (Kubelet stopped posting node status.)`.
+    /// The incident in words, such as `node west-1 was not ready (Kubelet stopped posting node status.)`.
     #[must_use]
     pub fn text(&self) -> String {
         let Self { node, pod, detail, .. } = self;

@@ -10,21 +10,21 @@ use serde_json::{Value, json};
 use crate::record::{Pod, Service};
 use crate::{condition, containers, items, name, text};
 
-/// See the module. The objects still have their secrets.
+/// The objects of one spec at one time. They still have their secrets.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// When it was taken.
+    /// When the snapshot was taken.
     pub at: Timestamp,
     /// The namespaces of the spec.
     pub namespaces: Vec<String>,
-    /// Whether they had more objects than are kept.
+    /// Whether the namespaces had more objects than are kept.
     pub is_cut: bool,
-    /// The nodes of its pods, by name.
+    /// The nodes of the spec's pods, by name.
     pub nodes: BTreeMap<String, Value>,
     pub(crate) pods: Vec<Object>,
     pub(crate) services: Vec<Object>,
     pub(crate) slices: Vec<Value>,
-    /// The oldest first.
+    /// The events of the namespaces, the oldest first.
     pub(crate) events: Vec<Value>,
 }
 
@@ -41,34 +41,36 @@ pub(crate) struct Object {
 /// A log of a container.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogSource {
-    /// The namespace of its pod.
+    /// The namespace of the pod.
     pub namespace: String,
-    /// Its pod.
+    /// The name of the pod.
     pub pod: String,
-    /// Its name.
+    /// The name of the container.
     pub container: String,
-    /// Whether it is the log from before its last restart.
+    /// Whether this is the log from before the container's last restart.
     pub previous: bool,
 }
 
 impl Snapshot {
     pub(crate) fn sort_events(&mut self) {
         // Their times have only seconds, and their names end with the nanoseconds of the first one.
-        let order = |it: &Value| name(it).rsplit('.').next().unwrap_or_default().to_owned();
-        self.events
-            .sort_by_cached_key(|it| (last_time(it).get(..19).map(str::to_owned), order(it)));
+        let order = |event: &Value| name(event).rsplit('.').next().unwrap_or_default().to_owned();
+        self.events.sort_by_cached_key(|event| {
+            (last_time(event).get(..19).map(str::to_owned), order(event))
+        });
     }
 
-    /// Its pods in short.
+    /// A summary of each pod.
     #[must_use]
     pub fn pods(&self) -> Vec<Pod> {
         let short = |Object { value: pod, .. }: &Object| {
             let mut words = vec![text(&pod["status"]["phase"]).to_owned()];
-            let waits = containers(pod).find_map(|it| it["state"]["waiting"]["reason"].as_str());
+            let waits =
+                containers(pod).find_map(|status| status["state"]["waiting"]["reason"].as_str());
             let is_unready = words[0] == "Running" && condition(pod, "Ready")["status"] != "True";
             words.extend(waits.or(is_unready.then_some("not ready")).map(str::to_owned));
             let restarts: u64 = containers(pod)
-                .filter_map(|it| it["restartCount"].as_u64())
+                .filter_map(|status| status["restartCount"].as_u64())
                 .fold(0, u64::saturating_add);
             words.extend((restarts > 0).then(|| count(restarts as usize, "restart")));
             let node = text(&pod["spec"]["nodeName"]).to_owned();
@@ -77,7 +79,7 @@ impl Snapshot {
         self.pods.iter().map(short).collect()
     }
 
-    /// Its Services in short.
+    /// A summary of each Service.
     #[must_use]
     pub fn services(&self) -> Vec<Service> {
         let short = |Object { value, .. }: &Object| Service {
@@ -94,20 +96,20 @@ impl Snapshot {
             slice["metadata"]["labels"]["kubernetes.io/service-name"] == name(service)
         };
         let all = self.slices.iter().filter(is_own).flat_map(|slice| items(&slice["endpoints"]));
-        all.filter(|it| it["conditions"]["ready"] != false).count()
+        all.filter(|endpoint| endpoint["conditions"]["ready"] != false).count()
     }
 
-    /// The logs of its containers, first those of pods that are not well.
+    /// The logs of all containers, beginning with pods that are not ready.
     #[must_use]
     pub fn logs(&self) -> Vec<LogSource> {
         let mut pods: Vec<&Object> = self.pods.iter().collect();
-        pods.sort_by_key(|it| condition(&it.value, "Ready")["status"] == "True");
+        pods.sort_by_key(|pod| condition(&pod.value, "Ready")["status"] == "True");
         let mut logs = Vec::new();
         for Object { value: pod, .. } in pods {
             for container in containers(pod) {
                 let has_run = container["state"]["waiting"].is_null();
                 let has_ended = !container["lastState"]["terminated"].is_null();
-                let kinds = [(false, has_run), (true, has_ended)].into_iter().filter(|it| it.1);
+                let kinds = [(false, has_run), (true, has_ended)].into_iter().filter(|kind| kind.1);
                 logs.extend(kinds.map(|(previous, _)| LogSource {
                     namespace: text(&pod["metadata"]["namespace"]).to_owned(),
                     pod: name(pod).to_owned(),
@@ -119,12 +121,12 @@ impl Snapshot {
         logs
     }
 
-    /// Its objects as lists, by the names of their files. Empty lists are left out.
+    /// The objects as lists, by the names of their files. Empty lists are left out.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, Value)> {
-        let services = self.services.iter().map(|it| &it.value).chain(&self.slices);
+        let services = self.services.iter().map(|service| &service.value).chain(&self.slices);
         let lists: [(_, Vec<&Value>); 3] = [
-            ("pods.json", self.pods.iter().map(|it| &it.value).collect()),
+            ("pods.json", self.pods.iter().map(|pod| &pod.value).collect()),
             ("services.json", services.collect()),
             ("nodes.json", self.nodes.values().collect()),
         ];
@@ -136,15 +138,17 @@ impl Snapshot {
             .collect()
     }
 
-    /// Its events, one in each line.
+    /// The events as text, one in each line.
     #[must_use]
     pub fn events(&self) -> String {
         let line = |event: &Value| {
             let [kind, reason, message] =
                 ["type", "reason", "message"].map(|key| text(&event[key]));
             let [what, which] = ["kind", "name"].map(|key| text(&event["involvedObject"][key]));
-            let times =
-                event["count"].as_u64().filter(|it| *it > 1).map(|it| format!(" ({it} times)"));
+            let times = event["count"]
+                .as_u64()
+                .filter(|count| *count > 1)
+                .map(|count| format!(" ({count} times)"));
             let (at, times) = (last_time(event), times.unwrap_or_default());
             format!(
                 "{at} {kind} {what} {which} {reason}: {}{times}\n",

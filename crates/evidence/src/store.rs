@@ -17,18 +17,18 @@ use crate::{SECOND, name, text};
 pub const SYSTEM: &str = "kube-system";
 
 /// The most bytes of all objects of specs.
-const MOST_BYTES: usize = 32 << 20;
+const MAX_BYTES: usize = 32 << 20;
 
 /// The most bytes of one kind of object in a namespace.
 const KIND_BYTES: usize = 512 << 10;
 
 /// The most namespaces of one suite process.
-const MOST_NAMESPACES: usize = 16;
+const MAX_NAMESPACES: usize = 16;
 
 /// How many objects wait for news of their namespace, which comes by another connection.
 const EARLY: usize = 64;
 
-/// What is watched.
+/// A kind of object that is watched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[expect(missing_docs, reason = "these are Kubernetes' names")]
 pub enum Resource {
@@ -40,7 +40,7 @@ pub enum Resource {
     EndpointSlices,
 }
 
-/// See the module.
+/// What the watch of a cluster keeps: the objects of running specs, the nodes, and the system pods.
 #[derive(Debug, Default)]
 pub struct Store {
     /// The marks of the suite processes that run.
@@ -65,7 +65,7 @@ struct Namespace {
 /// An object in its last state before its deletion began.
 #[derive(Debug)]
 struct Kept {
-    /// Text takes a fifth of the memory of a tree.
+    /// The object as text, which takes a fifth of the memory of a tree.
     json: String,
     uid: String,
     added: Vec<Change>,
@@ -82,20 +82,21 @@ impl Store {
     /// Forgets a suite process with all its namespaces.
     pub fn remove_owner(&mut self, owner: &str) {
         self.owners.remove(owner);
-        self.namespaces.retain(|_, it| it.owner != owner);
+        self.namespaces.retain(|_, namespace| namespace.owner != owner);
     }
 
     /// Forgets the namespaces that a suite process has deleted before this time.
     pub fn forget(&mut self, owner: &str, before: Timestamp) {
-        self.namespaces
-            .retain(|_, it| it.owner != owner || it.deleted.is_none_or(|at| at >= before));
+        self.namespaces.retain(|_, namespace| {
+            namespace.owner != owner || namespace.deleted.is_none_or(|at| at >= before)
+        });
     }
 
     /// The namespaces in which objects of this kind are of interest; `None` for kinds without namespaces.
     #[must_use]
     pub fn wanted(&self, resource: Resource) -> Option<Vec<String>> {
         let system = (resource == Resource::Pods).then(|| SYSTEM.to_owned());
-        let own = self.namespaces.iter().filter(|(_, it)| it.deleted.is_none());
+        let own = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted.is_none());
         (resource > Resource::Nodes)
             .then(|| own.map(|(name, _)| name.clone()).chain(system).collect())
     }
@@ -107,13 +108,14 @@ impl Store {
         if is_deleted(namespace) {
             return self.remove(Resource::Namespaces, "", its, now);
         }
-        let Some(owner) = owner.filter(|it| self.owners.contains(*it)) else { return };
+        let Some(owner) = owner.filter(|owner| self.owners.contains(*owner)) else { return };
         if self.namespaces.get(its).is_some_and(|known| known.deleted.is_none()) {
             return;
         }
-        let own = || self.namespaces.iter().filter(|(_, it)| it.owner == owner);
-        let oldest = own().min_by_key(|(_, it)| it.since).map(|(name, _)| name.clone());
-        if let Some(oldest) = oldest.filter(|_| own().count() >= MOST_NAMESPACES) {
+        let own = || self.namespaces.iter().filter(|(_, namespace)| namespace.owner == owner);
+        let oldest =
+            own().min_by_key(|(_, namespace)| namespace.since).map(|(name, _)| name.clone());
+        if let Some(oldest) = oldest.filter(|_| own().count() >= MAX_NAMESPACES) {
             self.namespaces.remove(&oldest);
         }
         let (owner, (objects, bytes)) = (owner.to_owned(), Default::default());
@@ -124,7 +126,7 @@ impl Store {
         }
     }
 
-    /// Takes any other object that is new or has changed.
+    /// Takes a new or changed object that is not a namespace.
     pub fn put(&mut self, resource: Resource, object: Value, now: Timestamp) {
         let (within, its) = (text(&object["metadata"]["namespace"]), name(&object));
         self.saw(resource, within, its);
@@ -147,14 +149,16 @@ impl Store {
         self.remove(resource, text(&object["metadata"]["namespace"]), name(object), now);
     }
 
-    /// All objects of a kind are about to be put again.
+    /// Notes that all objects of a kind are about to be put again.
     pub fn listing(&mut self, resource: Resource) {
         let named = |within: &str, name: &String| (within.to_owned(), name.clone());
         let mut known = BTreeSet::new();
         match resource {
-            Resource::Namespaces => known.extend(self.namespaces.keys().map(|it| named("", it))),
-            Resource::Nodes => known.extend(self.system.nodes.keys().map(|it| named("", it))),
-            Resource::Pods => known.extend(self.system.pods.keys().map(|it| named(SYSTEM, it))),
+            Resource::Namespaces => {
+                known.extend(self.namespaces.keys().map(|name| named("", name)))
+            }
+            Resource::Nodes => known.extend(self.system.nodes.keys().map(|name| named("", name))),
+            Resource::Pods => known.extend(self.system.pods.keys().map(|name| named(SYSTEM, name))),
             _ => {}
         }
         for (within, namespace) in &self.namespaces {
@@ -164,7 +168,7 @@ impl Store {
         self.unseen.insert(resource, known);
     }
 
-    /// Those that were not put again are gone.
+    /// Ends what [`Self::listing`] has begun: the objects that were not put again are gone.
     pub fn listed(&mut self, resource: Resource, now: Timestamp) {
         for (within, name) in self.unseen.remove(&resource).unwrap_or_default() {
             self.remove(resource, &within, &name, now);
@@ -175,13 +179,16 @@ impl Store {
     #[must_use]
     pub fn namespaces_of(&self, owner: &str, since: Timestamp) -> Vec<String> {
         let those = |fits: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
-            let own = self.namespaces.iter().filter(|(_, it)| it.owner == owner && fits(it));
+            let own = self
+                .namespaces
+                .iter()
+                .filter(|(_, namespace)| namespace.owner == owner && fits(namespace));
             own.map(|(name, _)| name.clone()).collect()
         };
-        let new = those(&|it| it.since >= since);
+        let new = those(&|namespace| namespace.since >= since);
         // The specs of an Ordered container may share one. News of a deletion comes a moment after the report.
         if new.is_empty() {
-            those(&|it| it.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
+            those(&|namespace| namespace.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
         } else {
             new
         }
@@ -205,7 +212,9 @@ impl Store {
                     Resource::Pods => {
                         let node =
                             self.system.nodes.get_key_value(text(&value["spec"]["nodeName"]));
-                        snapshot.nodes.extend(node.map(|(name, it)| (name.clone(), it.clone())));
+                        snapshot
+                            .nodes
+                            .extend(node.map(|(name, node)| (name.clone(), node.clone())));
                         snapshot.pods.push(object(value));
                     }
                     Resource::Events => snapshot.events.push(value),
@@ -237,7 +246,8 @@ impl Store {
     }
 
     fn keep(&mut self, resource: Resource, mut object: Value, now: Timestamp) {
-        let all: usize = self.namespaces.values().flat_map(|it| it.bytes.values()).sum();
+        let all: usize =
+            self.namespaces.values().flat_map(|namespace| namespace.bytes.values()).sum();
         let Some(namespace) = self.namespaces.get_mut(text(&object["metadata"]["namespace"]))
         else {
             return;
@@ -247,7 +257,7 @@ impl Store {
             namespace.objects.iter().filter(|(key, _)| key.0 == Resource::Pods).peekable();
         if resource == Resource::EndpointSlices
             && pods.peek().is_some()
-            && pods.all(|(_, it)| it.deleted.is_some())
+            && pods.all(|(_, pod)| pod.deleted.is_some())
         {
             return;
         }
@@ -263,9 +273,9 @@ impl Store {
             metadata.remove("managedFields");
         }
         let json = object.to_string();
-        let before = known.map_or(0, |it| it.json.len());
+        let before = known.map_or(0, |kept| kept.json.len());
         let bytes = namespace.bytes.entry(resource).or_default();
-        if known.is_none() && (*bytes + json.len() > KIND_BYTES || all + json.len() > MOST_BYTES) {
+        if known.is_none() && (*bytes + json.len() > KIND_BYTES || all + json.len() > MAX_BYTES) {
             namespace.is_cut = true;
             return;
         }
@@ -277,12 +287,15 @@ impl Store {
         let deleted = match resource {
             Resource::Nodes => return self.system.remove_node(name, now),
             Resource::Pods if within == SYSTEM => return self.system.remove_pod(name, now),
-            Resource::Namespaces => self.namespaces.get_mut(name).map(|it| &mut it.deleted),
+            Resource::Namespaces => {
+                self.namespaces.get_mut(name).map(|namespace| &mut namespace.deleted)
+            }
             _ => {
-                let objects = self.namespaces.get_mut(within).map(|it| &mut it.objects);
+                let objects =
+                    self.namespaces.get_mut(within).map(|namespace| &mut namespace.objects);
                 objects
                     .and_then(|all| all.get_mut(&(resource, name.to_owned())))
-                    .map(|it| &mut it.deleted)
+                    .map(|kept| &mut kept.deleted)
             }
         };
         if let Some(deleted) = deleted {

@@ -22,10 +22,10 @@ const LONGEST_STEP: Duration = Duration::from_secs(2);
 /// How long a command waits at most, in seconds. It begins with one, because a new Service takes a moment.
 const LONGEST_WAIT: u64 = 5;
 
-/// How many characters are kept of what was said.
+/// How many characters are kept of a check's error message.
 const SAID: usize = 400;
 
-/// See the module.
+/// The state of all checks of one probe. It learns what the cluster shows, and says what to try next.
 #[derive(Debug)]
 pub struct Board {
     site: Site,
@@ -44,9 +44,9 @@ pub struct Board {
 struct Entry {
     outcome: Outcome,
     said: String,
-    /// For how long it has failed.
+    /// For how long the check has failed.
     failing: Duration,
-    /// Whether it fails right now, so that time counts against it.
+    /// Whether the check fails right now, so that time counts against it.
     is_failing: bool,
 }
 
@@ -55,7 +55,7 @@ struct Entry {
 pub struct Round {
     node: usize,
     paths: Vec<Path>,
-    /// One for each path, and then the client's request to itself.
+    /// One command for each path, and then the client's request to itself.
     commands: Vec<Command>,
     seconds: u64,
 }
@@ -69,29 +69,29 @@ impl Round {
 }
 
 impl Board {
-    /// A board without checks. One has failed when it has done so for `patience`.
+    /// A board without checks. A check counts as broken when it has failed for `patience`.
     #[must_use]
     pub fn new(site: Site, patience: Duration) -> Self {
         let (age, entries, running, serving) = Default::default();
         Self { site, patience, age, entries, running, serving }
     }
 
-    /// A check has worked. Nothing changes that.
+    /// Notes that a check has worked. No later failure changes that.
     pub fn pass(&mut self, path: Path) {
         self.set(path, Outcome::Passed, "", false);
     }
 
-    /// A check cannot be tried.
+    /// Notes that a check cannot be tried.
     pub fn skip(&mut self, path: Path, why: &str) {
         self.set(path, Outcome::Skipped, why, false);
     }
 
-    /// A check has not worked yet, and may only be slow.
+    /// Notes that a check has not worked yet, and may only be slow.
     pub fn wait(&mut self, path: Path, said: &str) {
         self.set(path, Outcome::Open, said, false);
     }
 
-    /// A check fails, until something else is said of it. Without words, it has no answer.
+    /// Notes that a check fails, until further notice. `said` is `None` if it got no answer.
     pub fn fail(&mut self, path: Path, said: Option<&str>) {
         self.set(path, Outcome::Open, said.unwrap_or(NO_ANSWER), true);
     }
@@ -106,7 +106,7 @@ impl Board {
         entry
     }
 
-    /// The API server has answered, this long after its last answer.
+    /// Notes that the API server has answered, this long after its last answer.
     pub fn tick(&mut self, since: Duration) {
         let step = since.min(LONGEST_STEP);
         self.age += step;
@@ -119,7 +119,9 @@ impl Board {
     #[must_use]
     pub fn outcome(&self, path: &Path) -> Outcome {
         match self.entries.get(path) {
-            Some(it) if it.outcome != Outcome::Open || it.failing < self.patience => it.outcome,
+            Some(entry) if entry.outcome != Outcome::Open || entry.failing < self.patience => {
+                entry.outcome
+            }
             Some(_) => Outcome::Failed,
             None => Outcome::Open,
         }
@@ -143,7 +145,7 @@ impl Board {
         let lost = node
             .map(|node| condition(node, "Ready"))
             .filter(|ready| !ready.is_null() && ready["status"] != "True");
-        let stuck = match (pods.map(|pod| State::of(pod, events)), lost) {
+        let stuck = match (pods.map(|pod| State::from_pod(pod, events)), lost) {
             ([State::Running(_), State::Running(server)], _) => {
                 self.pass(at(Check::Start));
                 self.runs(index, server);
@@ -158,7 +160,7 @@ impl Board {
                     None => self.wait(at(Check::Ready), ""),
                 };
             }
-            ([State::NoRoom(said), _] | [_, State::NoRoom(said)], _) => {
+            ([State::NodeFull(said), _] | [_, State::NodeFull(said)], _) => {
                 return self.skip(at(Check::Start), &said);
             }
             ([State::Stuck(said), _] | [_, State::Stuck(said)], _) => said,
@@ -204,18 +206,19 @@ impl Board {
         for index in Vec::from_iter(self.running.keys().copied()) {
             let node = &self.site.nodes[index];
             let Ok(service) = &node.service else { continue };
-            let is_its = |slice: &&Value| {
+            let is_own = |slice: &&Value| {
                 slice["metadata"]["labels"]["kubernetes.io/service-name"] == Service::name(index)
             };
-            let slices = items(&slices["items"]).iter().filter(is_its);
+            let slices = items(&slices["items"]).iter().filter(is_own);
             let endpoints: usize = slices.map(|slice| items(&slice["endpoints"]).len()).sum();
             let path = Path::at(Check::Endpoints, &node.name);
             let Some(pods) = self.running.get_mut(&index) else { continue };
             let families = service.addresses.len().min(pods.server.len());
             pods.has_endpoints |= endpoints >= Role::ALL.len() * families;
-            match pods.has_endpoints {
-                true => self.pass(path),
-                false => self.fail(path, Some("a Service with running pods gets no endpoints")),
+            if pods.has_endpoints {
+                self.pass(path)
+            } else {
+                self.fail(path, Some("a Service with running pods gets no endpoints"))
             }
         }
     }
@@ -299,5 +302,5 @@ impl Board {
 }
 
 fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
-    items(&list["items"]).iter().find(|it| it["metadata"]["name"] == name)
+    items(&list["items"]).iter().find(|item| item["metadata"]["name"] == name)
 }

@@ -13,7 +13,7 @@ use crate::words::{Place, advice, any_specs, follower, node_of, some, subject, w
 /// What a probe of a run has found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probed {
-    /// When it ended, in milliseconds since 1970.
+    /// When the probe ended, in milliseconds since 1970.
     pub at: u64,
     /// See [`diagnose`].
     pub faults: Vec<Fault>,
@@ -32,31 +32,33 @@ struct Failures<'a> {
 #[must_use]
 pub fn diagnose(seen: &Observations) -> Vec<Fault> {
     let mut all: BTreeMap<(Option<Family>, Kind), Failures<'_>> = BTreeMap::new();
-    for it in &seen.checks {
-        let cause = first(seen, it);
-        let (Some(own), Some(of_cause)) = (kind(seen, it), kind(seen, cause)) else { continue };
+    for check in &seen.checks {
+        let cause = first(seen, check);
+        let (Some(own), Some(of_cause)) = (kind(seen, check), kind(seen, cause)) else { continue };
         let failures = all.entry((cause.path.second, of_cause)).or_default();
-        if it == cause {
-            failures.first.push(it);
-        } else if own != of_cause && it.path.second == cause.path.second {
-            failures.following.entry(own).or_default().push(it);
+        if check == cause {
+            failures.first.push(check);
+        } else if own != of_cause && check.path.second == cause.path.second {
+            failures.following.entry(own).or_default().push(check);
         }
     }
     all.into_iter().map(|((second, kind), failures)| fault(seen, kind, second, failures)).collect()
 }
 
 fn fault(seen: &Observations, kind: Kind, second: Option<Family>, mut all: Failures<'_>) -> Fault {
-    let place = Place::of(seen, &all.first);
-    // Their causes say enough.
-    let is_implied = |it: Kind| {
+    let place = Place::new(seen, &all.first);
+    // These kinds are not worth naming beside their cause.
+    let is_implied = |follower: Kind| {
         matches!(
-            it,
+            follower,
             Kind::LargePackets | Kind::Udp | Kind::Hairpin | Kind::DnsTcp | Kind::DnsDomain
         )
     };
-    all.following.retain(|it, _| !is_implied(*it) && (kind, *it) != (Kind::DnsResolver, Kind::Dns));
+    all.following.retain(|follower, _| {
+        !is_implied(*follower) && (kind, *follower) != (Kind::DnsResolver, Kind::Dns)
+    });
     let follow_kinds: Vec<Kind> = all.following.keys().copied().collect();
-    let follows = all.following.iter().map(|(kind, all)| follower(*kind, &Place::of(seen, all)));
+    let follows = all.following.iter().map(|(kind, all)| follower(*kind, &Place::new(seen, all)));
     let is_minor = second.is_some() || kind == Kind::Hairpin;
     let specs = match kind.specs() {
         _ if is_minor => "no conformance spec needs this".to_owned(),
@@ -89,27 +91,31 @@ fn fault(seen: &Observations, kind: Kind, second: Option<Family>, mut all: Failu
 }
 
 fn proof(seen: &Observations, kind: Kind, failures: &[&Observation]) -> String {
-    let Some(it) = failures.iter().max_by_key(|it| it.said.len()) else { return String::new() };
-    let from = &it.path.from;
-    let is_silent = |it: &&Observation| {
-        it.path.check == Check::DnsServer && it.path.from == *from && it.outcome == Outcome::Failed
+    let Some(worst) = failures.iter().max_by_key(|failure| failure.said.len()) else {
+        return String::new();
     };
-    let silent = Vec::from_iter(seen.checks.iter().filter(is_silent).map(|it| &it.path.to));
+    let from = &worst.path.from;
+    let is_silent = |check: &&Observation| {
+        check.path.check == Check::DnsServer
+            && check.path.from == *from
+            && check.outcome == Outcome::Failed
+    };
+    let silent = Vec::from_iter(seen.checks.iter().filter(is_silent).map(|check| &check.path.to));
     let servers = format!("no answer from its server on {}", some(&silent));
-    let mut parts = vec![it.said.as_str()];
+    let mut parts = vec![worst.said.as_str()];
     match kind {
         Kind::DnsResolver | Kind::DnsDomain => {
             let settings = seen.find(Check::Resolver, Outcome::Passed, |path| path.from == *from);
-            parts.extend(settings.map(|it| it.said.as_str()));
+            parts.extend(settings.map(|resolver| resolver.said.as_str()));
         }
-        Kind::Dns if it.path.check == Check::Dns && passed(seen, Check::DnsTcp, from) => {
+        Kind::Dns if worst.path.check == Check::Dns && passed(seen, Check::DnsTcp, from) => {
             parts.push("it works over TCP");
         }
-        Kind::Dns if it.path.check == Check::Dns && passed(seen, Check::DnsServer, from) => {
+        Kind::Dns if worst.path.check == Check::Dns && passed(seen, Check::DnsServer, from) => {
             parts.push("a DNS server answers at its own address");
         }
         Kind::Dns if !silent.is_empty() => parts.push(&servers),
-        Kind::Kubelet if it.outcome == Outcome::Open => {
+        Kind::Kubelet if worst.outcome == Outcome::Open => {
             parts.push("it or its runtime does not answer the API server")
         }
         _ => {}
@@ -130,24 +136,28 @@ pub fn untried(seen: &Observations) -> Vec<String> {
 }
 
 fn unknown(seen: &Observations, is_skipped: bool) -> Vec<String> {
-    let is_explained =
-        |it: &Observation| it.path.check.only_explains() || kind(seen, first(seen, it)).is_some();
+    let is_explained = |check: &Observation| {
+        check.path.check.only_explains() || kind(seen, first(seen, check)).is_some()
+    };
     let mut all: BTreeMap<&str, Vec<&Observation>> = BTreeMap::new();
-    for it in seen.checks.iter().filter(|it| it.outcome != Outcome::Passed && !is_explained(it)) {
-        let cause = first(seen, it);
+    for check in
+        seen.checks.iter().filter(|check| check.outcome != Outcome::Passed && !is_explained(check))
+    {
+        let cause = first(seen, check);
         if (cause.outcome == Outcome::Skipped) == is_skipped {
             all.entry(subject(cause.path.check)).or_default().push(cause);
         }
     }
     let doubt = |(subject, all): (&str, Vec<&Observation>)| {
-        let nodes: BTreeSet<&str> = all.iter().map(|it| node_of(&it.path)).collect();
-        let nodes = Vec::from_iter(nodes.into_iter().filter(|it| !it.is_empty()));
+        let nodes: BTreeSet<&str> = all.iter().map(|check| node_of(&check.path)).collect();
+        let nodes = Vec::from_iter(nodes.into_iter().filter(|node| !node.is_empty()));
         let at = if nodes.is_empty() { String::new() } else { format!(" ({})", some(&nodes)) };
-        let said = all.iter().map(|it| &it.said).find(|said| !said.is_empty());
+        let said = all.iter().map(|check| &check.said).find(|said| !said.is_empty());
         let said = said.map(|said| format!(": {said}")).unwrap_or_default();
-        match is_skipped {
-            true => format!("cannot try {subject}{at}{said}"),
-            false => format!("cannot tell if {subject}{at} is broken or slow{said}"),
+        if is_skipped {
+            format!("cannot try {subject}{at}{said}")
+        } else {
+            format!("cannot tell if {subject}{at} is broken or slow{said}")
         }
     };
     all.into_iter().map(doubt).collect()

@@ -46,11 +46,11 @@ pub enum Kind {
     ApiService,
     /// The cluster's DNS does not work.
     Dns,
-    /// It works, but pods do not use it in the right way.
+    /// DNS works, but pods do not use it in the right way.
     DnsResolver,
-    /// It works only over UDP.
+    /// DNS works only over UDP.
     DnsTcp,
-    /// It has another domain than the suite expects.
+    /// DNS has another domain than the suite expects.
     DnsDomain,
     /// A pod does not reach itself through a Service.
     Hairpin,
@@ -60,9 +60,9 @@ pub enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fault {
-    /// Its kind.
+    /// The kind of the fault.
     pub kind: Kind,
-    /// The nodes that have it; empty if all have that were tried, or if it is not a matter of nodes.
+    /// The nodes that have the fault; empty if all have that were tried, or if it is not a matter of nodes.
     pub nodes: Vec<String>,
     /// What fails, with the nodes.
     pub what: String,
@@ -70,13 +70,13 @@ pub struct Fault {
     pub proof: String,
     /// What else fails because of it, such as `DNS from b`.
     pub follows: Vec<String>,
-    /// The kinds of that.
+    /// The kinds of the faults that follow.
     pub follow_kinds: Vec<Kind>,
     /// The conformance specs that fail of it, in words.
     pub specs: String,
     /// Where to look.
     pub advice: String,
-    /// Whether no conformance spec needs it.
+    /// Whether no conformance spec needs what is broken.
     pub is_minor: bool,
 }
 
@@ -129,7 +129,7 @@ const POD_NETWORK: Specs = (
 const UDP: Specs = ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
 
 impl Kind {
-    /// The conformance specs that need what it breaks; `None` if their names do not tell.
+    /// The conformance specs that need what this kind of fault breaks; `None` if their names do not tell.
     pub(crate) fn specs(self) -> Option<&'static [Specs]> {
         Some(match self {
             Self::SameNode | Self::AcrossNodes => &[POD_NETWORK, SERVICES, GUESTBOOK],
@@ -166,9 +166,10 @@ impl Fault {
     /// What fails first, and what follows.
     #[must_use]
     pub fn headline(&self) -> String {
-        match self.follows.is_empty() {
-            true => self.what.clone(),
-            false => format!("{}; therefore also {}", self.what, self.follows.join("; ")),
+        if self.follows.is_empty() {
+            self.what.clone()
+        } else {
+            format!("{}; therefore also {}", self.what, self.follows.join("; "))
         }
     }
 }

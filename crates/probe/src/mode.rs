@@ -9,11 +9,11 @@ const VARIABLE: &str = "MULTIBEAM_PROBE";
 /// What a run does about probes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// It makes none.
+    /// The run makes no probe.
     Off,
-    /// It shows what they find.
+    /// The run warns of what its probes find.
     Warn,
-    /// It also ends if the first one finds a fault.
+    /// The run warns, and ends if its first probe finds a fault.
     Require,
 }
 
@@ -26,14 +26,14 @@ impl Mode {
         }
     }
 
-    /// That of a suite with this environment.
+    /// Reads the mode from the environment of a suite.
     #[must_use]
     pub fn of(env: &BTreeMap<String, String>) -> Self {
         let is_named = |mode: &Self| env.get(VARIABLE).is_some_and(|word| word == mode.word());
         [Self::Off, Self::Require].into_iter().find(is_named).unwrap_or(Self::Warn)
     }
 
-    /// Writes it into the environment of a suite.
+    /// Writes the mode into the environment of a suite.
     pub fn set(self, env: &mut BTreeMap<String, String>) {
         env.insert(VARIABLE.to_owned(), self.word().to_owned());
     }

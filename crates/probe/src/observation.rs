@@ -35,13 +35,13 @@ pub enum Check {
     Proxy,
     /// A pod reaches another one.
     Tcp,
-    /// The same with full packets.
+    /// A pod reaches another one with full packets.
     Large,
-    /// The same over UDP.
+    /// A pod reaches another one over UDP.
     Udp,
     /// A pod reaches another one through a new Service.
     Service,
-    /// The same over UDP.
+    /// A pod reaches another one through a new Service, over UDP.
     ServiceUdp,
     /// A pod reaches itself through a Service.
     Hairpin,
@@ -51,7 +51,7 @@ pub enum Check {
     ApiService,
     /// A pod looks up the Service `kubernetes`.
     Dns,
-    /// The same over TCP.
+    /// A pod looks up the Service `kubernetes` over TCP.
     DnsTcp,
     /// A pod looks up a new Service.
     DnsNew,
@@ -94,13 +94,13 @@ pub struct Path {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It worked at least once.
+    /// The check worked at least once.
     Passed,
-    /// It never worked, and slowness does not explain that.
+    /// The check never worked, and slowness does not explain that.
     Failed,
-    /// The time was up before either was known.
+    /// The time was up before the check had passed or failed.
     Open,
-    /// It cannot be tried, for example without the rights.
+    /// The check cannot be tried, for example without the rights.
     Skipped,
 }
 
@@ -110,7 +110,7 @@ pub struct Observation {
     /// What was tried, and where.
     #[serde(flatten)]
     pub path: Path,
-    /// How it went.
+    /// How the check went.
     pub outcome: Outcome,
     /// The last words of the program that tried it, on one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -128,14 +128,14 @@ pub struct Observations {
 }
 
 impl Check {
-    /// Whether its failure alone is no fault.
+    /// Whether the check only helps to explain others, so that its failure alone is no fault.
     pub(crate) fn only_explains(self) -> bool {
         matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
     }
 }
 
 impl Family {
-    pub(crate) fn of(address: IpAddr) -> Self {
+    pub(crate) fn from_ip(address: IpAddr) -> Self {
         if address.is_ipv4() { Self::IPv4 } else { Self::IPv6 }
     }
 }
@@ -149,7 +149,7 @@ impl Path {
 }
 
 impl Observations {
-    /// Those of a probe that could not begin.
+    /// The observations of a probe that could not begin.
     #[must_use]
     pub fn none(why: String) -> Self {
         let path = Path::at(Check::Setup, "");
@@ -165,6 +165,6 @@ impl Observations {
         fits: impl Fn(&Path) -> bool,
     ) -> Option<&Observation> {
         let mut all = self.checks.iter();
-        all.find(|it| it.path.check == check && it.outcome == outcome && fits(&it.path))
+        all.find(|seen| seen.path.check == check && seen.outcome == outcome && fits(&seen.path))
     }
 }

@@ -15,13 +15,13 @@ const FAILED_PROBES: u64 = 5;
 /// How far a pod is. Texts begin with the kubelet's reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// Nothing proves that it cannot start.
+    /// Nothing proves that the pod cannot start.
     Starting(String),
-    /// It cannot start.
+    /// The pod cannot start.
     Stuck(String),
-    /// Its node has no room for it.
-    NoRoom(String),
-    /// It runs, with these addresses.
+    /// The pod's node has no room for it.
+    NodeFull(String),
+    /// The pod runs, with these addresses.
     Running(Vec<IpAddr>),
 }
 
@@ -31,24 +31,25 @@ pub(crate) fn words(of: &Value) -> String {
     words.trim_end_matches([':', ' ']).to_owned()
 }
 
-/// Those events of a pod that have a reason.
+/// The events of a pod that have this reason.
 fn events_of<'a>(pod: &Value, events: &'a [Value], reason: &str) -> Vec<&'a Value> {
-    let is_its = |it: &&Value| it["involvedObject"]["name"] == pod["metadata"]["name"];
+    let is_own = |event: &&Value| event["involvedObject"]["name"] == pod["metadata"]["name"];
     // Those that begin with "Error" repeat others. The kubelet's own limit for pulls is no fault.
-    let counts = |it: &&Value| {
-        let message = text(&it["message"]);
+    let counts = |event: &&Value| {
+        let message = text(&event["message"]);
         !message.starts_with("Error: ") && !message.contains("QPS exceeded")
     };
-    events.iter().filter(is_its).filter(|it| it["reason"] == reason).filter(counts).collect()
+    events.iter().filter(is_own).filter(|event| event["reason"] == reason).filter(counts).collect()
 }
 
 fn times(events: &[&Value]) -> u64 {
-    let times = |it: &&Value| it["series"]["count"].as_u64().or(it["count"].as_u64()).unwrap_or(1);
+    let times =
+        |event: &&Value| event["series"]["count"].as_u64().or(event["count"].as_u64()).unwrap_or(1);
     events.iter().map(times).fold(0, u64::saturating_add)
 }
 
 impl State {
-    pub(crate) fn of(pod: &Value, events: &[Value]) -> Self {
+    pub(crate) fn from_pod(pod: &Value, events: &[Value]) -> Self {
         let status = &pod["status"];
         // Admission may have added containers beside the probe's own.
         let all = &status["containerStatuses"];
@@ -56,10 +57,10 @@ impl State {
         let state = &own.unwrap_or(&all[0])["state"];
         let wait = Wait::from_reason(text(&state["waiting"]["reason"]));
         let addresses =
-            items(&status["podIPs"]).iter().filter_map(|it| text(&it["ip"]).parse().ok());
+            items(&status["podIPs"]).iter().filter_map(|entry| text(&entry["ip"]).parse().ok());
         let addresses: Vec<IpAddr> = addresses.collect();
         if is_node_full(text(&status["reason"])) {
-            return Self::NoRoom(words(status));
+            return Self::NodeFull(words(status));
         } else if status["reason"].is_string() && status["phase"] == "Failed" {
             return Self::Stuck(words(status));
         } else if state["terminated"].is_object() {

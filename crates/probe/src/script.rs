@@ -22,7 +22,7 @@ ask() { dig +short +tries=1 +time=$W "$@"; }
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Command {
     line: String,
-    /// `None` if it only has to succeed.
+    /// The right output; `None` if the command only has to succeed.
     expected: Option<String>,
 }
 
@@ -49,18 +49,18 @@ impl Command {
         Self { line: format!("udp {} {}", to.ip(), to.port()), expected: Some(pod) }
     }
 
-    /// Any answer will do, also a refusal.
+    /// Calls the API server. Any answer will do, also a refusal.
     pub(crate) fn api(to: SocketAddr) -> Self {
         Self { line: format!("get -o /dev/null 'https://{to}/livez'"), expected: None }
     }
 
-    /// `question` is a name with options of `dig`.
+    /// Looks up a name, and expects this address. `question` is the name with options of `dig`.
     pub(crate) fn look_up(question: &str, address: IpAddr) -> Self {
         let record = if address.is_ipv4() { "A" } else { "AAAA" };
         Self { line: format!("ask {question} {record}"), expected: Some(address.to_string()) }
     }
 
-    /// Any answer will do.
+    /// Asks one DNS server for a name. Any answer will do.
     pub(crate) fn dns_server(at: SocketAddr, name: &str) -> Self {
         Self { line: format!("ask @{} -p {} {name}", at.ip(), at.port()), expected: None }
     }
@@ -81,7 +81,9 @@ impl Command {
             _ if said.is_empty() => Answer::Wrong(NO_ANSWER.to_owned()),
             0 => Answer::Wrong(format!("{WRONG_ANSWER}: {said}")),
             // The first message of dig says most.
-            _ => Answer::Wrong(said.split(';').find(|it| !it.is_empty()).unwrap_or(said).into()),
+            _ => {
+                Answer::Wrong(said.split(';').find(|part| !part.is_empty()).unwrap_or(said).into())
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 /// How many nodes get pods.
-const MOST_NODES: usize = 20;
+const MAX_NODES: usize = 20;
 
 /// The pods of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,9 +17,9 @@ pub enum Role {
 /// A node with pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Its internal addresses.
+    /// The node's internal addresses.
     pub addresses: Vec<IpAddr>,
     /// The Service of its pods, or why there is none.
     pub service: Result<Service, String>,
@@ -28,7 +28,7 @@ pub struct Node {
 /// A Service that leads to both pods of a node, each by the port of its [`Role`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Service {
-    /// Its addresses.
+    /// The cluster addresses of the Service.
     pub addresses: Vec<IpAddr>,
     /// The node port that leads to the server.
     pub node_port: Option<u16>,
@@ -37,13 +37,13 @@ pub struct Service {
 /// The cluster's DNS, if it has the usual Service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dns {
-    /// The address of that Service.
+    /// The address of the DNS Service.
     pub address: IpAddr,
-    /// Its ready endpoints, each with its node, or else its address.
+    /// The ready DNS servers, each named by its node, or else by its address.
     pub servers: Vec<(String, SocketAddr)>,
 }
 
-/// See the module.
+/// The nodes and addresses of a cluster that a probe uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Site {
     /// The nodes. Pods and Services are named by their index here.
@@ -57,10 +57,10 @@ pub struct Site {
 }
 
 impl Role {
-    /// Both.
+    /// Both roles.
     pub const ALL: [Self; 2] = [Self::Client, Self::Server];
 
-    /// Its name, which is also that of its port.
+    /// The name of the role, which is also the name of its port.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -69,7 +69,7 @@ impl Role {
         }
     }
 
-    /// Its port for TCP and UDP. That of the client is the one of the suite's webhooks: firewalls tell ports apart.
+    /// The role's port for TCP and UDP. The client has the port of the suite's webhooks: firewalls tell ports apart.
     #[must_use]
     pub fn port(self) -> u16 {
         match self {
@@ -78,7 +78,7 @@ impl Role {
         }
     }
 
-    /// The name of its pod on the node with this index.
+    /// The name of the role's pod on the node with this index.
     #[must_use]
     pub fn pod(self, node: usize) -> String {
         format!("{}-{node}", self.name())
@@ -86,7 +86,7 @@ impl Role {
 }
 
 impl Service {
-    /// Its name for the node with this index.
+    /// The name of the Service for the node with this index.
     #[must_use]
     pub fn name(node: usize) -> String {
         format!("node-{node}")
@@ -97,7 +97,7 @@ impl Service {
 #[must_use]
 pub fn sample<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
     nodes.sort();
-    let taken = nodes.len().min(MOST_NODES);
+    let taken = nodes.len().min(MAX_NODES);
     (0..taken).map(|index| nodes[index * nodes.len() / taken].clone()).collect()
 }
 
@@ -128,7 +128,7 @@ mod tests {
         let pool = |pool: &'static str| (0..50).map(move |n| format!("{pool}-{n:02}"));
         let taken = sample(pool("west").chain(pool("east")).collect());
         assert_eq!(taken.iter().filter(|node| node.starts_with("east")).count(), 10);
-        assert_eq!(taken.len(), MOST_NODES);
+        assert_eq!(taken.len(), MAX_NODES);
         assert_eq!(sample(pool("west").take(3).collect()).len(), 3);
     }
 

@@ -14,9 +14,9 @@ const NAMED: usize = 4;
 
 /// Where some checks fail.
 pub(crate) struct Place {
-    /// Empty if they fail on all nodes, or on none in particular.
+    /// The nodes; empty if the checks fail on all nodes, or on none in particular.
     pub(crate) nodes: Vec<String>,
-    /// The same in words.
+    /// The nodes in words.
     named: String,
     /// From where to where, such as `a → b, b → a`.
     pairs: String,
@@ -30,7 +30,7 @@ pub(crate) fn some(names: &[impl Display]) -> String {
     }
 }
 
-/// The node to look at if this fails; empty if there is none.
+/// The node to look at if a check fails; empty if there is none.
 pub(crate) fn node_of(path: &Path) -> &str {
     match path.check {
         Check::Controller => "",
@@ -41,14 +41,16 @@ pub(crate) fn node_of(path: &Path) -> &str {
 }
 
 impl Place {
-    pub(crate) fn of(seen: &Observations, failures: &[&Observation]) -> Self {
-        let paths = || failures.iter().map(|it| &it.path);
-        let is_pair = |it: &&Path| matches!(it.check, Check::Tcp | Check::Large | Check::Udp);
-        let mut nodes: BTreeSet<&str> = paths().map(node_of).filter(|it| !it.is_empty()).collect();
-        nodes.extend(paths().filter(is_pair).map(|it| it.to.as_str()));
+    pub(crate) fn new(seen: &Observations, failures: &[&Observation]) -> Self {
+        let paths = || failures.iter().map(|failure| &failure.path);
+        let is_pair = |path: &&Path| matches!(path.check, Check::Tcp | Check::Large | Check::Udp);
+        let mut nodes: BTreeSet<&str> =
+            paths().map(node_of).filter(|node| !node.is_empty()).collect();
+        nodes.extend(paths().filter(is_pair).map(|path| path.to.as_str()));
         // One node that is cut off fails with all others.
-        let is_in_all =
-            |node: &&str| paths().all(|it| is_pair(&it) && (it.from == *node || it.to == *node));
+        let is_in_all = |node: &&str| {
+            paths().all(|path| is_pair(&path) && (path.from == *node || path.to == *node))
+        };
         if let [one] = Vec::from_iter(nodes.iter().copied().filter(is_in_all))[..] {
             nodes = BTreeSet::from([one]);
         }
@@ -56,35 +58,35 @@ impl Place {
         let is_everywhere = nodes.len() == seen.nodes.len() && nodes.len() > 1;
         let named =
             if is_everywhere { format!("any node ({})", some(&nodes)) } else { some(&nodes) };
-        if is_everywhere || paths().any(|it| it.check == Check::Endpoints) {
+        if is_everywhere || paths().any(|path| path.check == Check::Endpoints) {
             nodes.clear();
         }
-        let pair = |it: &Path| match it.check {
-            Check::ServiceUdp => format!("{} → a Service", it.from),
-            _ => format!("{} → {}", it.from, it.to),
+        let pair = |path: &Path| match path.check {
+            Check::ServiceUdp => format!("{} → a Service", path.from),
+            _ => format!("{} → {}", path.from, path.to),
         };
         Self { nodes, named, pairs: some(&Vec::from_iter(paths().map(pair))) }
     }
 }
 
-/// What fails first.
+/// Describes the fault that is at the root of some failures.
 pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> String {
     let Place { named: on, pairs, .. } = place;
-    let all = |holds: fn(&Observation) -> bool| failures.iter().all(|it| holds(it));
+    let all = |holds: fn(&Observation) -> bool| failures.iter().all(|failure| holds(failure));
     match kind {
         Kind::Admission => "the API server accepts no pods".to_owned(),
         Kind::Scheduler => "the scheduler gives pods no node".to_owned(),
         Kind::Controllers => {
-            let names = failures.iter().map(|it| match it.path.check {
+            let names = failures.iter().map(|failure| match failure.path.check {
                 Check::Endpoints => "EndpointSlices",
-                _ => &it.path.to,
+                _ => &failure.path.to,
             });
             let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
             format!("controllers do not act on {}", list(&names))
         }
         Kind::Kubelet => format!("the kubelet starts no pods on {on}"),
         Kind::Image => format!("an image cannot be pulled on {on}"),
-        Kind::PodSandbox if all(|it| it.said.contains("network")) => {
+        Kind::PodSandbox if all(|failure| failure.said.contains("network")) => {
             format!("pods get no network on {on}")
         }
         Kind::PodSandbox => format!("pods get no sandbox on {on}"),
@@ -98,16 +100,16 @@ pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> Stri
         Kind::ApiServerToPod => format!("the API server cannot reach pods on {on}"),
         Kind::LargePackets => format!("large packets between pods are lost ({pairs})"),
         Kind::Udp => format!("UDP between pods is lost ({pairs})"),
-        Kind::Services if all(|it| it.path.from != it.path.to) => {
+        Kind::Services if all(|failure| failure.path.from != failure.path.to) => {
             format!("new Services do not lead to pods on other nodes ({pairs})")
         }
         Kind::Services => format!("new Services cannot be reached from {on}"),
         Kind::NodePorts => format!("node ports cannot be reached on {on}"),
         Kind::ApiService => format!("pods cannot reach the API server from {on}"),
-        Kind::Dns if all(|it| it.path.check == Check::DnsNew) => {
+        Kind::Dns if all(|failure| failure.path.check == Check::DnsNew) => {
             format!("DNS does not know new Services, asked from {on}")
         }
-        Kind::Dns if all(|it| it.said.starts_with(WRONG_ANSWER)) => {
+        Kind::Dns if all(|failure| failure.said.starts_with(WRONG_ANSWER)) => {
             format!("DNS does not know the cluster's Services, asked from {on}")
         }
         Kind::Dns => format!("DNS does not answer pods on {on}"),
@@ -120,7 +122,7 @@ pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> Stri
     }
 }
 
-/// What follows, after "therefore also".
+/// Describes a fault that follows from another one, for use after "therefore also".
 pub(crate) fn follower(kind: Kind, place: &Place) -> String {
     let on = if place.nodes.is_empty() { "all nodes" } else { &place.named };
     match kind {
@@ -150,7 +152,7 @@ pub(crate) fn any_specs(kind: Kind, place: &Place) -> String {
     }
 }
 
-/// Where to look.
+/// Where the user should look for a kind of fault.
 pub(crate) fn advice(kind: Kind) -> &'static str {
     match kind {
         Kind::Admission => "repair or remove the webhook or policy that the API server names",

@@ -17,7 +17,7 @@ fn title(name: &str, message: &str, obstacles: Value, cluster: Value) -> String 
     });
     let failed = Failed { message, log: "", at: at(200) };
     cause(failed, &from_value(spec).unwrap(), &from_value(cluster).unwrap())
-        .map(|it| it.title)
+        .map(|cause| cause.title)
         .unwrap_or_default()
 }
 

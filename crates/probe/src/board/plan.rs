@@ -33,7 +33,8 @@ pub(super) fn checks(
     let Some(own) = running.get(&from) else { return Vec::new() };
     let mut all = Vec::new();
     let mut add = |check, to: &str, address: IpAddr, command| {
-        let second = Some(Family::of(address)).filter(|it| *it != Family::of(site.api.ip()));
+        let second = Some(Family::from_ip(address))
+            .filter(|family| *family != Family::from_ip(site.api.ip()));
         let from = site.nodes[from].name.clone();
         all.push((Path { check, from, to: to.to_owned(), second }, command));
     };
@@ -47,13 +48,13 @@ pub(super) fn checks(
         let (name, server) = (&site.nodes[to].name, || Role::Server.pod(to));
         for own in &own.server {
             let alike =
-                |all: &[IpAddr]| all.iter().copied().find(|it| it.is_ipv4() == own.is_ipv4());
+                |all: &[IpAddr]| all.iter().copied().find(|other| other.is_ipv4() == own.is_ipv4());
             let Some(pod) = alike(&pods.server) else { continue };
             let at = SocketAddr::new(pod, Role::Server.port());
             add(Check::Tcp, name, pod, Command::tcp(at, server()));
             add(Check::Large, name, pod, Command::large(at, server()));
             add(Check::Udp, name, pod, Command::udp(at, server()));
-            if let Some(address) = service(to).and_then(|it| alike(&it.addresses)) {
+            if let Some(address) = service(to).and_then(|service| alike(&service.addresses)) {
                 let at = |role: Role| SocketAddr::new(address, role.port());
                 add(Check::Service, name, pod, Command::tcp(at(Role::Server), server()));
                 if to == from {
@@ -63,8 +64,9 @@ pub(super) fn checks(
                 }
             }
             // To the client's own neighbour, so that other nodes have to pass it on.
-            let port = service(from).filter(|it| alike(&it.addresses).is_some());
-            if let Some(at) = alike(&site.nodes[to].addresses).zip(port.and_then(|it| it.node_port))
+            let port = service(from).filter(|service| alike(&service.addresses).is_some());
+            if let Some(at) =
+                alike(&site.nodes[to].addresses).zip(port.and_then(|service| service.node_port))
             {
                 add(Check::NodePort, name, pod, Command::tcp(at.into(), Role::Server.pod(from)));
             }
@@ -77,7 +79,7 @@ pub(super) fn checks(
     add(Check::DnsTcp, "", api, Command::look_up("+search +tcp kubernetes.default", api));
     add(Check::DnsDomain, "", api, Command::look_up(&name, api));
     // Not before the endpoints are there: DNS servers remember for a while that a name is unknown.
-    for address in service(from).iter().flat_map(|it| &it.addresses) {
+    for address in service(from).iter().flat_map(|service| &service.addresses) {
         let question = format!("+search {}", Service::name(from));
         add(Check::DnsNew, "", *address, Command::look_up(&question, *address));
     }

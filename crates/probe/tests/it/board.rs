@@ -11,7 +11,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The addresses of something, with 1 for pods, 2 for Services, and 3 for nodes.
 fn addresses(kind: u8, node: usize) -> Vec<IpAddr> {
     [format!("10.{kind}.{node}.1"), format!("fd00:{kind}::{node}:1")]
-        .map(|it| it.parse().unwrap())
+        .map(|address| address.parse().unwrap())
         .into()
 }
 
@@ -42,8 +42,8 @@ fn running(nodes: usize) -> Board {
     board.see_pods(&pods(nodes, status), &Value::Null, &[]);
     let slice = |node| json!({"metadata": {"labels": {"kubernetes.io/service-name": Service::name(node)}}, "endpoints": [1, 2, 3, 4]});
     board.see_endpoints(&json!({"items": Vec::from_iter((0..nodes).map(slice))}));
-    for (node, check) in
-        (0..nodes).flat_map(|node| [Check::Exec, Check::Logs, Check::Proxy].map(|it| (node, it)))
+    for (node, check) in (0..nodes)
+        .flat_map(|node| [Check::Exec, Check::Logs, Check::Proxy].map(|check| (node, check)))
     {
         board.pass(Path::at(check, &format!("n{node}")));
     }
@@ -61,7 +61,7 @@ fn run(
         for node in 0..nodes {
             let Some(round) = board.round(node) else { continue };
             // All that a command of this client may expect.
-            let servers = Vec::from_iter((0..nodes).map(|it| Role::Server.pod(it))).join(" ");
+            let servers = Vec::from_iter((0..nodes).map(|node| Role::Server.pod(node))).join(" ");
             let [v4, v6] = addresses(2, node)[..] else { unreachable!() };
             let right = format!("0 client-{node} {servers} 10.2.99.1 {v4} {v6}");
             let answer = |line: &str| {
@@ -79,8 +79,9 @@ fn run(
         }
     }
     let seen = board.observations();
-    let fault =
-        |it: multibeam_probe::Fault| format!("{:?} {:?} {}", it.kind, it.nodes, it.is_minor);
+    let fault = |fault: multibeam_probe::Fault| {
+        format!("{:?} {:?} {}", fault.kind, fault.nodes, fault.is_minor)
+    };
     (diagnose(&seen).into_iter().map(fault).collect(), doubts(&seen))
 }
 
@@ -97,7 +98,7 @@ fn a_client_that_is_starved_proves_nothing() {
     let (faults, doubts) = run(2, 2, |_, node, _| node == 1);
     assert_eq!(faults, [""; 0]);
     assert!(
-        doubts.iter().all(|it| it.starts_with("cannot tell")) && !doubts.is_empty(),
+        doubts.iter().all(|doubt| doubt.starts_with("cannot tell")) && !doubts.is_empty(),
         "{doubts:?}"
     );
 }
@@ -111,14 +112,18 @@ fn a_few_slow_tries_prove_nothing() {
 
 #[test]
 fn one_node_that_is_cut_off_is_named_among_many() {
-    let is_remote = |it: &str, node| {
-        !it.contains("127.0.0.1")
-            && !it.starts_with("ask")
-            && !it.contains("livez")
-            && !is_of(it, node)
+    let is_remote = |command: &str, node| {
+        !command.contains("127.0.0.1")
+            && !command.starts_with("ask")
+            && !command.contains("livez")
+            && !is_of(command, node)
     };
     let (faults, doubts) =
-        run(12, 2, |_, node, it| if node == 7 { is_remote(it, 7) } else { is_of(it, 7) });
+        run(
+            12,
+            2,
+            |_, node, command| if node == 7 { is_remote(command, 7) } else { is_of(command, 7) },
+        );
     assert_eq!((faults, doubts), (vec![r#"AcrossNodes ["n7"] false"#.to_owned()], vec![]));
 }
 
@@ -155,7 +160,7 @@ fn a_pod_that_does_not_start_is_a_fault_only_with_a_reason_that_lasts() {
             board.see_pods(&pods(1, |_| waiting.clone()), &json!({"items": events}), &[]);
         }
         let seen = board.observations();
-        assert_eq!(diagnose(&seen).first().map(|it| it.kind), expected, "{events:?}");
+        assert_eq!(diagnose(&seen).first().map(|fault| fault.kind), expected, "{events:?}");
         assert_eq!(doubts(&seen).len(), usize::from(expected.is_none()));
     }
 }
