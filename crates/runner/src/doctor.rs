@@ -114,7 +114,8 @@ impl Examination {
         let settings = PullSettings { secret, ..PullSettings::default() };
         let images = if pods.images.is_empty() {
             let diagnoses = looked.iter().map(|(_, examined)| examined.outcome.as_ref().ok());
-            let versions = Vec::from_iter(diagnoses.map(|it| Some(it?.facts.git_version.as_str())));
+            let versions =
+                Vec::from_iter(diagnoses.map(|found| Some(found?.facts.git_version.as_str())));
             let (release, registry) = (release.as_deref(), pods.registry.as_deref());
             pulls::of_clusters(release, registry, run_file.as_mut(), &versions, notices).await?
         } else {
@@ -131,8 +132,8 @@ impl Examination {
                     "name it with --image, such as registry.k8s.io/e2e-test-images/agnhost:2.55",
                 ));
             }
-            let probe = image.map(|it| {
-                ProbeSettings::new(it.into(), settings.secret.clone(), domain.as_deref())
+            let probe = image.map(|image| {
+                ProbeSettings::new(image.into(), settings.secret.clone(), domain.as_deref())
             });
             clusters.push(InCluster { images: if pods.pull { images } else { Vec::new() }, probe });
         }
@@ -161,10 +162,11 @@ impl Examination {
                     notices,
                 ))
             });
-        let what = match clusters.iter().map(|it| it.images.len()).max().unwrap_or_default() {
-            0 => "probing with a few pods".to_owned(),
-            most => format!("trying {} on every node", count(most, "image")),
-        };
+        let what =
+            match clusters.iter().map(|cluster| cluster.images.len()).max().unwrap_or_default() {
+                0 => "probing with a few pods".to_owned(),
+                most => format!("trying {} on every node", count(most, "image")),
+            };
         let done = notices.while_waiting(&what, join_all(tries)).await;
         let done = done.into_iter().collect::<Result<Vec<bool>, _>>();
         Ok(done.or_fail(ErrorKind::Environment)?.into_iter().all(|whole| whole))
@@ -212,9 +214,10 @@ fn of_host(loaded: Option<&Loaded>, cluster: u32, wanted: &Wanted) -> Vec<Findin
     let target = run.targets.iter().position(|target| target.clusters.contains(&cluster));
     let Some(target) = target.filter(|_| run.pods.is_none()) else { return Vec::new() };
     let suite = &run.targets[target].suite;
-    match releases.iter().any(|unfetched| unfetched.target == target) {
-        true => missing_for_official_suite(&suite.env),
-        false => host::diagnose(suite, wanted.release.is_some()),
+    if releases.iter().any(|unfetched| unfetched.target == target) {
+        missing_for_official_suite(&suite.env)
+    } else {
+        host::diagnose(suite, wanted.release.is_some())
     }
 }
 

@@ -12,7 +12,11 @@ use multibeam_results::ExportError;
 use crate::error::{Error, ErrorKind, with_causes};
 
 /// The largest list or other text of a person that is read.
-pub const MOST_TEXT: usize = 4 << 20;
+pub const MAX_TEXT: usize = 4 << 20;
+
+/// The former name of [`MAX_TEXT`].
+#[deprecated(note = "use `MAX_TEXT`")]
+pub const MOST_TEXT: usize = MAX_TEXT;
 
 /// How many links may lead to a file, as in Linux.
 const HOPS: usize = 40;
@@ -63,7 +67,7 @@ pub fn read(path: &Path, most: usize) -> io::Result<Vec<u8>> {
 /// When it cannot be read, is too large, or has another encoding.
 pub fn read_text(path: &Path) -> Result<String, Error> {
     let name = path.display();
-    let bytes = read(path, MOST_TEXT)
+    let bytes = read(path, MAX_TEXT)
         .map_err(|error| Error::input(format!("cannot read {name}: {error}")))?;
     decode(&bytes).map(String::from).ok_or_else(|| {
         Error::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
@@ -160,7 +164,7 @@ pub(crate) fn write_beside(
         }
         Err(error) => return Err(error),
     };
-    if let Some(earlier) = earlier.and_then(|it| it.metadata().ok()) {
+    if let Some(earlier) = earlier.and_then(|file| file.metadata().ok()) {
         // Not every user and file system can do this.
         let _ = fchown(&file, Some(earlier.uid()), Some(earlier.gid()));
         let _ = file.set_permissions(Permissions::from_mode(earlier.mode() & 0o777));
@@ -183,7 +187,7 @@ fn replaceable(path: &Path) -> Option<(PathBuf, PathBuf)> {
     for _ in 0..HOPS {
         // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
         let directory =
-            fs::canonicalize(path.parent()?).ok().filter(|it| !it.starts_with("/proc"))?;
+            fs::canonicalize(path.parent()?).ok().filter(|dir| !dir.starts_with("/proc"))?;
         match fs::read_link(&path) {
             Ok(target) => path = directory.join(target),
             Err(_) => return (path.is_file() || !path.exists()).then_some((directory, path)),

@@ -17,7 +17,7 @@ use multibeam_rt::walk::files_below;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MOST_TEXT, read, unwritten, write_beside, write_file};
+use crate::files::{MAX_TEXT, read, unwritten, write_beside, write_file};
 use crate::runs::report_file::ReportFile;
 use crate::suites::questions::has_flag;
 
@@ -58,7 +58,7 @@ impl ReportDir {
     pub(crate) fn of_both(own: Option<Self>, args: &[String]) -> Result<Option<Self>, Error> {
         let given = Self::in_arguments(args);
         let Some(mut own) = own else { return Ok(given) };
-        if given.is_some_and(|it| it.path != own.path) {
+        if given.is_some_and(|given| given.path != own.path) {
             return Err(Error::input("--report-dir names two directories, before and after `--`"));
         }
         if own.prefix.is_empty() {
@@ -115,7 +115,7 @@ impl ReportDir {
     /// The one that was saved with a run.
     pub(crate) fn of(run: &RunDirectory) -> Option<Self> {
         let saved: Saved =
-            serde_json::from_slice(&read(&run.hidden().join(SAVED), MOST_TEXT).ok()?).ok()?;
+            serde_json::from_slice(&read(&run.hidden().join(SAVED), MAX_TEXT).ok()?).ok()?;
         (saved.format == FORMAT).then_some(saved.wanted)
     }
 

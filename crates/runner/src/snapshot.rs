@@ -16,7 +16,7 @@ use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MOST_TEXT, read, unwritten, write_file};
+use crate::files::{MAX_TEXT, read, unwritten, write_file};
 use crate::notice::Notices;
 use crate::plugins::plan::Plan;
 use crate::services::secrets::{decrypted_text, encrypted_text};
@@ -33,7 +33,7 @@ const SAVED: &str = "snapshot.json";
 const FORMAT: u32 = 1;
 
 /// How many of the things that a snapshot lacks are printed.
-const MOST_SHOWN: usize = 5;
+const MAX_SHOWN: usize = 5;
 
 /// What a snapshot may do to get the journals of nodes whose kubelets do not offer them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,9 +70,10 @@ impl Journals {
         let journal_image = match self {
             Self::KubeletOnly => None,
             Self::Pod(Some(image)) => Some(image.clone()),
-            Self::Pod(None) => {
-                Some(busybox(cluster.identify().await.ok().and_then(|it| it.minor()), repo_list))
-            }
+            Self::Pod(None) => Some(busybox(
+                cluster.identify().await.ok().and_then(|identity| identity.minor()),
+                repo_list,
+            )),
         };
         Settings { since, journal_image, redactor: Redactor::default() }
     }
@@ -101,7 +102,7 @@ impl Planned {
         let repo_list = run.targets.iter().find_map(|target| target.suite.images.repo_list.clone());
         let of_suites = run.targets.iter().map(|target| Redactor::of(&target.suite));
         let all = of_suites.chain(plugins.into_iter().flat_map(Plan::redactors));
-        let secrets = BTreeSet::from_iter(all.flat_map(|it| it.secrets().to_vec()));
+        let secrets = BTreeSet::from_iter(all.flat_map(|redactor| redactor.secrets().to_vec()));
         let secrets = secrets.iter().map(|secret| encrypted_text(secret, notices)).collect();
         Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }
@@ -120,15 +121,16 @@ pub(crate) async fn after_run(
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) {
-    let Ok(saved) = read(&run.hidden().join(SAVED), MOST_TEXT) else { return };
+    let Ok(saved) = read(&run.hidden().join(SAVED), MAX_TEXT) else { return };
     if summary.ended.is_none() || summary.cancelled_by.is_some() {
         return;
     }
-    let planned = serde_json::from_slice::<Planned>(&saved).ok().filter(|it| it.format == FORMAT);
+    let planned =
+        serde_json::from_slice::<Planned>(&saved).ok().filter(|plan| plan.format == FORMAT);
     let Some(Planned { clusters, journals, repo_list, secrets, .. }) = planned else {
         return notices.warn("no snapshot was taken: another version has started this run");
     };
-    let redactor = match secrets.iter().map(|it| decrypted_text(it)).collect() {
+    let redactor = match secrets.iter().map(|secret| decrypted_text(secret)).collect() {
         Ok(secrets) => Redactor::of_values(secrets),
         Err(error) => {
             return notices.warn(format_args!(
@@ -193,12 +195,11 @@ async fn take_one(
     let gaps = notices.while_waiting(&format!("taking a snapshot of {name}"), work).await;
     let gaps = gaps.map_err(|error| unwritten(directory, error))?;
     notices.info(format_args!("the snapshot of {name} is in {shown}"));
-    for gap in gaps.iter().take(MOST_SHOWN) {
+    for gap in gaps.iter().take(MAX_SHOWN) {
         notices.note(format_args!("it lacks {}: {}", gap.what, gap.why));
     }
-    if gaps.len() > MOST_SHOWN {
-        notices
-            .note(format_args!("it lacks {} more, see {shown}/{INDEX}", gaps.len() - MOST_SHOWN));
+    if gaps.len() > MAX_SHOWN {
+        notices.note(format_args!("it lacks {} more, see {shown}/{INDEX}", gaps.len() - MAX_SHOWN));
     }
     Ok(())
 }
@@ -213,10 +214,10 @@ pub(crate) fn of_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str,
 /// The journals in a snapshot, with the names of their nodes.
 pub(crate) fn journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
     let nodes = fs::read_dir(snapshot.join("hosts")).into_iter().flatten().flatten();
-    let all =
-        nodes.map(|it| (it.file_name().to_string_lossy().into_owned(), it.path().join(JOURNAL)));
+    let all = nodes
+        .map(|node| (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL)));
     let mut found = Vec::from_iter(
-        all.filter(|(_, file)| file.symlink_metadata().is_ok_and(|it| it.is_file())),
+        all.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
     );
     found.sort();
     found

@@ -13,10 +13,10 @@ use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
 
 /// How long to wait for a leader before a change fails.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long to wait for a leader when members are only listed.
-const LOOKING_PATIENCE: Duration = Duration::from_secs(10);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often to check a new member.
 const LOOK: Duration = Duration::from_millis(500);
@@ -44,7 +44,7 @@ impl Group {
     /// # Errors
     /// When the group refuses.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
-        within(LOOKING_PATIENCE, || self.ask(false)).await
+        within(STATUS_TIMEOUT, || self.ask(false)).await
     }
 
     /// The members, as any member knows them. This may be outdated.
@@ -52,8 +52,8 @@ impl Group {
     /// # Errors
     /// When no member answers.
     pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
-        let found = within(LOOKING_PATIENCE, || self.ask(true)).await?;
-        found.ok_or_else(|| unanswered("aggregator", LOOKING_PATIENCE))
+        let found = within(STATUS_TIMEOUT, || self.ask(true)).await?;
+        found.ok_or_else(|| unanswered("aggregator", STATUS_TIMEOUT))
     }
 
     /// Adds a member. It follows first, and votes later.
@@ -132,11 +132,11 @@ impl Group {
 /// The error when a group has no leader.
 #[must_use]
 pub fn no_leader() -> Error {
-    unanswered("leader", LOOKING_PATIENCE)
+    unanswered("leader", STATUS_TIMEOUT)
 }
 
-fn unanswered(who: &str, patience: Duration) -> Error {
-    let what = format!("no {who} answered in {} s", patience.as_secs());
+fn unanswered(who: &str, timeout: Duration) -> Error {
+    let what = format!("no {who} answered in {} s", timeout.as_secs());
     Error::environment(what).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
          --aggregator",
@@ -148,15 +148,15 @@ async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    within(PATIENCE, call).await?.ok_or_else(|| unanswered("leader", PATIENCE))
+    within(CHANGE_TIMEOUT, call).await?.ok_or_else(|| unanswered("leader", CHANGE_TIMEOUT))
 }
 
 /// Calls one member after the other; `None` if none answers in time.
-async fn within<T, F>(patience: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
+async fn within<T, F>(timeout: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    match tokio::time::timeout(patience, retry(Backoff::SERVICE, random, call)).await {
+    match tokio::time::timeout(timeout, retry(Backoff::SERVICE, random, call)).await {
         Ok(answer) => Ok(Some(answer?.into_inner())),
         Err(_) => Ok(None),
     }

@@ -14,10 +14,10 @@ use super::failures::{Failing, by_spec, cut_short};
 use crate::style::{Line, Role};
 
 /// More failures than this are left to the reports.
-pub(super) const MOST_FAILURES: usize = 40;
+pub(super) const MAX_FAILURES: usize = 40;
 
 /// More causes than this are left to the page.
-pub(super) const MOST_CAUSES: usize = 10;
+pub(super) const MAX_CAUSES: usize = 10;
 
 /// How many failures are shown in full. Of the others there is only the beginning.
 const IN_FULL: usize = 10;
@@ -32,7 +32,7 @@ pub(super) const MESSAGE_LINES: usize = 14;
 const MORE_LINES: usize = 3;
 
 /// Most columns of a line of a message. What it was expected to be may follow a long value.
-const MOST_COLUMNS: usize = 400;
+const MAX_COLUMNS: usize = 400;
 
 /// What is known of a run's failures besides its status.
 #[derive(Clone, Debug, Default)]
@@ -81,12 +81,12 @@ pub(super) fn describe(cause: &KnownCause) -> (String, Vec<String>) {
 /// The known causes, each with its proof and what to do.
 pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
     let mut lines = Vec::new();
-    for (title, more) in reported.causes.iter().take(MOST_CAUSES).map(describe) {
+    for (title, more) in reported.causes.iter().take(MAX_CAUSES).map(describe) {
         let mut line = Line::of(Role::Bad, "cause: ");
         line.push(Role::Bold, &title);
         lines.push(line);
         lines.extend(
-            more.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MOST_COLUMNS)),
+            more.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
         );
         lines.push(Line::new());
     }
@@ -112,7 +112,7 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
     }
     lines.push(Line::new());
     lines.push(Line::of(Role::Bold, &title(status, &failing)));
-    for (index, one) in failing.iter().enumerate().take(MOST_FAILURES) {
+    for (index, one) in failing.iter().enumerate().take(MAX_FAILURES) {
         let mut line = Line::of(Role::Bad, &format!("  {} ", one.state));
         line.push(Role::Plain, one.spec);
         lines.push(line);
@@ -120,19 +120,22 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
         let causes = reported
             .causes
             .iter()
-            .filter(|it| it.specs.iter().any(|spec| squeeze(spec) == squeeze(one.spec)));
-        lines.extend(causes.map(|it| Line::of(Role::Accent, &format!("    cause: {}", it.title))));
+            .filter(|cause| cause.specs.iter().any(|spec| squeeze(spec) == squeeze(one.spec)));
+        lines.extend(
+            causes.map(|cause| Line::of(Role::Accent, &format!("    cause: {}", cause.title))),
+        );
         reason(one, reported, index < IN_FULL, lines);
         let again = reported.of(one).map_or("", |reason| &reason.again);
         if failing.len() <= EACH_AGAIN && !again.is_empty() {
             lines.push(labelled("    again: ", again));
         }
     }
-    if failing.len() > MOST_FAILURES {
-        let rest = failing.len() - MOST_FAILURES;
-        let place = match failing.iter().any(|one| is_plugin_test(one.spec)) {
-            true => "on the page of the run",
-            false => "in the targets' e2e.log and junit_01.xml",
+    if failing.len() > MAX_FAILURES {
+        let rest = failing.len() - MAX_FAILURES;
+        let place = if failing.iter().any(|one| is_plugin_test(one.spec)) {
+            "on the page of the run"
+        } else {
+            "in the targets' e2e.log and junit_01.xml"
         };
         let text = format!("  … and {rest} more, all {place}");
         lines.push(Line::of(Role::Plain, &text));
@@ -174,7 +177,7 @@ fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec
     let message = reason.map_or(one.message, |reason| &reason.message);
     for text in excerpt(message, if in_full { MESSAGE_LINES } else { MORE_LINES }) {
         let text = if is_plugin_test(one.spec) { text.replace(", see e2e.log", "") } else { text };
-        lines.push(Line::of(Role::Dim, &format!("    {text}")).fit(MOST_COLUMNS));
+        lines.push(Line::of(Role::Dim, &format!("    {text}")).fit(MAX_COLUMNS));
     }
     if let Some(reason) = reason.filter(|reason| !reason.place.is_empty()) {
         lines.push(Line::of(Role::Plain, &format!("    at {}", reason.place)));

@@ -12,24 +12,22 @@ use multibeam_results::triage::Triage;
 use multibeam_runner::shards::Shard;
 use multibeam_text::{clean, clean_lines, cut, fit};
 
-use super::failed::{
-    MESSAGE_LINES, MOST_CAUSES, MOST_FAILURES, Reported, describe, excerpt, title,
-};
+use super::failed::{MAX_CAUSES, MAX_FAILURES, MESSAGE_LINES, Reported, describe, excerpt, title};
 use super::failures::{Failing, by_spec};
 use super::summary::table;
 use crate::style::Style;
 
 /// How many errors GitHub shows for a step.
-const MOST_ANNOTATIONS: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
 /// Most columns of a name, or of a line of a message.
-const MOST_COLUMNS: usize = 400;
+const MAX_COLUMNS: usize = 400;
 
 /// Most bytes of a cause or a note.
-const MOST_TEXT: usize = 2000;
+const MAX_TEXT: usize = 2000;
 
 /// GitHub drops a summary of more than 1 MiB. This leaves room for the lines that end it.
-const MOST_SUMMARY: usize = 900 << 10;
+const MAX_SUMMARY: usize = 900 << 10;
 
 /// A run, with what its reports say about failures.
 #[derive(Debug)]
@@ -65,7 +63,7 @@ impl JobView<'_> {
         if !failing.is_empty() {
             parts.push(format!("### {}\n", title(self.status, &failing)));
         }
-        for one in failing.iter().take(MOST_FAILURES) {
+        for one in failing.iter().take(MAX_FAILURES) {
             parts.push(format!(
                 "**{}** {}\n\n{}",
                 one.state,
@@ -73,21 +71,21 @@ impl JobView<'_> {
                 block("text", &self.reason(one))
             ));
         }
-        if failing.len() > MOST_FAILURES {
+        if failing.len() > MAX_FAILURES {
             parts.push(format!(
                 "And {} more, all on the page of the run.\n",
-                failing.len() - MOST_FAILURES
+                failing.len() - MAX_FAILURES
             ));
         }
         let targets =
             Vec::from_iter(table(self.status).iter().map(|line| line.paint(Style::PLAIN)));
         parts.push(block("text", &targets.join("\n")));
         parts.extend(
-            self.run.notes.iter().map(|note| format!("- {}\n", code(&clean(cut(note, MOST_TEXT))))),
+            self.run.notes.iter().map(|note| format!("- {}\n", code(&clean(cut(note, MAX_TEXT))))),
         );
         let mut out = String::new();
         for part in parts {
-            if out.len() + part.len() <= MOST_SUMMARY {
+            if out.len() + part.len() <= MAX_SUMMARY {
                 let _ = writeln!(out, "{part}");
             }
         }
@@ -111,11 +109,11 @@ impl JobView<'_> {
         failing.sort_by_key(|one| known().any(|note| note.spec == one.spec));
         let failures = failing.iter().map(|one| (line(one.spec), self.reason(one)));
         let mut errors =
-            Vec::from_iter(self.causes().chain(incomplete).chain(failures).take(MOST_ANNOTATIONS));
+            Vec::from_iter(self.causes().chain(incomplete).chain(failures).take(MAX_ANNOTATIONS));
         if errors.is_empty() && self.run.verdict != Some(Verdict::Passed) {
             errors.push((
                 self.headline(),
-                clean_lines(cut(&self.run.not_certifiable.join("\n"), MOST_TEXT)),
+                clean_lines(cut(&self.run.not_certifiable.join("\n"), MAX_TEXT)),
             ));
         }
         let error = |(title, text): &(String, String)| {
@@ -126,7 +124,7 @@ impl JobView<'_> {
 
     /// The known causes, each with its proof and what to do.
     fn causes(&self) -> impl Iterator<Item = (String, String)> {
-        self.reported.causes.iter().take(MOST_CAUSES).map(describe).map(|(title, more)| {
+        self.reported.causes.iter().take(MAX_CAUSES).map(describe).map(|(title, more)| {
             (line(&title), Vec::from_iter(more.iter().map(|text| line(text))).join("\n"))
         })
     }
@@ -145,14 +143,21 @@ impl JobView<'_> {
     fn incomplete(&self) -> impl Iterator<Item = (String, String)> {
         let targets =
             self.run.targets.iter().filter(|target| target.verdict != Some(Verdict::Passed));
-        targets.filter_map(|it| Some((line(&it.name), clean(cut(it.cause.as_ref()?, MOST_TEXT)))))
+        targets.filter_map(|target| {
+            Some((line(&target.name), clean(cut(target.cause.as_ref()?, MAX_TEXT))))
+        })
     }
 
     /// The message of a failure, its place in the source, and its targets.
     fn reason(&self, one: &Failing<'_>) -> String {
         let reason = self.reported.of(one);
-        let mut lines = excerpt(reason.map_or(one.message, |it| &it.message), MESSAGE_LINES);
-        lines.extend(reason.filter(|it| !it.place.is_empty()).map(|it| format!("at {}", it.place)));
+        let mut lines =
+            excerpt(reason.map_or(one.message, |reason| &reason.message), MESSAGE_LINES);
+        lines.extend(
+            reason
+                .filter(|reason| !reason.place.is_empty())
+                .map(|reason| format!("at {}", reason.place)),
+        );
         if self.status.targets.len() > 1 {
             let names =
                 Vec::from_iter(one.targets.iter().map(|at| self.status.targets[*at].name.as_str()));
@@ -163,5 +168,5 @@ impl JobView<'_> {
 }
 
 fn line(text: &str) -> String {
-    fit(&clean(text), MOST_COLUMNS)
+    fit(&clean(text), MAX_COLUMNS)
 }

@@ -168,10 +168,10 @@ impl Narrator {
                     false => lasting(Role::Bad, &subject, text).with(message),
                 }
             }
-            What::SpecWaiting(it) if it.note.is_empty() => return None,
-            What::SpecWaiting(it) => {
-                let text = format!("waiting: {}", status.running(it.process, it.attempt)?.spec);
-                passing(&target_name(status, it.attempt.target), text).with(&it.note)
+            What::SpecWaiting(wait) if wait.note.is_empty() => return None,
+            What::SpecWaiting(wait) => {
+                let text = format!("waiting: {}", status.running(wait.process, wait.attempt)?.spec);
+                passing(&target_name(status, wait.attempt.target), text).with(&wait.note)
             }
             What::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
                 let (target, cluster) = of_session(session).unwrap_or_else(unknown);
@@ -191,9 +191,10 @@ impl Narrator {
             }
             What::ClusterReady { cluster, ready, detail } => {
                 let subject = cluster_name(status, *cluster);
-                let (role, text) = match ready {
-                    true => (Role::Good, "answers again"),
-                    false => (Role::Warn, "does not answer"),
+                let (role, text) = if ready {
+                    (Role::Good, "answers again")
+                } else {
+                    (Role::Warn, "does not answer")
                 };
                 let text = match detail.trim() {
                     "" => text.to_owned(),

@@ -19,7 +19,7 @@ use crate::style::{Line, Role, Style};
 use crate::time::between;
 
 /// Most columns of a target's name in the table.
-const MOST_NAME: usize = 40;
+const MAX_NAME: usize = 40;
 
 /// A table of the targets, the failures by spec, the warnings, and where the results are.
 #[must_use]
@@ -122,7 +122,7 @@ pub(super) fn table(status: &RunStatus) -> Vec<Line> {
         .filter(|(_, always, of)| *always || status.targets.iter().any(|t| of(t) > 0));
     let shown: Vec<&Column> = shown.collect();
     let names: Vec<String> = status.targets.iter().map(|target| clean(&target.name)).collect();
-    let names = fit_apart(&names, MOST_NAME);
+    let names = fit_apart(&names, MAX_NAME);
     let unfinished = if is_known(&status.updated) { "running" } else { "not ended" };
     let head = ["target", "verdict"].map(text::Column::left).into_iter();
     let head = head.chain(shown.iter().map(|(title, ..)| text::Column::right(title)));
@@ -176,7 +176,7 @@ fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
     for (target, planned, took) in ended {
         let name = match status.targets.len() {
             1 => String::new(),
-            _ => format!("{}: ", fit(&clean(&target.name), MOST_NAME)),
+            _ => format!("{}: ", fit(&clean(&target.name), MAX_NAME)),
         };
         let Planned { expected, low, high } = planned;
         let text = format!(

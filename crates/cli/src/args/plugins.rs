@@ -27,6 +27,6 @@ pub struct PluginArgs {
 impl From<&PluginArgs> for Plugins {
     fn from(args: &PluginArgs) -> Self {
         let PluginArgs { plugin: paths, plugin_env: env, plugin_timeout } = args.clone();
-        Self { paths, env, timeout: plugin_timeout.map(|it| it.0), sidecar_image: None }
+        Self { paths, env, timeout: plugin_timeout.map(|timeout| timeout.0), sidecar_image: None }
     }
 }

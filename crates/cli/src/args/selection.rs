@@ -130,12 +130,12 @@ pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 
-/// Reads a number of processes up to `MOST`, or `auto`.
-pub(super) fn processes<const MOST: u32>(text: &str) -> Result<u32, String> {
+/// Reads a number of processes up to `MAX`, or `auto`.
+pub(super) fn processes<const MAX: u32>(text: &str) -> Result<u32, String> {
     match text.parse() {
-        Ok(number) if (1..=MOST).contains(&number) => Ok(number),
+        Ok(number) if (1..=MAX).contains(&number) => Ok(number),
         _ if text == "auto" => Ok(multibeam_model::load::AUTO),
-        _ => Err(format!("expected a number from 1 to {MOST}, or auto")),
+        _ => Err(format!("expected a number from 1 to {MAX}, or auto")),
     }
 }
 

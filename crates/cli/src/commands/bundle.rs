@@ -33,8 +33,8 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
     let (written, refused): (Vec<&Made>, Vec<&Made>) =
         made.iter().partition(|made| made.directory.is_some());
     let checked: Vec<Checked> = made.iter().map(|made| made.checked.clone()).collect();
-    print(|out| match args.json {
-        true => {
+    print(|out| {
+        if args.json {
             let document = Document {
                 checked: report::document(&checked),
                 written: places(&written),
@@ -42,8 +42,7 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
             };
             serde_json::to_writer_pretty(&mut *out, &document)?;
             writeln!(out)
-        }
-        false => {
+        } else {
             report::write(out, Format::Text(paint(color)), &checked)?;
             writeln!(out)?;
             made.iter().try_for_each(|made| line(out, made))

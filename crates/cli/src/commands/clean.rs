@@ -31,19 +31,20 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     if !args.json {
         print(|out| found(out, &all, args.force, style(color)))?;
     }
-    let open: usize = all.iter().map(|it| it.removable(args.force)).sum();
+    let open: usize = all.iter().map(|cleaned| cleaned.removable(args.force)).sum();
     if open > 0 && !args.dry_run && (args.yes || confirmed(open)?) {
-        let patience = Duration::from_secs(args.timeout);
+        let timeout = Duration::from_secs(args.timeout);
         let host = host_name();
-        let work = clusters.iter().zip(&mut all).map(|(cluster, it)| {
+        let work = clusters.iter().zip(&mut all).map(|(cluster, cleaned)| {
             let host = &host;
             async move {
-                let (Some(cluster), Ok(survey)) = (cluster, &it.survey) else { return };
-                if it.removable(args.force) == 0 {
+                let (Some(cluster), Ok(survey)) = (cluster, &cleaned.survey) else { return };
+                if cleaned.removable(args.force) == 0 {
                     return;
                 }
-                let report = remove(cluster, &survey.leftovers, host, patience, args.force).await;
-                it.report = Some(report.map_err(|error| without_cluster(&error, &it.name)));
+                let report = remove(cluster, &survey.leftovers, host, timeout, args.force).await;
+                cleaned.report =
+                    Some(report.map_err(|error| without_cluster(&error, &cleaned.name)));
             }
         });
         join_all(work).await;
@@ -54,7 +55,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     if args.json {
         print(|out| json(out, &all))?;
     }
-    Ok(if all.iter().any(|it| it.survey.is_err()) {
+    Ok(if all.iter().any(|cleaned| cleaned.survey.is_err()) {
         Exit::ENVIRONMENT
     } else if !args.dry_run && !all.iter().all(Cleaned::is_clean) {
         Exit::FAILED

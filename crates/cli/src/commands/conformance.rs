@@ -41,9 +41,12 @@ fn releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
             note(format_args!("{source} (hint: --online asks Kubernetes)"));
         }
     }
-    print(|out| match args.json {
-        true => report::releases_json(out, &qualifying, outdated.as_ref()),
-        false => qualifying.iter().try_for_each(|release| writeln!(out, "{release}")),
+    print(|out| {
+        if args.json {
+            report::releases_json(out, &qualifying, outdated.as_ref())
+        } else {
+            qualifying.iter().try_for_each(|release| writeln!(out, "{release}"))
+        }
     })?;
     Ok(Exit::SUCCESS)
 }
@@ -74,9 +77,12 @@ fn list(args: &ListsArgs) -> Result<Exit, CliError> {
             ));
         }
     }
-    print(|out| match args.json {
-        true => report::list_json(out, &catalog, outdated.as_ref()),
-        false => report::list_text(out, &catalog),
+    print(|out| {
+        if args.json {
+            report::list_json(out, &catalog, outdated.as_ref())
+        } else {
+            report::list_text(out, &catalog)
+        }
     })?;
     Ok(Exit::SUCCESS)
 }
@@ -88,9 +94,10 @@ fn difference(args: &ListsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let outdated = lacking(&lists);
     let [old, new] = lists;
     let diff = diff::diff(&old, &new);
-    print(|out| match args.json {
-        true => report::diff_json(out, &old.origin, &new.origin, outdated.as_ref(), &diff),
-        false => {
+    print(|out| {
+        if args.json {
+            report::diff_json(out, &old.origin, &new.origin, outdated.as_ref(), &diff)
+        } else {
             report::diff_text(out, paint(color), &old.origin, &new.origin, &diff)?;
             report::outdated_text(out, paint(color), outdated.as_ref())
         }
@@ -106,9 +113,10 @@ fn numbers(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let durations = Durations::of(&history, &Labels::new());
     let stats = stats::stats(&catalog, |text| durations.expect(text));
     let outdated = lacking([&catalog]);
-    print(|out| match args.json {
-        true => report::stats_json(out, &catalog.origin, outdated.as_ref(), &stats),
-        false => {
+    print(|out| {
+        if args.json {
+            report::stats_json(out, &catalog.origin, outdated.as_ref(), &stats)
+        } else {
             report::stats_text(out, paint(color), &catalog.origin, &stats)?;
             report::outdated_text(out, paint(color), outdated.as_ref())
         }

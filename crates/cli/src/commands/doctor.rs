@@ -23,7 +23,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         args.file.as_deref().map(|file| load(file, None, extent, &notices())).transpose()?;
     let clusters = accesses(loaded.as_ref(), &(&args.clusters).into())?;
     let images = pulls::named(&args.image, args.suite.as_deref(), args.images.as_deref()).await?;
-    let (are_several, release) = (clusters.len() > 1, args.release.map(|it| it.to_string()));
+    let (are_several, release) = (clusters.len() > 1, args.release.map(|minor| minor.to_string()));
     let mut examination = Examination::look(clusters, loaded, release, &notices()).await;
     let whole = async {
         let pods = Pods { pull: args.pull, probe: args.probe, images, registry: args.registry };
@@ -38,19 +38,18 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     };
     let whole: Result<bool, CliError> = whole.await;
     let all = examination.finish();
-    print(|out| match args.json {
-        true => json(out, &all),
-        false => text(out, &all, style(color), columns()),
-    })?;
-    if !args.probe && !args.json && all.iter().any(|it| it.outcome.is_ok()) {
+    print(
+        |out| if args.json { json(out, &all) } else { text(out, &all, style(color), columns()) },
+    )?;
+    if !args.probe && !args.json && all.iter().any(|cluster| cluster.outcome.is_ok()) {
         note(
             "the network was not tried: `multibeam doctor --probe` does that with a few small pods",
         );
     }
     // The other findings are useful without the images.
     let whole = whole?;
-    let diagnoses = || all.iter().map(|it| it.outcome.as_ref());
-    Ok(if diagnoses().any(|it| it.is_err()) {
+    let diagnoses = || all.iter().map(|cluster| cluster.outcome.as_ref());
+    Ok(if diagnoses().any(|outcome| outcome.is_err()) {
         Exit::ENVIRONMENT
     } else if !whole {
         Exit::INCOMPLETE

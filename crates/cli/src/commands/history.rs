@@ -32,9 +32,12 @@ async fn list(args: HistoryListArgs, color: ColorChoice) -> Result<Exit, CliErro
         .recall(&notices())
         .await?;
     let wanted = Wanted { spec: args.spec, labels: args.label.into_iter().collect() };
-    print(|out| match args.json {
-        true => json::write(out, &history, &wanted),
-        false => text::write(out, &history, &wanted, style(color)),
+    print(|out| {
+        if args.json {
+            json::write(out, &history, &wanted)
+        } else {
+            text::write(out, &history, &wanted, style(color))
+        }
     })?;
     Ok(Exit::SUCCESS)
 }

@@ -39,12 +39,13 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
     if !args.json {
         tell(&untouched);
     }
-    print(|out| match args.json {
-        true => {
+    print(|out| {
+        if args.json {
             let document = json!({"format": FORMAT, "images": images, "untouched": untouched});
             writeln!(out, "{document:#}")
+        } else {
+            images.iter().try_for_each(|image| writeln!(out, "{}", clean(image)))
         }
-        false => images.iter().try_for_each(|image| writeln!(out, "{}", clean(image))),
     })?;
     Ok(Exit::SUCCESS)
 }
@@ -129,12 +130,11 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         }
     };
     let failed = copied.iter().filter(|one| one.result.is_err()).count();
-    print(|out| match args.json {
-        true => {
+    print(|out| {
+        if args.json {
             let images: Vec<Value> = copied.iter().map(document).collect();
             writeln!(out, "{:#}", json!({"format": FORMAT, "images": images}))
-        }
-        false => {
+        } else {
             let there = count(copied.len() - failed, "image");
             let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
             writeln!(out, "{there} in {}{failed}", clean(place))
@@ -147,17 +147,18 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
 }
 
 fn planned(planned: &[PlannedCopy], is_json: bool) -> Result<Exit, CliError> {
-    print(|out| match is_json {
-        true => {
+    print(|out| {
+        if is_json {
             let images: Vec<Value> = planned
                 .iter()
                 .map(|one| json!({"image": one.image, "to": one.to, "status": "planned"}))
                 .collect();
             writeln!(out, "{:#}", json!({"format": FORMAT, "images": images}))
+        } else {
+            planned
+                .iter()
+                .try_for_each(|one| writeln!(out, "{} -> {}", clean(&one.image), clean(&one.to)))
         }
-        false => planned
-            .iter()
-            .try_for_each(|one| writeln!(out, "{} -> {}", clean(&one.image), clean(&one.to))),
     })?;
     Ok(Exit::SUCCESS)
 }

@@ -44,9 +44,12 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
         catalog: shards.narrow(found.catalog),
     });
     let suites: Vec<Listed<'_>> = suites.collect();
-    print(|out| match args.json {
-        true => json::write(out, run, &suites, seed, args.counts),
-        false => text::write(out, &suites, args.counts, style(color)),
+    print(|out| {
+        if args.json {
+            json::write(out, run, &suites, seed, args.counts)
+        } else {
+            text::write(out, &suites, args.counts, style(color))
+        }
     })?;
     Ok(Exit::SUCCESS)
 }

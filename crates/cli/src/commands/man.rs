@@ -25,7 +25,7 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
         let made = tempfile::tempdir_in(directory)?;
         generate_to(Cli::command(), made.path())?;
         fs::read_dir(made.path())?.try_for_each(|page| {
-            page.and_then(|it| fs::rename(it.path(), directory.join(it.file_name())))
+            page.and_then(|page| fs::rename(page.path(), directory.join(page.file_name())))
         })
     });
     written.map_err(|error| {

@@ -85,9 +85,12 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     if let Some(path) = &args.html {
         write_file(path, html::page(&planned).as_bytes())?;
     }
-    print(|out| match args.json {
-        true => json::write(out, &planned),
-        false => text::write(out, &planned, style(color), columns()),
+    print(|out| {
+        if args.json {
+            json::write(out, &planned)
+        } else {
+            text::write(out, &planned, style(color), columns())
+        }
     })?;
     Ok(Exit::SUCCESS)
 }
@@ -102,7 +105,10 @@ fn each_shard(
 ) -> Result<Vec<PlannedShard>, CliError> {
     let divisions = Vec::from_iter(catalogs.values().map(|whole| shared.divide(whole, count)));
     let planned = Shard::all(count).map(|shard| {
-        let parts = catalogs.values().zip(&divisions).map(|(whole, it)| it.catalog(whole, shard));
+        let parts = catalogs
+            .values()
+            .zip(&divisions)
+            .map(|(whole, division)| division.catalog(whole, shard));
         let parts = Vec::from_iter(parts);
         let scene = scene_of(&catalogs.keys().copied().zip(&parts).collect());
         let expected = conditions.planned_course(&scene).or_fail(Exit::INPUT)?.end();

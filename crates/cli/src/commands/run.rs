@@ -95,10 +95,11 @@ async fn detach(run: Resolved, args: &RunArgs, look: Look) -> Result<Exit, CliEr
 
 /// Without this, all specs would run: clap does not ask for a flag that the others rule out.
 fn refuse_stray_spec(args: &RunArgs) -> Result<(), CliError> {
-    match args.spec.is_some() && args.rerun_failed.is_none() {
-        true => Err(CliError::input("--spec needs --rerun-failed, whose specs it selects")
-            .hint("`suite.focus` in the run file selects the specs of a new run")),
-        false => Ok(()),
+    if args.spec.is_some() && args.rerun_failed.is_none() {
+        Err(CliError::input("--spec needs --rerun-failed, whose specs it selects")
+            .hint("`suite.focus` in the run file selects the specs of a new run"))
+    } else {
+        Ok(())
     }
 }
 

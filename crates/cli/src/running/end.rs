@@ -86,9 +86,10 @@ pub(crate) fn reported(
             let reason = Reason {
                 message: written.message(failure),
                 place: failure.place.clone(),
-                again: match is_plugin_test(spec) {
-                    true => String::new(),
-                    false => command(&[&rerun[..], &["--spec", spec]].concat(), place),
+                again: if is_plugin_test(spec) {
+                    String::new()
+                } else {
+                    command(&[&rerun[..], &["--spec", spec]].concat(), place)
                 },
             };
             reported.reasons.insert((index, spec.to_owned()), reason);

@@ -52,7 +52,7 @@ struct Found {
 impl Cleaned {
     /// How many things can be removed. With `force`, also if a run may need them.
     pub(crate) fn removable(&self, force: bool) -> usize {
-        let survey = self.survey.as_ref().ok().filter(|it| force || it.busy.is_empty());
+        let survey = self.survey.as_ref().ok().filter(|survey| force || survey.busy.is_empty());
         survey.map_or(0, |survey| survey.leftovers.len())
     }
 
@@ -71,17 +71,21 @@ impl Cleaned {
 /// # Errors
 /// When `out` cannot be written.
 pub(crate) fn json(out: &mut impl Write, all: &[Cleaned]) -> io::Result<()> {
-    let found =
-        |it: &Leftover| Found { kind: it.kind(), name: it.name(), why: it.why(), made: it.made };
-    let clusters = all.iter().map(|it| {
-        let survey = it.survey.as_ref().ok();
-        let report = it.report.as_ref().and_then(|report| report.as_ref().ok());
-        let refused = it.report.as_ref().and_then(|report| report.as_ref().err());
+    let found = |object: &Leftover| Found {
+        kind: object.kind(),
+        name: object.name(),
+        why: object.why(),
+        made: object.made,
+    };
+    let clusters = all.iter().map(|cluster| {
+        let survey = cluster.survey.as_ref().ok();
+        let report = cluster.report.as_ref().and_then(|report| report.as_ref().ok());
+        let refused = cluster.report.as_ref().and_then(|report| report.as_ref().err());
         Cluster {
-            name: &it.name,
-            error: it.survey.as_ref().err().or(refused).map(String::as_str),
+            name: &cluster.name,
+            error: cluster.survey.as_ref().err().or(refused).map(String::as_str),
             busy: survey.map(|survey| &*survey.busy).unwrap_or_default(),
-            leftovers: survey.into_iter().flat_map(|it| &it.leftovers).map(found).collect(),
+            leftovers: survey.into_iter().flat_map(|survey| &survey.leftovers).map(found).collect(),
             kept: survey.map(|survey| &*survey.kept).unwrap_or_default(),
             removed: report.map(|report| &*report.removed).unwrap_or_default(),
             failed: report.map(|report| &*report.failed).unwrap_or_default(),
@@ -103,19 +107,23 @@ pub(crate) fn found(
     style: Style,
 ) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
-    for it in all {
-        let survey = match &it.survey {
+    for cluster in all {
+        let survey = match &cluster.survey {
             Ok(survey) => survey,
             Err(error) => {
-                print(headed(&it.name, Role::Bad, error))?;
+                print(headed(&cluster.name, Role::Bad, error))?;
                 continue;
             }
         };
         let number = survey.leftovers.len();
         if number == 0 {
-            print(headed(&it.name, Role::Good, "nothing is left of earlier runs"))?;
+            print(headed(&cluster.name, Role::Good, "nothing is left of earlier runs"))?;
         } else {
-            print(headed(&it.name, Role::Plain, &format!("{} left", count(number, "object"))))?;
+            print(headed(
+                &cluster.name,
+                Role::Plain,
+                &format!("{} left", count(number, "object")),
+            ))?;
         }
         for leftover in &survey.leftovers {
             let age = leftover.made.map(|made| survey.now.duration_since(made));
@@ -147,16 +155,16 @@ pub(crate) fn found(
 /// When `out` cannot be written.
 pub(crate) fn removed(out: &mut impl Write, all: &[Cleaned], style: Style) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
-    for it in all {
-        match &it.report {
+    for cluster in all {
+        match &cluster.report {
             Some(Ok(report)) => {
                 let text = format!("removed {}", count(report.removed.len(), "object"));
-                print(headed(&it.name, Role::Good, &text))?;
+                print(headed(&cluster.name, Role::Good, &text))?;
                 for entry in &report.failed {
                     print(entry_line("not removed", Role::Bad, entry))?;
                 }
             }
-            Some(Err(error)) => print(headed(&it.name, Role::Bad, error))?,
+            Some(Err(error)) => print(headed(&cluster.name, Role::Bad, error))?,
             None => {}
         }
     }

@@ -51,25 +51,25 @@ struct Probe<'a> {
 /// # Errors
 /// When `out` cannot be written.
 pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
-    let clusters = all.iter().map(|it| {
-        let (diagnosis, error) = match &it.outcome {
+    let clusters = all.iter().map(|cluster| {
+        let (diagnosis, error) = match &cluster.outcome {
             Ok(diagnosis) => (Some(diagnosis), None),
             Err(error) => (None, Some(error.message())),
         };
         let facts = diagnosis.map(|diagnosis| &diagnosis.facts);
         Cluster {
-            name: &it.name,
-            server: it.server.as_deref(),
+            name: &cluster.name,
+            server: cluster.server.as_deref(),
             error,
             version: facts.map(|facts| facts.git_version.as_str()),
             nodes: facts.and_then(|facts| facts.nodes),
             usable_nodes: facts.map(|facts| &*facts.usable_nodes).unwrap_or_default(),
             ip_families: facts.map(|facts| &*facts.ip_families).unwrap_or_default(),
             in_use_by: facts.and_then(|facts| facts.in_use_by.as_deref()),
-            suite_flags: diagnosis.map(|it| &*it.suite_flags).unwrap_or_default(),
-            findings: diagnosis.map(|it| &*it.findings).unwrap_or_default(),
-            unpulled: &it.unpulled,
-            probe: it.probed.as_ref().map(|seen| Probe { faults: diagnose(seen), seen }),
+            suite_flags: diagnosis.map(|found| &*found.suite_flags).unwrap_or_default(),
+            findings: diagnosis.map(|found| &*found.findings).unwrap_or_default(),
+            unpulled: &cluster.unpulled,
+            probe: cluster.probed.as_ref().map(|seen| Probe { faults: diagnose(seen), seen }),
         }
     });
     let document = Document { format: FORMAT, clusters: clusters.collect() };
@@ -88,9 +88,9 @@ pub(crate) fn text(
     columns: usize,
 ) -> io::Result<()> {
     let mut print = |line: &Line| writeln!(out, "{}", line.paint(style));
-    for it in all {
-        let mut head = Line::of(Role::Bold, &it.name);
-        let diagnosis = match &it.outcome {
+    for cluster in all {
+        let mut head = Line::of(Role::Bold, &cluster.name);
+        let diagnosis = match &cluster.outcome {
             Ok(diagnosis) => diagnosis,
             Err(error) => {
                 print(&head)?;
@@ -110,7 +110,7 @@ pub(crate) fn text(
             Some(Severity::Error) => (Role::Bad, "not ready"),
             _ => (Role::Good, "ready"),
         };
-        let probed = it.probed.as_ref().map(|seen| format!(", {} probed", seen.nodes.len()));
+        let probed = cluster.probed.as_ref().map(|seen| format!(", {} probed", seen.nodes.len()));
         let (nodes, probed) = (nodes.unwrap_or_default(), probed.unwrap_or_default());
         head.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
         head.push(verdict.0, verdict.1);

@@ -12,10 +12,10 @@ use multibeam_model::Timestamp;
 use crate::terminal::{Line, Role, Style, between, clean, count, fit_apart, pad, short, width};
 
 /// How many tests of a target are listed.
-const MOST_TESTS: usize = 12;
+const MAX_TESTS: usize = 12;
 
 /// How many results of a test are shown.
-const MOST_RUNS: usize = 20;
+const MAX_RUNS: usize = 20;
 
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 3;
@@ -92,8 +92,8 @@ fn target(series: &Series<'_>, names: usize, now: i64) -> Line {
 
 /// The tests that do not just pass, with their newest results.
 fn tests(series: &Series<'_>, news: &TargetNews, columns: usize, lines: &mut Vec<Line>) {
-    let shown = &news.tests[..news.tests.len().min(MOST_TESTS)];
-    let runs = series.runs.len().min(MOST_RUNS);
+    let shown = &news.tests[..news.tests.len().min(MAX_TESTS)];
+    let runs = series.runs.len().min(MAX_RUNS);
     let room = columns.saturating_sub(2 + runs + 2 + SAID + 1);
     let names: Vec<String> = shown.iter().map(|test| clean(&test.test)).collect();
     for (test, name) in shown.iter().zip(fit_apart(&names, room)) {
@@ -146,7 +146,7 @@ fn one_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
     if let Some(support) = &cause.support {
         lines.push(Line::of(Role::Plain, &format!("  {support}")));
     }
-    let shown = &cause.tests[..cause.tests.len().min(MOST_TESTS)];
+    let shown = &cause.tests[..cause.tests.len().min(MAX_TESTS)];
     let names: Vec<String> = shown.iter().map(|test| clean(test)).collect();
     for name in fit_apart(&names, columns.saturating_sub(4)) {
         let mut line = Line::of(Role::Bad, "  ✗ ");

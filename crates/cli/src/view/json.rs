@@ -80,13 +80,15 @@ impl<W: Write + Send> View for JsonView<W> {
             self.line(&Head { format: EVENT_FORMAT, status: None })?;
         }
         let verdict = Verdict::Incomplete;
-        let open = (0..).map(TargetId).zip(&status.targets).filter(|(_, it)| it.verdict.is_none());
+        let open =
+            (0..).map(TargetId).zip(&status.targets).filter(|(_, target)| target.verdict.is_none());
         let ends = open.map(|(target, _)| What::TargetEnded {
             target,
             verdict,
             cause: Some(Cause::Cancelled),
         });
-        let worst = status.targets.iter().filter_map(|it| it.verdict).fold(verdict, Verdict::max);
+        let worst =
+            status.targets.iter().filter_map(|target| target.verdict).fold(verdict, Verdict::max);
         ends.chain([What::RunEnded { verdict: worst }])
             .try_for_each(|what| self.line(&Stopped { event: Event { at, what }, resumable: true }))
     }

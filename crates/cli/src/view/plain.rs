@@ -21,7 +21,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 const TIME: usize = 8;
 
 /// The widest column for names. Longer names push their line to the right.
-const MOST_SUBJECT: usize = 30;
+const MAX_SUBJECT: usize = 30;
 
 /// Prints a line for each important event. The output depends only on the events, not on the clock.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl<W: Write> PlainView<W> {
     fn print(&mut self, status: &RunStatus, at: Timestamp, note: &Note) -> io::Result<()> {
         let names = status.targets.iter().map(|target| target.name.as_str());
         let names = names.chain(status.clusters.iter().map(|cluster| cluster.name.as_str()));
-        let column = names.map(width).filter(|width| *width <= MOST_SUBJECT).max();
+        let column = names.map(width).filter(|width| *width <= MAX_SUBJECT).max();
         let time = offset(between(status.started, at));
         let mut line = Line::of(Role::Dim, &format!("[{time:>TIME$}]"));
         if !note.subject.is_empty() {

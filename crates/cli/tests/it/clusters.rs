@@ -117,8 +117,10 @@ async fn cluster_that_gets_no_image() -> (StandIn, String) {
 
 /// The objects of a kind that were sent to a server.
 fn created(server: &StandIn, kind: &str) -> Vec<Value> {
-    let posts =
-        server.log().into_iter().filter(|it| it.method == "POST" && it.path.ends_with(kind));
+    let posts = server
+        .log()
+        .into_iter()
+        .filter(|request| request.method == "POST" && request.path.ends_with(kind));
     posts.map(|asked| asked.body).collect()
 }
 

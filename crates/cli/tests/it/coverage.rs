@@ -153,9 +153,9 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     let (status, junit, _) = coverage(&["gate", "--format", "junit"]);
     assert_eq!((status, junit.matches("<failure ").count()), (1, missing.len()));
 
-    let names = missing
-        .iter()
-        .map(|it| format!("- endpoint: {}\n  reason: x\n", it["operation"].as_str().unwrap()));
+    let names = missing.iter().map(|entry| {
+        format!("- endpoint: {}\n  reason: x\n", entry["operation"].as_str().unwrap())
+    });
     fs::write(at.join("list.yaml"), names.collect::<String>()).unwrap();
     let (status, stdout, _) = coverage(&["gate", "--pending", "list.yaml"]);
     assert_eq!(status, 0, "{stdout}");

@@ -92,7 +92,9 @@ fn services_may_lower_the_priority_of_their_own_threads() {
                 None => {
                     let calls = ["setpriority", "sched_setattr", "sched_setscheduler"];
                     allowed |= filter == "@system-service"
-                        || calls.iter().all(|call| filter.split(' ').any(|it| it == *call));
+                        || calls
+                            .iter()
+                            .all(|call| filter.split(' ').any(|allowed| allowed == *call));
                 }
             }
         }

@@ -106,7 +106,7 @@ fn exported_results_have_the_same_history() {
         let targets = grid["targets"].as_array().unwrap().iter().map(|target| {
             let tests = target["tests"].as_array().unwrap().iter();
             let tests: Vec<_> =
-                tests.map(|it| (it["test"].clone(), it["results"].clone())).collect();
+                tests.map(|row| (row["test"].clone(), row["results"].clone())).collect();
             (target["name"].clone(), target["labels"].clone(), target["lastGood"].clone(), tests)
         });
         targets.collect::<Vec<_>>()
@@ -157,7 +157,7 @@ fn repetitions_of_failures_are_not_runs() {
     let home = tempfile::tempdir().unwrap();
     nights(home.path());
     for night in [4, 5] {
-        change(home.path(), night, |it| it["rerunOf"] = "20260103-000000-aaaa".into());
+        change(home.path(), night, |run| run["rerunOf"] = "20260103-000000-aaaa".into());
     }
     let (code, text, _) = run(home.path(), &["--gate"]);
     assert!(code == 0 && text.contains("  ✗✓✓  new "), "{text}");
@@ -170,7 +170,7 @@ fn only_arguments_that_differ_have_changed() {
     for (night, nodes) in [(2, "2"), (5, "3")] {
         let seed = format!("--ginkgo.seed={night}");
         let arguments = serde_json::json!([seed, "--provider=skeleton", "--nodes", nodes]);
-        change(home.path(), night, |it| it["targets"][1]["suite"]["arguments"] = arguments);
+        change(home.path(), night, |run| run["targets"][1]["suite"]["arguments"] = arguments);
     }
     let (_, text, _) = run(home.path(), &[]);
     assert!(text.contains("\n  changed suite arguments: --nodes 2 → --nodes 3\n"), "{text}");

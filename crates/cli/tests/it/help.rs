@@ -52,6 +52,6 @@ fn the_usual_flags_of_run_come_first_and_tls_last() {
     let help = Cli::command().find_subcommand_mut("run").unwrap().render_help().to_string();
     let flags = help.lines().filter(|line| line.trim_start().starts_with('-'));
     let flags: Vec<&str> =
-        flags.filter_map(|it| it.split(' ').find(|it| it.starts_with("--"))).collect();
+        flags.filter_map(|line| line.split(' ').find(|word| word.starts_with("--"))).collect();
     assert_eq!((flags[0], flags[flags.len() - 1]), ("--kubeconfig", "--plaintext"), "{help}");
 }

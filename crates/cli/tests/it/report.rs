@@ -97,7 +97,9 @@ fn without_results_there_is_no_page() {
     assert_eq!(
         fs::read_dir(home.path())
             .unwrap()
-            .filter(|it| { it.as_ref().unwrap().file_name().to_string_lossy().ends_with(".html") })
+            .filter(|entry| {
+                entry.as_ref().unwrap().file_name().to_string_lossy().ends_with(".html")
+            })
             .count(),
         0
     );

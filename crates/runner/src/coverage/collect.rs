@@ -79,7 +79,7 @@ format!("{} (hint: `{again}` tries again)", with_causes(&error))
         }
         let coverage = store.coverage(&store.scope(Some(*release), Some(run))?)?;
         let Counts { operations, tested, tested_with_helpers, .. } =
-            Counts::of(coverage.iter().filter(|it| it.is_stable()));
+            Counts::of(coverage.iter().filter(|operation| operation.is_stable()));
         let words = ["coverage", "summary", "--run", run, "--release", &release.to_string()];
         let more = command(&words[..if releases.len() > 1 { 6 } else { 4 }], RunAt::Here(results));
         notices.info(format_args!(
@@ -91,8 +91,9 @@ format!("{} (hint: `{again}` tries again)", with_causes(&error))
 
 /// For logs in which no program names its release.
 fn release_of_suite(found: &RunResults, cluster: &String) -> Option<Minor> {
-    let mut targets = found.summary.targets.iter().filter(|it| it.clusters.contains(cluster));
-    targets.find_map(|it| Minor::parse(it.suite.as_ref()?.version.as_ref()?))
+    let mut targets =
+        found.summary.targets.iter().filter(|target| target.clusters.contains(cluster));
+    targets.find_map(|target| Minor::parse(target.suite.as_ref()?.version.as_ref()?))
 }
 
 /// What ran when, for each cluster that had a session.
@@ -102,7 +103,7 @@ fn schedules(found: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
         [timestamp(&summary.started).0, summary.ended.as_ref().map_or_else(now, timestamp).0];
     let empty = Schedule { run: summary.run.clone(), period, ..Schedule::default() };
     let mut schedules = BTreeMap::new();
-    for target in summary.targets.iter().filter(|it| !it.sessions.is_empty()) {
+    for target in summary.targets.iter().filter(|target| !target.sessions.is_empty()) {
         // The file has the reports of each session one after the other.
         let mut reports = reports(found, target)?.into_iter();
         for session in &target.sessions {
@@ -114,7 +115,7 @@ fn schedules(found: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
             );
             let processes = format!("s{}p", session.session);
             if session.lost != Some(false)
-                || target.lost_attempts.iter().any(|it| it.process.starts_with(&processes))
+                || target.lost_attempts.iter().any(|lost| lost.process.starts_with(&processes))
             {
                 schedule.with_losses.insert(session.session);
             }

@@ -18,7 +18,7 @@ use crate::files;
 use crate::notice::Notices;
 
 /// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
-const MOST_DESCRIPTION: usize = 128 << 20;
+const MAX_DESCRIPTION: usize = 128 << 20;
 
 /// How long a cluster may take to tell its release.
 const TELL_RELEASE: Duration = Duration::from_secs(5);
@@ -32,11 +32,11 @@ const DESCRIBE: Duration = Duration::from_secs(60);
 /// When it cannot be read, or is none.
 pub fn read(file: &Path) -> Result<Description, Error> {
     let name = file.display();
-    let bytes = files::read(file, MOST_DESCRIPTION)
+    let bytes = files::read(file, MAX_DESCRIPTION)
         .map_err(|error| Error::input(format!("cannot read {name}: {error}")))?;
     Description::parse(&bytes)
         .or_fail(ErrorKind::Input)
-        .map_err(|it| it.within(format!("in {name}")))
+        .map_err(|error| error.within(format!("in {name}")))
 }
 
 /// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
@@ -44,7 +44,7 @@ pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<M
     let answers = futures::future::join_all(spec.clusters.iter().map(release)).await;
     let (known, mut found) = (releases(), BTreeMap::new());
     for (cluster, release) in spec.clusters.iter().zip(answers) {
-        let is_wanted = |it: &Minor| !known.contains(it) && !found.contains_key(it);
+        let is_wanted = |minor: &Minor| !known.contains(minor) && !found.contains_key(minor);
         let Some(release) = release.filter(is_wanted) else { continue };
         match timeout(DESCRIBE, ask(kubectl(spec), cluster)).await.ok().flatten() {
             Some(bytes) => drop(found.insert(release, bytes)),
@@ -80,6 +80,6 @@ async fn ask(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
     command.stdin(Stdio::null()).stderr(Stdio::null()).stdout(Stdio::piped());
     let mut child = command.kill_on_drop(true).spawn().ok()?;
     let mut bytes = Vec::new();
-    child.stdout.take()?.take(MOST_DESCRIPTION as u64).read_to_end(&mut bytes).await.ok()?;
+    child.stdout.take()?.take(MAX_DESCRIPTION as u64).read_to_end(&mut bytes).await.ok()?;
     Description::parse(&bytes).is_ok().then_some(bytes)
 }

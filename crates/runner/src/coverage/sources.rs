@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::description::of_clusters;
 use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MOST_TEXT, read, unwritten, write_file};
+use crate::files::{MAX_TEXT, read, unwritten, write_file};
 use crate::notice::Notices;
 
 /// In the directory of a run. It is not in the hidden directory, because runs of services have none.
@@ -51,7 +51,7 @@ impl Sources {
     ) -> Result<Self, Error> {
         let path = |name: &String| (name.clone(), coverage.path.replace(CLUSTER_NAME, name));
         let paths: BTreeMap<String, String> =
-            spec.clusters.iter().map(|it| path(&it.name)).collect();
+            spec.clusters.iter().map(|cluster| path(&cluster.name)).collect();
         match coverage.listen {
             Some(address) if is_followed => drop(bind(address).await?),
             Some(_) => {
@@ -88,7 +88,7 @@ impl Sources {
 
     /// Those that were saved in the directory of a run.
     pub(super) fn of(run: &Path) -> Option<Self> {
-        serde_json::from_slice(&read(&run.join(FOLDER).join(SAVED), MOST_TEXT).ok()?).ok()
+        serde_json::from_slice(&read(&run.join(FOLDER).join(SAVED), MAX_TEXT).ok()?).ok()
     }
 
     /// The descriptions that were saved in the directory of a run.

@@ -65,7 +65,7 @@ impl Imported {
         self.warnings.extend(found.warnings);
         let is_alone = found.places.len() == 1;
         for place in &found.places {
-            let is_csv = place.path.extension().is_some_and(|it| it.eq_ignore_ascii_case("csv"));
+            let is_csv = place.path.extension().is_some_and(|ext| ext.eq_ignore_ascii_case("csv"));
             let read = if is_csv && path.is_file() {
                 self.csv(path, place, labels)
             } else {
@@ -100,7 +100,7 @@ impl Imported {
         }
         let run = place.read(now())?;
         self.warnings.extend(run.warnings);
-        self.failed.extend(run.errors.into_iter().map(|it| (place.path.clone(), it.into())));
+        self.failed.extend(run.errors.into_iter().map(|error| (place.path.clone(), error.into())));
         let is_own = place.kind == PlaceKind::Own;
         let (source, is_alone) =
             (if is_own { run.id } else { source(place)? }, run.targets.len() == 1);
@@ -110,7 +110,7 @@ impl Imported {
                 target
                     .tests
                     .iter()
-                    .filter(|it| it.role == Role::Test && it.outcome == Outcome::Passed),
+                    .filter(|test| test.role == Role::Test && test.outcome == Outcome::Passed),
             );
             // In a dry run, no test takes any time.
             if passed.iter().all(|test| test.took == Some(Duration::ZERO)) {
@@ -166,7 +166,7 @@ fn took(test: &Test, problems: &mut Problems) -> Option<Took> {
     let seconds = test.took.map(|took| took.as_secs_f64());
     let millis = seconds.and_then(file::millis);
     if millis.is_none() {
-        let text = seconds.map(|it| it.to_string());
+        let text = seconds.map(|seconds| seconds.to_string());
         let text = text.as_deref().or(test.unread_time.as_deref()).unwrap_or_default();
         problems.push(test.line.unwrap_or_default(), Mistake::seconds(text));
     }
@@ -221,7 +221,8 @@ mod tests {
         let found = import(&paths, &Labels::new());
         let expected = [("[sig-a] x", 1500), ("[sig-b] y", 2500), ("[sig-c] z", 3000)];
         assert_eq!(seen(&found), expected.map(|(spec, ms)| (spec.to_owned(), ms)));
-        let problems: Vec<usize> = found.problems.iter().map(|(_, it)| it.count).collect();
+        let problems: Vec<usize> =
+            found.problems.iter().map(|(_, problem)| problem.count).collect();
         assert_eq!((found.files, problems), (3, vec![2, 1, 1]));
         assert_eq!(found.problems[0].1.told[0].line, 6);
         let failed: Vec<&str> = found

@@ -23,7 +23,7 @@ pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, Error> {
     if !place.join(LOG).exists() && !place.join(JUNIT).exists() {
         return Ok(None);
     }
-    let is_own = |it: &&Evidence| !Path::new(&it.place).starts_with(place.join(PLUGINS));
+    let is_own = |proof: &&Evidence| !Path::new(&proof.place).starts_with(place.join(PLUGINS));
     Ok(input::collect(&[place.to_owned()])?.iter().filter(is_own).find_map(proven))
 }
 
@@ -82,7 +82,9 @@ fn listed(evidence: &Evidence, checked: &Checked) -> BTreeMap<String, Listed> {
 fn problem(outcome: &Outcome) -> Option<Problem> {
     let info = outcome.rule.info();
     let findings: Vec<String> = match &outcome.status {
-        Status::Broken(found) => found.iter().map(|it| name(&it.message).to_owned()).collect(),
+        Status::Broken(found) => {
+            found.iter().map(|finding| name(&finding.message).to_owned()).collect()
+        }
         Status::CouldNotTell(reason) => vec![reason.clone()],
         Status::Holds | Status::NotChecked(_) => return None,
     };

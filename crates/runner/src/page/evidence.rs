@@ -9,28 +9,28 @@ use multibeam_rt::walk::files_below;
 use crate::files::read;
 
 /// The most bytes of one `evidence.json`.
-const MOST_FILE: usize = 4 << 20;
+const MAX_FILE_BYTES: usize = 4 << 20;
 
 /// The most bytes of all of them in a target.
-const MOST_ALL: usize = 128 << 20;
+const MAX_TOTAL_BYTES: usize = 128 << 20;
 
 /// The evidence of a target, also that of its shards. A page is right without a file that cannot be read.
 pub(super) fn collected(target: &Path) -> Collected {
     let entries = std::fs::read_dir(target).into_iter().flatten().flatten();
-    let names = entries.filter_map(|it| it.file_name().into_string().ok());
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
     let mut shards =
         Vec::from_iter(names.filter(|name| name.starts_with("shard-")).map(Some).chain([None]));
     shards.sort();
-    let (mut all, mut left) = (Collected::default(), MOST_ALL);
+    let (mut all, mut left) = (Collected::default(), MAX_TOTAL_BYTES);
     for shard in shards {
         let root = Path::new(shard.as_deref().unwrap_or_default()).join(FOLDER);
-        for path in files_below(&target.join(&root)).map(|it| root.join(it)) {
+        for path in files_below(&target.join(&root)).map(|file| root.join(file)) {
             // A second file with the same name has a number.
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if !name.starts_with("evidence.") || !name.ends_with(".json") {
                 continue;
             }
-            let bytes = read(&target.join(&path), MOST_FILE.min(left)).unwrap_or_default();
+            let bytes = read(&target.join(&path), MAX_FILE_BYTES.min(left)).unwrap_or_default();
             left -= bytes.len();
             match Record::read(&bytes) {
                 Ok(mut file) => {

@@ -21,16 +21,17 @@ pub(super) fn input(path: &Path, notices: &Notices) -> Result<Run, Error> {
     let foreign::Read { mut run, directories, warnings, .. } = foreign::read(path, now())?;
     warn_of(&warnings, notices);
     // Whether results prove conformance depends on how `multibeam verify` reads them.
-    let proofs = match run.targets.iter().any(has_conformance_tests) {
-        true => input::collect(&[path.to_owned()]).unwrap_or_default(),
-        false => Vec::new(),
+    let proofs = if run.targets.iter().any(has_conformance_tests) {
+        input::collect(&[path.to_owned()]).unwrap_or_default()
+    } else {
+        Vec::new()
     };
     let is_alone = proofs.len() == 1 && run.targets.len() == 1;
     for (target, directories) in run.targets.iter_mut().zip(directories) {
         let is_own = |place: &str| {
-            is_alone || directories.iter().any(|it| path.join(it) == Path::new(place))
+            is_alone || directories.iter().any(|dir| path.join(dir) == Path::new(place))
         };
-        let proof = proofs.iter().find(|it| it.junit.is_some() && is_own(&it.place));
+        let proof = proofs.iter().find(|proof| proof.junit.is_some() && is_own(&proof.place));
         target.certificate = proof.filter(|_| has_conformance_tests(target)).map(verified);
         target.tag = target.version.as_deref().and_then(release_of);
     }

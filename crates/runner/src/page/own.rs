@@ -34,8 +34,8 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
         // The files of a run under way are fetched to another directory than the one that its workers fill.
         let places = [found.directory.clone(), results.join(&found.summary.run)]
-            .map(|it| it.join(&target.dir));
-        let place = places.iter().find(|it| it.join(FOLDER).is_dir()).unwrap_or(&places[0]);
+            .map(|run| run.join(&target.dir));
+        let place = places.iter().find(|place| place.join(FOLDER).is_dir()).unwrap_or(&places[0]);
         targets.push(Target {
             evidence: collected(place),
             reported: reported(&found, target)?,
@@ -59,8 +59,11 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
 
 /// The page of the run in a directory.
 pub(super) fn page(run: &Run, directory: &Path) -> String {
-    let plugins =
-        run.summary.targets.iter().map(|it| records(&directory.join(&it.dir)).unwrap_or_default());
+    let plugins = run
+        .summary
+        .targets
+        .iter()
+        .map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
     page_with_triage(run, &Vec::from_iter(plugins), &triage::read(directory).unwrap_or_default())
 }
 

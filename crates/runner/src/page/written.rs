@@ -55,7 +55,7 @@ impl Written {
     pub(super) fn of(run: Run, page: PathBuf) -> Self {
         let known = causes(&run).into_iter().filter_map(|cause| {
             let Known { title, advice, proof, nodes } = cause.known?;
-            let specs = cause.members.iter().map(|it| it.name.to_owned()).collect();
+            let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
             Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
         });
         let causes = known.collect();
@@ -106,10 +106,11 @@ impl Written {
         target: &'a TargetJson,
     ) -> Vec<(&'a str, &'a Failure)> {
         // Versions of Ginkgo join texts with different white space.
-        let wanted = target.failures.iter().map(|it| (squeeze(&it.spec), it.spec.as_str()));
+        let wanted =
+            target.failures.iter().map(|failed| (squeeze(&failed.spec), failed.spec.as_str()));
         let mut wanted: BTreeMap<String, &str> = wanted.collect();
         let failures = self.failures.get(index).into_iter().flatten();
-        failures.filter_map(|it| Some((wanted.remove(&squeeze(&it.name))?, it))).collect()
+        failures.filter_map(|test| Some((wanted.remove(&squeeze(&test.name))?, test))).collect()
     }
 }
 

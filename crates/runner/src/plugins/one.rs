@@ -56,9 +56,10 @@ impl One<'_> {
     pub(super) async fn pods(&self, earlier: &[PodJson]) -> Result<Vec<PodJson>, Trouble> {
         let mut nodes = BTreeSet::from([GLOBAL.to_owned()]);
         if self.plugin.definition.is_daemon_set() {
-            nodes = self.place.nodes().await?.into_iter().filter(|it| is_plain_name(it)).collect();
+            nodes =
+                self.place.nodes().await?.into_iter().filter(|node| is_plain_name(node)).collect();
             // A node that has left since then must not go unnoticed.
-            nodes.extend(earlier.iter().map(|it| it.node.clone()));
+            nodes.extend(earlier.iter().map(|pod| pod.node.clone()));
         }
         let pod = |node: String| PodJson { pod: self.pod(&node).name, node, error: None };
         Ok(nodes.into_iter().map(pod).collect())
@@ -70,9 +71,10 @@ impl One<'_> {
         let transfers = Semaphore::new(TRANSFERS);
         let pause = PAUSE + PAUSE_PER_POD * u32::try_from(record.pods.len()).unwrap_or_default();
         let ends =
-            join_all(record.pods.iter().map(|it| self.run_pod(&it.node, pause, &transfers))).await;
+            join_all(record.pods.iter().map(|pod| self.run_pod(&pod.node, pause, &transfers)))
+                .await;
         let is_refused =
-            ends.iter().any(|it| matches!(it, Err(Trouble::Cluster(_) | Trouble::Write(_))));
+            ends.iter().any(|end| matches!(end, Err(Trouble::Cluster(_) | Trouble::Write(_))));
         for (pod, end) in record.pods.iter_mut().zip(ends) {
             pod.error = end.err().map(|trouble| self.without_secrets(trouble.to_string()));
         }
@@ -81,14 +83,15 @@ impl One<'_> {
             .await
             .map_err(io::Error::other)?;
         let number = |failed| {
-            let counted = found.tests.iter().filter(|it| it.role == Role::Test || it.has_failed());
-            u32::try_from(counted.filter(|it| it.outcome.failed() == failed).count())
+            let counted =
+                found.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
+            u32::try_from(counted.filter(|test| test.outcome.failed() == failed).count())
                 .unwrap_or(u32::MAX)
         };
         [record.passed, record.failed, record.skipped] =
             [Some(false), Some(true), None].map(number);
         let errors = Vec::from_iter(
-            record.pods.iter().filter_map(|it| Some((&it.node, it.error.as_ref()?))),
+            record.pods.iter().filter_map(|pod| Some((&pod.node, pod.error.as_ref()?))),
         );
         record.cause = match (errors.as_slice(), &found.error, &found.end) {
             _ if record.pods.is_empty() => {
@@ -116,7 +119,7 @@ impl One<'_> {
     /// Removes its pods and its other objects. Pods that still run get time to clean up.
     pub(super) async fn remove(&self, pods: &[PodJson]) -> Result<(), Trouble> {
         let removals =
-            pods.iter().map(|it| async { self.pod(&it.node).remove(self.plan.grace).await });
+            pods.iter().map(|pod| async { self.pod(&pod.node).remove(self.plan.grace).await });
         join_all(removals).await.into_iter().collect::<Result<(), _>>()?;
         Ok(self.place.remove().await?)
     }
@@ -146,15 +149,17 @@ impl One<'_> {
         let title =
             if node == GLOBAL { self.title.clone() } else { format!("{} on {node}", self.title) };
         let (pod, limit) = (self.pod(node), self.plugin.timeout);
-        let mut teller = Teller::new(&title, limit, self.notices);
+        let mut reporter = ProgressReporter::new(&title, limit, self.notices);
         let mut attempts = 1..=self.plan.attempts;
         loop {
             attempts.next();
-            let left = limit.saturating_sub(teller.begun.elapsed());
-            let ran =
-                timeout(left, pod.run(pause, |news| teller.tell(self.news_without_secrets(news))))
-                    .await;
-            let mut ended = ran.unwrap_or_else(|_| Err(Trouble::Failed(teller.timeout())));
+            let left = limit.saturating_sub(reporter.begun.elapsed());
+            let ran = timeout(
+                left,
+                pod.run(pause, |news| reporter.tell(self.news_without_secrets(news))),
+            )
+            .await;
+            let mut ended = ran.unwrap_or_else(|_| Err(Trouble::Failed(reporter.timeout())));
             let turn = transfers.acquire().await;
             if ended.is_ok() {
                 self.keep_logs(&pod, node).await;
@@ -162,7 +167,7 @@ impl One<'_> {
             } else if matches!(ended, Err(Trouble::Failed(_))) {
                 self.keep_logs(&pod, node).await;
             }
-            if matches!(ended, Err(Trouble::Failed(_))) && teller.has_run() {
+            if matches!(ended, Err(Trouble::Failed(_))) && reporter.has_run() {
                 let _ = timeout(SALVAGE, self.fetch(&pod, Wanted::All, self.folder(PARTIAL, node)))
                     .await;
             }
@@ -213,7 +218,9 @@ impl One<'_> {
         match news {
             News::Starting(why) => News::Starting(self.without_secrets(why)),
             News::Stuck(why) => News::Stuck(self.without_secrets(why)),
-            News::Running(progress) => News::Running(progress.map(|it| self.without_secrets(it))),
+            News::Running(progress) => {
+                News::Running(progress.map(|update| self.without_secrets(update)))
+            }
         }
     }
 
@@ -223,7 +230,7 @@ impl One<'_> {
 }
 
 /// Tells the user what a pod does, but not too often.
-struct Teller<'a> {
+struct ProgressReporter<'a> {
     title: &'a str,
     limit: Duration,
     notices: &'a Notices,
@@ -234,7 +241,7 @@ struct Teller<'a> {
     has_warned: bool,
 }
 
-impl<'a> Teller<'a> {
+impl<'a> ProgressReporter<'a> {
     fn new(title: &'a str, limit: Duration, notices: &'a Notices) -> Self {
         Self {
             title,

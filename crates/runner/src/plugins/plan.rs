@@ -22,13 +22,13 @@ use crate::services::secrets::{decrypted_text, encrypted_text};
 /// The file in the hidden directory of a run, its version, and its largest size.
 const SAVED: &str = "plugins.json";
 const FORMAT: u32 = 1;
-const MOST_SAVED: usize = 256 << 20;
+const MAX_SAVED: usize = 256 << 20;
 
 /// How long a plugin may take by default, as in Sonobuoy.
 const TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// The most plugins of a run.
-const MOST_PLUGINS: usize = 100;
+const MAX_PLUGINS: usize = 100;
 
 /// The plugins of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ struct Saved {
 impl Plugin {
     /// Knows the values of its secret variables.
     pub(super) fn redactor(&self) -> Redactor {
-        let secrets = self.definition.variables().filter(|(name, it)| is_secret(name, it));
+        let secrets = self.definition.variables().filter(|(name, value)| is_secret(name, value));
         Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
     }
 }
@@ -107,14 +107,15 @@ impl Plan {
                 if all.iter().any(|(other, _)| other.config.plugin_name == *name) {
                     return Err(Error::input(format!("two plugins are called {name}"))
                         .within(file.display().to_string()));
-                } else if all.len() == MOST_PLUGINS {
-                    return Err(Error::input(format!("expected at most {MOST_PLUGINS} plugins")));
+                } else if all.len() == MAX_PLUGINS {
+                    return Err(Error::input(format!("expected at most {MAX_PLUGINS} plugins")));
                 }
                 all.push((found, entry));
             }
         }
-        let names = Vec::from_iter(all.iter().map(|(it, _)| it.config.plugin_name.as_str()));
-        if let Some(stray) = wanted.env.iter().find(|it| !names.contains(&it.plugin.as_str())) {
+        let names =
+            Vec::from_iter(all.iter().map(|(plugin, _)| plugin.config.plugin_name.as_str()));
+        if let Some(stray) = wanted.env.iter().find(|var| !names.contains(&var.plugin.as_str())) {
             let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             return Err(Error::input(format!(
                 "{stray:?} is a variable for a plugin that is not in the run"
@@ -127,11 +128,12 @@ impl Plan {
                 "they need the kubeconfigs: run them where those are, in a run without a suite",
             ));
         }
-        all.sort_by_key(|(it, _)| it.config.order);
+        all.sort_by_key(|(plugin, _)| plugin.config.order);
         let mut targets = Vec::new();
         for (index, target) in spec.targets.iter().enumerate() {
             let clusters = target.clusters.iter().map(|at| &spec.clusters[*at as usize]);
-            let clusters = Vec::from_iter(clusters.filter(|it| it.kubeconfig.is_some()).cloned());
+            let clusters =
+                Vec::from_iter(clusters.filter(|cluster| cluster.kubeconfig.is_some()).cloned());
             if clusters.is_empty() {
                 return Err(Error::input(format!(
                     "plugins need a cluster, and target {} has no kubeconfig",
@@ -144,20 +146,20 @@ impl Plan {
                     definition.set_variable(name, value);
                 }
                 let name = definition.config.plugin_name.clone();
-                for variable in wanted.env.iter().filter(|it| it.plugin == name) {
+                for variable in wanted.env.iter().filter(|variable| variable.plugin == name) {
                     definition.set_variable(&variable.name, &variable.value);
                 }
                 Plugin {
                     definition,
                     timeout: wanted
                         .timeout
-                        .or(entry.and_then(|it| it.timeout).map(|it| it.0))
+                        .or(entry.and_then(|entry| entry.timeout).map(|timeout| timeout.0))
                         .unwrap_or(TIMEOUT),
-                    namespace: entry.and_then(|it| it.namespace.clone()),
+                    namespace: entry.and_then(|entry| entry.namespace.clone()),
                     sidecar_image: wanted
                         .sidecar_image
                         .clone()
-                        .or(entry.and_then(|it| it.sidecar_image.clone())),
+                        .or(entry.and_then(|entry| entry.sidecar_image.clone())),
                 }
             });
             let images = &target.suite.images;
@@ -188,7 +190,7 @@ impl Plan {
             return Ok(None);
         }
         let load = || {
-            let bytes = read(&path, MOST_SAVED).or_fail(ErrorKind::Input)?;
+            let bytes = read(&path, MAX_SAVED).or_fail(ErrorKind::Input)?;
             let Saved { format, encrypted } =
                 serde_json::from_slice(&bytes).or_fail(ErrorKind::Input)?;
             if format != FORMAT {
@@ -225,13 +227,12 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     let unread = |error| Error::input(format!("cannot read {}: {error}", path.display()));
     let entries = fs::read_dir(path).map_err(unread)?.map(|entry| Ok(entry?.path()));
     let mut files: Vec<PathBuf> = entries.collect::<std::io::Result<_>>().map_err(unread)?;
-    files.retain(|file| file.extension().is_some_and(|it| it == "yaml") && !file.is_dir());
+    files.retain(|file| file.extension().is_some_and(|ext| ext == "yaml") && !file.is_dir());
     files.sort();
-    match files.is_empty() {
-        true => {
-            Err(Error::input(format!("expected plugins that end in .yaml in {}", path.display())))
-        }
-        false => Ok(files),
+    if files.is_empty() {
+        Err(Error::input(format!("expected plugins that end in .yaml in {}", path.display())))
+    } else {
+        Ok(files)
     }
 }
 

@@ -29,7 +29,7 @@ use crate::notice::Notices;
 use crate::services::directory::Claim;
 
 /// How often another program looks whether the plugins have ended.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The plugins of a run that this program has claimed.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result
     }
     // Between the suite and the plugins, there is no socket.
     while File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err()) {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
     Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..watched })
@@ -79,7 +79,7 @@ pub(crate) fn save(
     let Some(plan) = plan else { return Ok(()) };
     plan.save(directory, notices)?;
     for target in &plan.targets {
-        for definition in target.plugins.iter().map(|it| &it.definition) {
+        for definition in target.plugins.iter().map(|plugin| &plugin.definition) {
             let record = PluginJson {
                 format: PLUGIN_JSON_FORMAT,
                 name: definition.config.plugin_name.clone(),
@@ -100,7 +100,7 @@ pub(crate) fn save(
     let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| {
         json!({
             "name": target.name, "dir": target.dir_name, "labels": target.labels,
-            "clusters": Vec::from_iter(planned.clusters.iter().map(|it| &it.name)),
+            "clusters": Vec::from_iter(planned.clusters.iter().map(|cluster| &cluster.name)),
             "failures": [], "sessions": [], "lostAttempts": [],
         })
     });
@@ -140,10 +140,10 @@ impl Stage {
         if !self.plan.has_suite && !is_open {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
-        let is_whole = worst(summary.targets.iter().map(|it| it.verdict))
-            .is_some_and(|it| it <= Verdict::Failed);
+        let is_whole = worst(summary.targets.iter().map(|target| target.verdict))
+            .is_some_and(|verdict| verdict <= Verdict::Failed);
         // A suite that is incomplete must not go on beside the pods of plugins.
-        let has_pods = plugins.iter().any(|it| it.state == State::Running);
+        let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
         let is_next = !self.plan.has_suite
             || has_pods
             || is_whole && is_open && summary.cancelled_by.is_none();
@@ -160,16 +160,16 @@ impl Stage {
     ) -> Result<(RunStatus, RunJson), Error> {
         let path = self.directory.path().to_owned();
         let was_stopped =
-            self.plan.has_suite && summary.targets.iter().any(|it| it.verdict.is_none());
+            self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
         if !was_stopped && summary.cancelled_by.is_none() {
             let listener =
                 uds::listen(&socket(&self.directory)).await.or_fail(ErrorKind::Environment)?;
             let (connections, socket) = listener.into_incoming();
             self.socket = Some(socket);
-            for target in self.plan.targets.iter().map(|it| path.join(&it.dir)) {
+            for target in self.plan.targets.iter().map(|target| path.join(&target.dir)) {
                 for record in records(&target)?
                     .into_iter()
-                    .filter(|it| !it.is_whole() && it.state != State::Running)
+                    .filter(|record| !record.is_whole() && record.state != State::Running)
                 {
                     write(
                         &target,
@@ -185,17 +185,18 @@ impl Stage {
             }
             summary = self.write_summary(summary, false)?;
             let (stop, stop_requested) = watch::channel(false);
-            let clusters = self.plan.targets.iter().flat_map(|it| &it.clusters);
+            let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
             let shared = Shared {
                 plan: &self.plan,
                 run: summary.run.clone(),
                 directory: path.clone(),
-                turns: clusters.map(|it| (it.name.as_str(), Mutex::default())).collect(),
+                turns: clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect(),
                 stop: stop_requested,
                 notices,
             };
-            let targets =
-                (1..).zip(&self.plan.targets).map(|(number, it)| target::run(&shared, number, it));
+            let targets = (1..)
+                .zip(&self.plan.targets)
+                .map(|(number, target)| target::run(&shared, number, target));
             let (targets, stopping) = (join_all(targets), async {
                 stopped.await;
                 notices.info("stopping the plugins, and removing their pods");
@@ -221,11 +222,11 @@ impl Stage {
         summary.resumable = false;
         for at in (0..summary.targets.len()).filter(|_| !self.plan.has_suite) {
             let plugins = records(&path.join(&summary.targets[at].dir))?;
-            let verdict = worst(plugins.iter().map(|it| it.verdict_in(&summary)));
+            let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
             let target = &mut summary.targets[at];
             target.started.get_or_insert_with(now);
             (target.verdict, target.ended) =
-                (verdict, verdict.and(latest(plugins.iter().map(|it| it.ended))));
+                (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
         }
         let mut summary = concluded(summary, path);
         if !removed {

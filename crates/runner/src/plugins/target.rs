@@ -54,14 +54,14 @@ enum Pods {
 pub(super) async fn run(shared: &Shared<'_>, number: usize, target: &Target) -> Result<(), Error> {
     let directory = shared.directory.join(&target.dir);
     let mut found = records(&directory)?;
-    let names = target.plugins.iter().map(|it| &it.definition.config.plugin_name);
+    let names = target.plugins.iter().map(|plugin| &plugin.definition.config.plugin_name);
     let ordered =
-        names.map(|name| Some(found.remove(found.iter().position(|it| it.name == *name)?)));
+        names.map(|name| Some(found.remove(found.iter().position(|record| record.name == *name)?)));
     let mut all: Vec<PluginJson> = ordered.collect::<Option<_>>().ok_or_else(|| {
         Error::input(format!("the directory of a plugin is missing in {}", directory.display()))
     })?;
     let ran = on_cluster(shared, number, target, &mut all).await;
-    for record in all.iter_mut().filter(|it| it.state != State::Ended) {
+    for record in all.iter_mut().filter(|record| record.state != State::Ended) {
         match &ran {
             Ok(Pods::Unknown) if record.state == State::Running => {}
             Ok(_) => (record.state, record.verdict) = (State::Stopped, None),
@@ -92,7 +92,7 @@ async fn on_cluster(
     let Shared { run, notices, .. } = shared;
     let reserve = async {
         let (cluster, identity) =
-            connect(target, all.iter().find_map(|it| it.cluster.as_deref())).await?;
+            connect(target, all.iter().find_map(|record| record.cluster.as_deref())).await?;
         let turn = shared.turns[cluster.name()].lock().await;
         let me =
             Member { run: run.clone(), host: host_name(), worker: format!("plugins-{number}") };
@@ -109,13 +109,13 @@ async fn on_cluster(
     let (lock, _turn, cluster, identity) = reserved?;
     let namespace = format!("multibeam-{run}-plugins-{number}").to_lowercase();
     let own = RunPods::new(cluster.clone(), Site { run: run.clone(), namespace, own: true });
-    let has_own = target.plugins.iter().any(|it| it.namespace.is_none());
+    let has_own = target.plugins.iter().any(|plugin| plugin.namespace.is_none());
     let (mut ran, mut removed) = (Ok(()), Vec::new());
     match places(shared, target, &cluster, &identity, own.site()) {
         Err(error) => ran = Err(error),
         Ok(places) => {
             let work = async {
-                if has_own && all.iter().any(|it| it.state != State::Ended) {
+                if has_own && all.iter().any(|record| record.state != State::Ended) {
                     create_namespace(&own).await.or_fail(ErrorKind::Environment)?;
                 }
                 let mut open = Vec::from_iter(places.iter().zip(all.iter_mut()));
@@ -154,7 +154,7 @@ async fn on_cluster(
 /// The cluster on which the plugins have begun, or else the first one that answers.
 async fn connect(target: &Target, earlier: Option<&str>) -> Result<(Cluster, Identity), Error> {
     let mut first = None;
-    for spec in target.clusters.iter().filter(|it| earlier.is_none_or(|name| it.name == name)) {
+    for spec in target.clusters.iter().filter(|spec| earlier.is_none_or(|name| spec.name == name)) {
         let asked = async {
             let cluster = Cluster::open(&Access::from(spec), Timeouts::default()).await?;
             cluster.identify().await.map(|identity| (cluster, identity))
@@ -179,22 +179,25 @@ fn places<'a>(
     let busybox = busybox(identity.minor(), target.repo_list.as_deref());
     let places = target.plugins.iter().enumerate().map(|(at, plugin)| {
         let config = &plugin.definition.config;
-        let beside =
-            target.plugins[..at].iter().filter(|it| it.definition.config.order == config.order);
+        let beside = target.plugins[..at]
+            .iter()
+            .filter(|other| other.definition.config.order == config.order);
         let settings = Settings {
             target: target.name.clone(),
             release: release_of(&identity.git_version)
                 .unwrap_or_else(|| identity.git_version.clone()),
             sidecar_image: plugin.sidecar_image.clone().unwrap_or_else(|| busybox.clone()),
             timeout: plugin.timeout,
-            position: u16::try_from(beside.filter(|it| it.definition.has_host_network()).count())
-                .unwrap_or_default(),
+            position: u16::try_from(
+                beside.filter(|other| other.definition.has_host_network()).count(),
+            )
+            .unwrap_or_default(),
             secret: secret.clone(),
         };
         let site = plugin
             .namespace
             .as_deref()
-            .map_or_else(|| own.clone(), |it| Site::new(&shared.run, Some(it)));
+            .map_or_else(|| own.clone(), |namespace| Site::new(&shared.run, Some(namespace)));
         One {
             plan: shared.plan,
             plugin,

@@ -19,7 +19,7 @@ pub(super) fn unpack(
 ) -> io::Result<Vec<(String, LeftOut)>> {
     let parent = to.parent().unwrap_or(Path::new("."));
     let unfinished = parent.join(format!(".{}.part", to.file_name().unwrap_or_default().display()));
-    for earlier in [&unfinished, to].into_iter().filter(|it| it.exists()) {
+    for earlier in [&unfinished, to].into_iter().filter(|path| path.exists()) {
         fs::remove_dir_all(earlier)?;
     }
     fs::create_dir_all(&unfinished)?;

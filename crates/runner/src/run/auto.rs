@@ -18,7 +18,7 @@ use crate::notice::Notices;
 const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 
 /// How long a cluster may take to say what it has free.
-const PATIENCE: Duration = Duration::from_secs(5);
+const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
 /// cannot be asked, it is taken to have `assumed`. The workers of a run measure all this again.
@@ -27,7 +27,8 @@ pub async fn look_at_auto(
     assumed: Option<Room>,
     notices: &Notices,
 ) -> BTreeMap<ClusterId, Load> {
-    let auto = || (0..).map(ClusterId).zip(&run.clusters).filter(|(_, it)| it.processes == AUTO);
+    let auto =
+        || (0..).map(ClusterId).zip(&run.clusters).filter(|(_, cluster)| cluster.processes == AUTO);
     let rooms = join_all(auto().map(|(_, cluster)| room(cluster))).await;
     let workers = auto().map(|(_, cluster)| cluster.workers).sum();
     let here = (run.pods.is_none() && workers > 0).then(|| processes_on_this_host(workers));
@@ -44,7 +45,7 @@ async fn room(cluster: &ClusterSpec) -> Option<Room> {
     // A login may ask the user, so it gets its usual time.
     let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
     let read = async { Requested::read(&cluster).await.unwrap_or_default().room(&cluster).await };
-    tokio::time::timeout(PATIENCE, read).await.ok()?.ok()?
+    tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?.ok()?
 }
 
 fn words(

@@ -26,7 +26,7 @@ use crate::suites::releases::{of_cluster, of_suites};
 use crate::suites::required::too_old;
 
 /// How long a run that is not certified waits for the nodes of a cluster.
-const GLANCE: Duration = Duration::from_secs(5);
+const NODES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. For a shard,
 /// it returns the specs whose names change.
@@ -81,7 +81,7 @@ async fn look_at_clusters(spec: &mut RunSpec, notices: &Notices) {
         let flags = examine(spec, &releases, notices).await;
         (releases, flags)
     } else {
-        let flags = join_all(spec.clusters.iter().map(glance)).await;
+        let flags = join_all(spec.clusters.iter().map(needed_flags)).await;
         if flags.iter().all(Vec::is_empty) {
             // It takes a second to ask a suite.
             return;
@@ -110,12 +110,12 @@ fn warn_of_host(spec: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Noti
 }
 
 /// The flags that a suite needs on a cluster, if that answers at once.
-async fn glance(cluster: &ClusterSpec) -> Vec<String> {
+async fn needed_flags(cluster: &ClusterSpec) -> Vec<String> {
     let flags = async {
         cluster.kubeconfig.as_ref()?;
         // A login may ask the user, so it gets its usual time.
         let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
-        tokio::time::timeout(GLANCE, suite_flags(&cluster)).await.ok()?.ok()
+        tokio::time::timeout(NODES_TIMEOUT, suite_flags(&cluster)).await.ok()?.ok()
     };
     flags.await.unwrap_or_default()
 }
@@ -131,7 +131,7 @@ async fn examine(
         look(cluster, Wanted { release: of_cluster(spec, releases, index), certified: true })
     });
     let found: Vec<Option<Diagnosis>> = join_all(looks).await;
-    let flags = found.iter().map(|it| it.as_ref().map(|it| it.suite_flags.clone()));
+    let flags = found.iter().map(|diagnosis| Some(diagnosis.as_ref()?.suite_flags.clone()));
     let flags = flags.map(Option::unwrap_or_default).collect();
     let shown = spec.clusters.iter().zip(found).filter_map(worth_showing);
     notices.send(Notice::Clusters(shown.collect()));

@@ -96,10 +96,10 @@ fn given(args: &Clusters) -> Result<Vec<Given<'_>>, Error> {
         ([], []) => vec![(None, None)],
         (files, []) => files.iter().map(|file| (Some(*file), None)).collect(),
         ([], contexts) => contexts.iter().map(|context| (None, Some(*context))).collect(),
-        ([file], contexts) => contexts.iter().map(|it| (Some(*file), Some(*it))).collect(),
-        (files, [context]) => files.iter().map(|it| (Some(*it), Some(*context))).collect(),
+        ([file], contexts) => contexts.iter().map(|name| (Some(*file), Some(*name))).collect(),
+        (files, [context]) => files.iter().map(|file| (Some(*file), Some(*context))).collect(),
         (files, contexts) if files.len() == contexts.len() => {
-            files.iter().zip(contexts).map(|(file, it)| (Some(*file), Some(*it))).collect()
+            files.iter().zip(contexts).map(|(file, name)| (Some(*file), Some(*name))).collect()
         }
         (files, contexts) => {
             return Err(Error::input(format!(

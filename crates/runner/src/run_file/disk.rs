@@ -10,7 +10,7 @@ use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::finding;
 use super::paths::absolute;
-use crate::files::{MOST_TEXT, read};
+use crate::files::{MAX_TEXT, read};
 
 /// What to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +122,7 @@ fn check_work_dir(path: &Path) -> Result<(), String> {
 fn check_logins(path: &Path) -> Result<(), String> {
     let expected =
         || format!("expected a file with logins, as of `docker login`, at {}", path.display());
-    let text = read(path, MOST_TEXT).map_err(|error| format!("{}: {error}", expected()))?;
+    let text = read(path, MAX_TEXT).map_err(|error| format!("{}: {error}", expected()))?;
     match serde_json::from_slice::<serde_json::Value>(&text) {
         Ok(config) if config["auths"].is_object() => Ok(()),
         _ => Err(format!("{}, but it has no \"auths\"", expected())),
@@ -153,9 +153,10 @@ impl Servers {
             self.0.insert(server, (cluster.to_owned(), line));
             return Ok(());
         };
-        let hint = match *of_first == line {
-            true => "each name needs its own cluster".to_owned(),
-            false => format!("the other one is on line {of_first}"),
+        let hint = if *of_first == line {
+            "each name needs its own cluster".to_owned()
+        } else {
+            format!("the other one is on line {of_first}")
         };
         Err(format!(
             "{first:?} and {cluster:?} are the same cluster: both are at {server} (hint: {hint})"
@@ -187,7 +188,7 @@ users:
         let scratch = tempfile::tempdir().unwrap();
         fs::write(scratch.path().join("kube"), KUBECONFIG).unwrap();
         fs::create_dir(scratch.path().join("runs")).unwrap();
-        let clusters: String = clusters.iter().map(|it| format!("- {it}\n")).collect();
+        let clusters: String = clusters.iter().map(|cluster| format!("- {cluster}\n")).collect();
         let text = format!(
             "apiVersion: multibeam.dev/v1\nkind: Run\nresults: {{dir: {results}}}\nsuite: {{binary: no/suite}}\n\
              targets:\n- name: t\n  clusters:\n{}",
@@ -197,9 +198,14 @@ users:
         assert!(file.run.is_some(), "{}", file.found);
         let found = check(&file.mentions, scratch.path(), extent).into_iter();
         let here = scratch.path().to_string_lossy().into_owned();
-        let shown = found.map(|it| {
-            let text = format!("{:?} {} {}", it.code, it.message, it.hint.unwrap_or_default());
-            (it.line, it.column, text.replace(&here, "HERE"))
+        let shown = found.map(|finding| {
+            let text = format!(
+                "{:?} {} {}",
+                finding.code,
+                finding.message,
+                finding.hint.unwrap_or_default()
+            );
+            (finding.line, finding.column, text.replace(&here, "HERE"))
         });
         shown.collect()
     }

@@ -21,7 +21,7 @@ pub fn usable<T>(content: Option<T>, found: Diagnostics, notices: &Notices) -> R
 pub fn finding(place: &Place, severity: Severity, code: Code, text: &str) -> Diagnostic {
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();
-    let hint = first.strip_suffix(')').and_then(|it| it.split_once(" (hint: "));
+    let hint = first.strip_suffix(')').and_then(|line| line.split_once(" (hint: "));
     let (message, hint) = hint.map_or((first, None), |(message, hint)| (message, Some(hint)));
     let detail = lines.map(clean).collect();
     Diagnostic { detail, ..place.finding(severity, code, message, hint) }

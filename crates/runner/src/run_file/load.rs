@@ -134,14 +134,14 @@ fn coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
 
 fn releases(file: &RunFile, directory: &Path) -> Vec<OfRelease> {
     let targets = file.targets.iter().enumerate();
-    let found = targets.filter_map(|(target, it)| {
+    let found = targets.filter_map(|(index, target)| {
         // A mirror also has the conformance image.
-        let registry = it.suite.registry.as_ref().or(file.images.mirror.as_ref()).map(|text| {
+        let registry = target.suite.registry.as_ref().or(file.images.mirror.as_ref()).map(|text| {
             let path = absolute(directory, text);
             let is_path = text.starts_with(['/', '.']) || path.exists();
             if is_path { path.to_string_lossy().into_owned() } else { text.clone() }
         });
-        Some(OfRelease { target, release: it.suite.release.clone()?, registry })
+        Some(OfRelease { target: index, release: target.suite.release.clone()?, registry })
     });
     found.collect()
 }

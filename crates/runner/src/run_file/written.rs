@@ -129,11 +129,13 @@ impl Described {
         for (key, patterns) in [("focus", &focus), ("skip", &skip), ("args", args)] {
             if !patterns.is_empty() {
                 let _ = writeln!(suite, "  {key}:");
-                patterns.iter().for_each(|it| _ = writeln!(suite, "    - {}", scalar(it)));
+                patterns
+                    .iter()
+                    .for_each(|pattern| _ = writeln!(suite, "    - {}", scalar(pattern)));
             }
         }
-        suite.extend(label_filter.iter().map(|it| format!("  labelFilter: {}\n", scalar(it))));
-        suite.extend(timeout.map(|it| format!("  timeout: {}s\n", it.as_secs().max(1))));
+        suite.extend(label_filter.iter().map(|text| format!("  labelFilter: {}\n", scalar(text))));
+        suite.extend(timeout.map(|time| format!("  timeout: {}s\n", time.as_secs().max(1))));
         suite += &map("  ", "env", env);
         if !suite.is_empty() && !self.has_only_plugins {
             let _ = write!(out, "suite:\n{suite}");
@@ -222,7 +224,8 @@ mod tests {
             kubeconfig: Some(format!("./{name}.yaml")),
             context: None,
             version: version.map(str::to_owned),
-            release: version.map(|it| it.split('+').next().unwrap_or_default().to_owned()),
+            release: version
+                .map(|version| version.split('+').next().unwrap_or_default().to_owned()),
         }
     }
 
@@ -245,7 +248,8 @@ mod tests {
         let run = read(&described, None);
         assert!(run.certified);
         let shown = run.targets.iter().map(|target| {
-            let clusters: Vec<&str> = target.clusters.iter().map(|it| it.name.as_str()).collect();
+            let clusters: Vec<&str> =
+                target.clusters.iter().map(|cluster| cluster.name.as_str()).collect();
             (target.name.as_str(), target.suite.release.as_deref(), clusters)
         });
         let expected = [

@@ -23,12 +23,16 @@ pub async fn fetch(served: &Served, summary: &RunJson, directory: &Path, notices
             let request = GetFilesRequest { run: served.run.clone(), target: index };
             let mut files = client.get(request).await?.into_inner();
             while let Some(file) = files.message().await? {
-                folder.add(&file.path, &file.data).map_err(|it| Status::unknown(it.to_string()))?;
+                folder
+                    .add(&file.path, &file.data)
+                    .map_err(|error| Status::unknown(error.to_string()))?;
             }
             Ok::<_, Status>(())
         };
         // Coordinators of earlier versions have none.
-        if let Some(status) = fetched.await.err().filter(|it| it.code() != Code::Unimplemented) {
+        if let Some(status) =
+            fetched.await.err().filter(|status| status.code() != Code::Unimplemented)
+        {
             let (name, why) = (&target.name, status.message());
             notices.warn(format_args!("cannot get the files that workers sent for {name}: {why}"));
         }

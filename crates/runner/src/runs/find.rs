@@ -38,7 +38,7 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
 /// # Errors
 /// When there is none.
 pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
-    let has_ended = |run: &RunDirectory| summary(run).is_some_and(|it| it.ended.is_some());
+    let has_ended = |run: &RunDirectory| summary(run).is_some_and(|json| json.ended.is_some());
     own::runs_in(results).into_iter().rfind(|run| !has_ended(run)).ok_or_else(|| {
         Error::input(format!("every run in {} has ended", results.display()))
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")

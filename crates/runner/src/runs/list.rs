@@ -98,7 +98,7 @@ async fn here(directory: &RunDirectory) -> Row {
     };
     Row {
         run: directory.name(),
-        name: summary.as_ref().map_or_else(|| title(directory), |it| it.name.clone()),
+        name: summary.as_ref().map_or_else(|| title(directory), |run| run.name.clone()),
         state,
         status: summary.as_ref().filter(|_| state == "ended").map(status_of),
         verdict: summary.and_then(|summary| summary.verdict),

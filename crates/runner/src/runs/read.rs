@@ -13,7 +13,7 @@ use crate::error::{Error, with_causes};
 use crate::notice::Notices;
 
 /// How many warnings are printed.
-const MOST_WARNINGS: usize = 20;
+const MAX_WARNINGS: usize = 20;
 
 /// Reads a run, or another tool's results; without a name, the newest run.
 ///
@@ -41,10 +41,10 @@ pub fn read(results: &Path, run: Option<&str>, notices: &Notices) -> Result<Run,
 pub fn warn_of(warnings: &[Warning], notices: &Notices) {
     let mut sorted = Vec::from_iter(warnings);
     sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));
-    for warning in sorted.iter().take(MOST_WARNINGS) {
+    for warning in sorted.iter().take(MAX_WARNINGS) {
         notices.warn(with_causes(*warning));
     }
-    if warnings.len() > MOST_WARNINGS {
-        notices.warn(format_args!("and {} more like these", warnings.len() - MOST_WARNINGS));
+    if warnings.len() > MAX_WARNINGS {
+        notices.warn(format_args!("and {} more like these", warnings.len() - MAX_WARNINGS));
     }
 }

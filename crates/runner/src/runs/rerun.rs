@@ -70,9 +70,8 @@ fn keep(only: &str, summary: &mut RunJson) {
     let failures = || summary.targets.iter().flat_map(|target| &target.failures);
     let exact = failures().any(|failure| failure.spec == only);
     for target in &mut summary.targets {
-        target.failures.retain(|failure| match exact {
-            true => failure.spec == only,
-            false => finds(only, &failure.spec),
+        target.failures.retain(|failure| {
+            if exact { failure.spec == only } else { finds(only, &failure.spec) }
         });
     }
 }

@@ -23,7 +23,7 @@ const COPIES: [&str; 4] = ["kubeconfig", "kubeconfig.partial", "token", "token.p
 const DEPTH: usize = 24;
 
 /// The largest page that is cleaned.
-const MOST_PAGE: usize = 256 << 20;
+const MAX_PAGE: usize = 256 << 20;
 
 /// What was found in one run.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ pub fn scrub(path: &Path, notices: &Notices) {
     for run in own.map_or_else(|| runs_in(path), |own| vec![own]) {
         let Found { removed, left } = scrub_run(&run);
         for (files, done) in [(removed, "removed"), (left, "cannot remove")] {
-            let files: Vec<String> = files.iter().map(|it| it.display().to_string()).collect();
+            let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
             if !files.is_empty() {
                 notices.warn(format_args!(
                     "{done} credentials that an earlier version has left in {} (hint: if these results were passed on, replace the credentials)",
@@ -59,8 +59,8 @@ pub fn scrub_tree(path: &Path, notices: &Notices) {
             scrub(&directory, notices);
         } else if depth < DEPTH && !is_run(&directory) {
             let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-            let below = entries.filter(|it| it.file_type().is_ok_and(|it| it.is_dir()));
-            open.extend(below.map(|it| (it.path(), depth + 1)));
+            let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+            open.extend(below.map(|entry| (entry.path(), depth + 1)));
         }
     }
 }
@@ -69,12 +69,12 @@ fn scrub_run(run: &RunDirectory) -> Found {
     let mut found = Found::default();
     make_private(run);
     // Results can come from anywhere, so no link is followed to what is removed.
-    let is_real = |path: &Path| fs::symlink_metadata(path).is_ok_and(|it| it.is_dir());
+    let is_real = |path: &Path| fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
     let workers = [run.hidden(), run.workers()].iter().all(|path| is_real(path));
     let workers = workers.then(|| fs::read_dir(run.workers()).ok()).flatten();
     let workers = workers.into_iter().flatten().flatten().map(|worker| worker.path());
     let copies =
-        workers.filter(|path| is_real(path)).flat_map(|it| COPIES.map(|name| it.join(name)));
+        workers.filter(|path| is_real(path)).flat_map(|dir| COPIES.map(|name| dir.join(name)));
     let copies: Vec<PathBuf> = copies.filter(|copy| copy.is_file()).collect();
     // A run that goes on still needs them.
     let goes_on = || fs::File::open(run.alive()).is_ok_and(|alive| alive.try_lock().is_err());
@@ -107,7 +107,7 @@ fn redact_summary(run: &RunDirectory, found: &mut Found) {
         return;
     }
     let page = run.path().join(PAGE);
-    match read(&page, MOST_PAGE).map(String::from_utf8) {
+    match read(&page, MAX_PAGE).map(String::from_utf8) {
         Ok(Ok(old)) => {
             let new = lines.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
             if new != old {

@@ -144,7 +144,7 @@ fn copy_plugins(run: &Path, to: &Path) -> io::Result<()> {
         fs::create_dir_all(to)?;
         fs::copy(run.join(name), to.join(name))?;
     }
-    for target in fs::read_dir(run)?.flatten().filter(|it| it.path().join(PLUGINS).is_dir()) {
+    for target in fs::read_dir(run)?.flatten().filter(|entry| entry.path().join(PLUGINS).is_dir()) {
         let to = to.join(target.file_name()).join(PLUGINS);
         fs::create_dir_all(&to)?;
         copy_tree(&target.path().join(PLUGINS), &to)?;

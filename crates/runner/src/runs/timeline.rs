@@ -14,12 +14,12 @@ use crate::files::write_whole;
 use crate::services::served::Served;
 
 /// How long the other files of a run wait for this one.
-const PATIENCE: Duration = Duration::from_secs(30);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Adds what the coordinator has seen to the timeline in the directory of a run. Results are complete without it, and
 /// coordinators of earlier versions have none, so a failure is only logged.
 pub async fn fetch(served: &Served, directory: &Path) {
-    let added = tokio::time::timeout(PATIENCE, add(served, directory)).await;
+    let added = tokio::time::timeout(FETCH_TIMEOUT, add(served, directory)).await;
     if let Err(error) = added.or_fail(ErrorKind::Environment).flatten() {
         tracing::warn!(%error, "the timeline of the run cannot be fetched");
     }

@@ -54,7 +54,8 @@ pub(crate) fn remove(directory: &RunDirectory) {
 /// Closes the hidden directory of a run of an earlier version to other users.
 pub(crate) fn make_private(directory: &RunDirectory) {
     let mode = fs::symlink_metadata(directory.hidden()).ok().filter(fs::Metadata::is_dir);
-    if let Some(mode) = mode.map(|it| it.permissions().mode()).filter(|mode| mode & 0o077 != 0) {
+    if let Some(mode) = mode.map(|meta| meta.permissions().mode()).filter(|mode| mode & 0o077 != 0)
+    {
         // It may be read-only, or somebody else's.
         let _ = fs::set_permissions(directory.hidden(), Permissions::from_mode(mode & PRIVATE));
     }

@@ -275,9 +275,10 @@ async fn begin(
 /// Waits until a moment after a run was stopped. Its log has no end then, so those who follow it are not waited for.
 async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
     drain.requested().await;
-    match ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
-        true => std::future::pending().await,
-        false => tokio::time::sleep(Duration::from_secs(2)).await,
+    if ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
+        std::future::pending().await
+    } else {
+        tokio::time::sleep(Duration::from_secs(2)).await
     }
 }
 

@@ -50,7 +50,7 @@ pub(super) fn read_all(spec: &RunSpec) -> Result<Inputs, Error> {
             if let (true, Ok(text)) = (is_driver, std::str::from_utf8(&bytes)) {
                 let bases = [Path::new(&root), Path::new(&path).parent().unwrap_or(Path::new("/"))];
                 let redirected = redirect_classes(text, |name| {
-                    let file = bases.iter().map(|base| base.join(name)).find(|it| it.is_file());
+                    let file = bases.iter().map(|base| base.join(name)).find(|path| path.is_file());
                     let found = existing(&file?)?;
                     named.push((found.clone(), false));
                     Some(format!("{INPUTS}{found}"))

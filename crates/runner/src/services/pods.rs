@@ -156,9 +156,10 @@ impl Pods {
         while let Some(removed) = removals.join_next().await {
             let Ok((Err(error), place)) = removed else { continue };
             let Site { run, namespace, own } = place.site();
-            let what = match own {
-                true => format!("namespace {namespace}"),
-                false => format!("pods -n {namespace} -l {RUN}={run}"),
+            let what = if own {
+                format!("namespace {namespace}")
+            } else {
+                format!("pods -n {namespace} -l {RUN}={run}")
             };
             self.notices.warn(format_args!(
                 "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {what}` removes them)"
@@ -185,7 +186,8 @@ async fn begin_all(
         all = both(all, begun.map(|more| members.extend(more)));
     }
     let Err(error) = all else { return Ok(members) };
-    let has_workers = |index: &u32| members.iter().any(|it: &Member| it.cluster.0 == *index);
+    let has_workers =
+        |index: &u32| members.iter().any(|member: &Member| member.cluster.0 == *index);
     if !spec.targets.iter().all(|target| target.clusters.iter().any(has_workers)) {
         return Err(error);
     }

@@ -79,7 +79,7 @@ mod tests {
         let (mut package, mut service, mut streams) = ("", "", 0);
         for line in [coordinator, aggregator, raft].iter().flat_map(|file| file.lines()) {
             let words: Vec<&str> =
-                line.split([' ', '(', ';']).filter(|it| !it.is_empty()).collect();
+                line.split([' ', '(', ';']).filter(|word| !word.is_empty()).collect();
             match words[..] {
                 ["package", name] => package = name,
                 ["service", name, ..] => service = name,

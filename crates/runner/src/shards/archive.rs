@@ -10,10 +10,10 @@ use crate::error::with_causes;
 use crate::files::create_with_parents;
 
 /// How many bytes all archives of one merge may have when they are unpacked.
-const MOST_UNPACKED: u64 = 16 << 30;
+const MAX_UNPACKED: u64 = 16 << 30;
 
 /// How many files they may have.
-const MOST_FILES: u64 = 1_000_000;
+const MAX_FILES: u64 = 1_000_000;
 
 /// Counts what has been unpacked.
 #[derive(Debug, Default)]
@@ -31,9 +31,10 @@ impl Unpacker {
                 written = self.write(name, content, to);
             }
         });
-        match read.map_err(|error| io::Error::other(with_causes(&error)))? {
-            true => written,
-            false => Err(io::Error::other("expected a directory, or a zip or tar archive")),
+        if read.map_err(|error| io::Error::other(with_causes(&error)))? {
+            written
+        } else {
+            Err(io::Error::other("expected a directory, or a zip or tar archive"))
         }
     }
 
@@ -47,13 +48,13 @@ impl Unpacker {
                 _ => return Err(io::Error::other(format!("the path {name:?} leads out of it"))),
             }
         }
-        let left = MOST_UNPACKED.saturating_sub(self.bytes);
+        let left = MAX_UNPACKED.saturating_sub(self.bytes);
         self.bytes += io::copy(&mut content.take(left + 1), &mut create_with_parents(&path)?)?;
         self.files += 1;
-        if self.bytes > MOST_UNPACKED || self.files > MOST_FILES {
-            let gib = MOST_UNPACKED >> 30;
+        if self.bytes > MAX_UNPACKED || self.files > MAX_FILES {
+            let gib = MAX_UNPACKED >> 30;
             return Err(io::Error::other(format!(
-                "expected at most {gib} GiB and {MOST_FILES} files in all archives"
+                "expected at most {gib} GiB and {MAX_FILES} files in all archives"
             )));
         }
         Ok(())
@@ -84,7 +85,7 @@ mod tests {
         for name in ["../file", "a\\..\\..\\file"] {
             assert!(unpack(name, Unpacker::default()).unwrap_err().contains("leads out"), "{name}");
         }
-        let nearly_full = Unpacker { bytes: MOST_UNPACKED - 3, files: 0 };
+        let nearly_full = Unpacker { bytes: MAX_UNPACKED - 3, files: 0 };
         assert!(unpack("a/file", nearly_full).unwrap_err().contains("at most 16 GiB"));
     }
 }

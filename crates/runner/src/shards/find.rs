@@ -30,7 +30,7 @@ const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];
 pub const FAILED_MARK: &str = ".failed";
 
 /// How many archives may be inside one another.
-const MOST_NESTED: usize = 3;
+const MAX_NESTED: usize = 3;
 
 /// The runs that were found.
 #[derive(Debug, Default)]
@@ -125,7 +125,7 @@ impl Search<'_> {
 
     fn look(&mut self, place: &Place) -> io::Result<()> {
         let Place { path, shown, depth, nested } = place;
-        if *depth > DEPTH || *nested > MOST_NESTED {
+        if *depth > DEPTH || *nested > MAX_NESTED {
             return Err(io::Error::other("it lies too deep in directories or archives"));
         }
         if path.is_file() && is_record(&path.file_name().unwrap_or_default().to_string_lossy()) {
@@ -206,12 +206,16 @@ impl Search<'_> {
         }
         let plugins = summary.iter().flat_map(|run| &run.targets).map(|target| {
             let all = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
-            Ok((target.name.clone(), all.into_iter().map(|it| it.name).collect()))
+            Ok((target.name.clone(), all.into_iter().map(|plugin| plugin.name).collect()))
         });
         let plugins = plugins.collect::<io::Result<_>>()?;
         let mut job = Job { record, summary, timeline: Default::default(), plugins };
         job.timeline = timeline::read(directory, id(&job));
-        self.runs.push((job, directory.to_owned(), merged.map(|it| it.runs).unwrap_or_default()));
+        self.runs.push((
+            job,
+            directory.to_owned(),
+            merged.map(|json| json.runs).unwrap_or_default(),
+        ));
         Ok(())
     }
 }

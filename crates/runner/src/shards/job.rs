@@ -77,10 +77,14 @@ impl Settings {
             shard,
             pipeline: PIPELINES
                 .iter()
-                .find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty())),
+                .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty())),
             durations: (!csv.is_empty()).then(|| hex::encode(Sha256::digest(&csv))),
             targets: targets
-                .map(|it| TargetRecord { name: it.name, labels: it.labels, divided: None })
+                .map(|target| TargetRecord {
+                    name: target.name,
+                    labels: target.labels,
+                    divided: None,
+                })
                 .collect(),
         };
         write(&record, &directory.path().join(SHARD_JSON))

@@ -129,8 +129,9 @@ fn write_run(
         }
     }
     stored::update(to, |triage| triage.alone = alone)?;
-    let repeats =
-        targets.iter().flat_map(|it| it.repeats.iter().map(|note| format!("{}: {note}", it.name)));
+    let repeats = targets
+        .iter()
+        .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
     summary.run.notes.extend(found.repeats.iter().cloned());
     let repeats = repeats.chain(found.repeats.iter().cloned()).chain(unread);
     let mut warnings: Vec<String> =

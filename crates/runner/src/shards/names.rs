@@ -11,7 +11,7 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_shards::{Shard, changing_places};
 
 use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MOST_TEXT, read, write_file};
+use crate::files::{MAX_TEXT, read, write_file};
 use crate::notice::Notices;
 use crate::run_file::origin::Origin;
 use crate::suites::discovery::catalogs;
@@ -62,7 +62,7 @@ impl ChangingNames {
         if !path.exists() {
             return Ok(Self::default());
         }
-        let lines = read(&path, MOST_TEXT).or_fail(ErrorKind::Environment)?;
+        let lines = read(&path, MAX_TEXT).or_fail(ErrorKind::Environment)?;
         Ok(Self(String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect()))
     }
 }

@@ -17,7 +17,7 @@ const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
 const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
 
 /// The largest file of durations.
-const MOST_DURATIONS: usize = 256 << 20;
+const MAX_DURATIONS: usize = 256 << 20;
 
 /// How a run is divided. What is `None` comes from `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
 #[derive(Clone, Debug, Default)]
@@ -64,9 +64,10 @@ impl Sharding {
 
     /// The same for a run. One that goes on from an earlier one reads nothing.
     pub(crate) fn for_run(&self, is_fresh: bool, notices: &Notices) -> Result<Settings, Error> {
-        match is_fresh {
-            true => self.read(notices),
-            false => Ok(Settings { shard: self.shard, ..Settings::default() }),
+        if is_fresh {
+            self.read(notices)
+        } else {
+            Ok(Settings { shard: self.shard, ..Settings::default() })
         }
     }
 }
@@ -114,7 +115,7 @@ fn variable(name: &str) -> Option<OsString> {
 /// Reads a file of durations. An empty file has none, as in the first night.
 pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
     let name = path.display();
-    let bytes = read(path, MOST_DURATIONS).map_err(|error| {
+    let bytes = read(path, MAX_DURATIONS).map_err(|error| {
         Error::input(format!("cannot read the durations in {name}: {error}"))
             .hint("until `multibeam merge --durations` has written the file, an empty one will do")
     })?;

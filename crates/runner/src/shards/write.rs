@@ -86,7 +86,7 @@ pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Erro
     let is_other = |name: &str| {
         !merged.contains(&name)
             && ![CHECKSUMS, COMMAND, TRIAGE_JSON].contains(&name)
-            && summary.targets.iter().all(|it| it.dir != name)
+            && summary.targets.iter().all(|target| target.dir != name)
     };
     let to = run.join(JOBS).join(&summary.run);
     copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
@@ -114,10 +114,11 @@ pub(super) fn confirmed(
 pub(super) fn snapshot(job: &Path, name: &str, run: &Path, new: &str) -> Result<(), Error> {
     let folder = job.join(SNAPSHOTS);
     let (from, to) = (folder.join(name), run.join(SNAPSHOTS).join(new));
-    let is_no_link = |path: &Path| path.symlink_metadata().is_ok_and(|it| it.is_dir());
-    match is_plain_name(name) && is_plain_name(new) && is_no_link(&folder) && is_no_link(&from) {
-        true => copy(&from, &to, &|_| true).map_err(|error| unwritten(&to, error)),
-        false => Ok(()),
+    let is_no_link = |path: &Path| path.symlink_metadata().is_ok_and(|meta| meta.is_dir());
+    if is_plain_name(name) && is_plain_name(new) && is_no_link(&folder) && is_no_link(&from) {
+        copy(&from, &to, &|_| true).map_err(|error| unwritten(&to, error))
+    } else {
+        Ok(())
     }
 }
 

@@ -49,7 +49,12 @@ impl Arguments {
         let own = last(&mut rest, "ginkgo.timeout", "a duration such as 90m", duration)?;
         let of_go = last(&mut rest, "test.timeout", "a duration such as 90m", duration)?;
         Ok(Self {
-            timeout: [own, of_go].into_iter().flatten().filter(|it| !it.is_zero()).min().or(own),
+            timeout: [own, of_go]
+                .into_iter()
+                .flatten()
+                .filter(|time| !time.is_zero())
+                .min()
+                .or(own),
             seed: last(&mut rest, "ginkgo.seed", "a number", |text| text.parse().ok())?,
             focus: take(&mut rest, &["ginkgo.focus"]),
             skip: take(&mut rest, &["ginkgo.skip"]),

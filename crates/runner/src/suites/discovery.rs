@@ -137,9 +137,10 @@ fn naming(targets: &[&str]) -> String {
 /// A line about a finished discovery.
 fn looked_into(suite: &str, found: &Discovery, took: Duration) -> String {
     let (selected, total) = (found.catalog.selected_specs(), found.catalog.specs.len());
-    let how = match found.cached {
-        true => "from the cache".to_owned(),
-        false => format!("in {}", multibeam_pages::exact(took)),
+    let how = if found.cached {
+        "from the cache".to_owned()
+    } else {
+        format!("in {}", multibeam_pages::exact(took))
     };
     format!("read the specs of {suite} {how}: {selected} of {} selected", count(total, "spec"))
 }

@@ -15,7 +15,7 @@ use crate::notice::Notices;
 use crate::run_file::load::Loaded;
 
 /// How many images a file may name. All suites of Kubernetes together have about a hundred.
-const MOST_IMAGES: usize = 1000;
+const MAX_IMAGES: usize = 1000;
 
 /// The images that the command line names.
 ///
@@ -33,11 +33,13 @@ pub async fn named(
     if let Some(file) = list {
         let text = read_text(file)?;
         let lines = text.lines().map(str::trim);
-        images.extend(lines.filter(|it| !it.is_empty() && !it.starts_with('#')).map(str::to_owned));
-        if images.is_empty() || images.len() > MOST_IMAGES {
+        images.extend(
+            lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned),
+        );
+        if images.is_empty() || images.len() > MAX_IMAGES {
             let (file, found) = (file.display(), if images.is_empty() { "none" } else { "more" });
             let what = format!(
-                "expected images to pull in {file}, got {found} (hint: one in each line, at most {MOST_IMAGES})"
+                "expected images to pull in {file}, got {found} (hint: one in each line, at most {MAX_IMAGES})"
             );
             return Err(Error::input(what));
         }
@@ -61,7 +63,7 @@ pub async fn of_clusters(
         fetch(loaded, notices).await?;
     }
     // Only a release with a patch number has an image.
-    let named = release.filter(|it| it.split('.').count() > 2);
+    let named = release.filter(|release| release.split('.').count() > 2);
     let mut images = Vec::new();
     for (index, version) in (0..).zip(versions) {
         images.push(match (*version, &loaded) {
@@ -81,8 +83,8 @@ pub async fn of_clusters(
 /// # Errors
 /// When a suite does not list its images.
 async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>, Error> {
-    let targets = loaded.run.targets.iter().filter(|it| it.clusters.contains(&cluster));
-    let suites: BTreeSet<&str> = targets.map(|it| it.suite.binary.as_str()).collect();
+    let targets = loaded.run.targets.iter().filter(|target| target.clusters.contains(&cluster));
+    let suites: BTreeSet<&str> = targets.map(|target| target.suite.binary.as_str()).collect();
     let mut images = BTreeSet::new();
     for suite in suites {
         images.extend(conformance_images(Path::new(suite)).await?);

@@ -78,7 +78,7 @@ impl Registries {
             }
         };
         let all = images.iter().cloned().zip(names).map(|(image, to)| PlannedCopy { image, to });
-        let (stay, moved): (Vec<_>, Vec<_>) = all.partition(|it| it.image == it.to);
+        let (stay, moved): (Vec<_>, Vec<_>) = all.partition(|copy| copy.image == copy.to);
         if let Some(PlannedCopy { image, .. }) = stay.first() {
             let number = count(stay.len(), "image");
             notices.note(format_args!(
@@ -100,11 +100,12 @@ pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
                 suite.env.entry(name.to_owned()).or_insert(value);
             }
         }
-        if let Some(repository) = suite.env.get(REPO).filter(|it| !it.is_empty()) {
+        if let Some(repository) = suite.env.get(REPO).filter(|value| !value.is_empty()) {
             check(repository)?;
         }
         // The suite downloads a URL itself.
-        let file = suite.env.get_mut(LIST).filter(|it| !it.is_empty() && !it.contains("://"));
+        let file =
+            suite.env.get_mut(LIST).filter(|value| !value.is_empty() && !value.contains("://"));
         let Some(file) = file else { continue };
         match read_text(Path::new(file)) {
             Ok(list) => suite.images.repo_list = Some(list),
@@ -125,7 +126,7 @@ pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
 
 /// The busybox that the suite of a minor release uses, so that a mirror has it. `list` is the text of a list.
 pub(crate) fn busybox(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
-    let tag = if minor.is_some_and(|it| it < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
+    let tag = if minor.is_some_and(|minor| minor < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
     let list = list.and_then(|list| serde_saphyr::from_str(list).ok()).unwrap_or_default();
     in_repo_list(&format!("registry.k8s.io/e2e-test-images/busybox:{tag}"), &list)
 }

@@ -22,7 +22,7 @@ pub fn known() -> Lists {
 /// is reported by those who need the list.
 pub(super) async fn keep(suite: &Path, release: &str, notices: &Notices) -> Option<()> {
     known().place_for(release)?;
-    let printed = async |flag| ask(suite, flag).await.ok().filter(|it| it.is_success);
+    let printed = async |flag| ask(suite, flag).await.ok().filter(|answer| answer.is_success);
     let version = printed("--version").await?;
     lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
     let list = printed("--list-conformance-tests").await?.bytes;
@@ -61,7 +61,11 @@ mod tests {
             (newest.back(3), true),
         ] {
             let found = too_old(&format!("{release}.1-gke.5"), true);
-            assert_eq!(found.map(|it| it.severity), old.then_some(Severity::Error), "{release}");
+            assert_eq!(
+                found.map(|finding| finding.severity),
+                old.then_some(Severity::Error),
+                "{release}"
+            );
         }
         assert_eq!(too_old("", true), None);
     }

@@ -31,7 +31,7 @@ const NAME: &str = "flags";
 pub(crate) const FAILED_SPECS: &str = "^multibeam selects the failed specs$";
 
 /// How long a cluster may take to say which release it has.
-const PATIENCE: Duration = Duration::from_secs(10);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What to run, and where, without a run file. By default, the conformance suite of each cluster's own release.
 #[derive(Clone, Debug, Default)]
@@ -135,9 +135,10 @@ async fn describe(
         _ => false,
     };
     let named = args.names_clusters();
-    let clusters = match foreign && !named {
-        true => vec![Known::without_kubeconfig("local")],
-        false => known(args, choose(&args.clusters)?, notices).await?,
+    let clusters = if foreign && !named {
+        vec![Known::without_kubeconfig("local")]
+    } else {
+        known(args, choose(&args.clusters)?, notices).await?
     };
     let names_specs = !args.focus.is_empty() || settings.label_filter.is_some();
     let selects = names_specs || !args.skip.is_empty();
@@ -242,7 +243,7 @@ async fn known(
     notices: &Notices,
 ) -> Result<Vec<Known>, Error> {
     // Somebody waits for it.
-    let timeouts = Timeouts { request: PATIENCE, ..Timeouts::default() };
+    let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
     let ask =
         |access: Access| async move { Cluster::open(&access, timeouts).await?.identify().await };
     let work = join_all(chosen.iter().map(Chosen::access).map(ask));
@@ -288,7 +289,7 @@ fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, Error> {
     };
     let directory = saved.and_then(|saved| std::path::absolute(saved).ok());
     let beside =
-        directory.as_deref().and_then(Path::parent).and_then(|it| path.strip_prefix(it).ok());
+        directory.as_deref().and_then(Path::parent).and_then(|dir| path.strip_prefix(dir).ok());
     Ok(match beside {
         Some(name) => format!("./{}", name.display()),
         None => path.to_string_lossy().into_owned(),

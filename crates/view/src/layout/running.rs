@@ -24,10 +24,15 @@ pub fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
     let has_serial = |target: TargetId| {
         // Other clusters may have run them all. An old coordinator does not say what is left.
-        let are_done = |it: &TargetStatus| it.left.serial.is_zero() && !it.left.parallel.is_zero();
-        status.targets.get(target.0 as usize).is_some_and(|it| it.serial > 0 && !are_done(it))
+        let are_done =
+            |target: &TargetStatus| target.left.serial.is_zero() && !target.left.parallel.is_zero();
+        status
+            .targets
+            .get(target.0 as usize)
+            .is_some_and(|target| target.serial > 0 && !are_done(target))
     };
-    let holding = draining.filter(|it| !it.running.is_empty() && has_serial(it.target));
+    let holding =
+        draining.filter(|session| !session.running.is_empty() && has_serial(session.target));
     let clusters: Vec<String> =
         holding.map(|session| clean(&cluster_name(status, session.cluster))).collect();
     match (clusters.is_empty(), status.clusters.len()) {
@@ -70,7 +75,7 @@ pub(super) fn list(
     let mut specs = specs.to_vec();
     specs.sort_by_key(|(_, spec)| status.note_of(spec.process).is_empty());
     let notes =
-        specs.iter().map(|(_, spec)| status.note_of(spec.process)).filter(|it| !it.is_empty());
+        specs.iter().map(|(_, spec)| status.note_of(spec.process)).filter(|note| !note.is_empty());
     let notes: Vec<&str> = notes.take((room - 1) / 2).collect();
     let rows = room - 1 - notes.len();
     let shown = match rows {

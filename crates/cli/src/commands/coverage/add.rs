@@ -27,7 +27,7 @@ const WAITING: usize = 1 << 20;
 
 /// Adds an OpenAPI description and audit logs.
 pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
-    let directory = path.parent().filter(|it| !it.as_os_str().is_empty() && !it.exists());
+    let directory = path.parent().filter(|dir| !dir.as_os_str().is_empty() && !dir.exists());
     if let Some(directory) = directory {
         fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
     }
@@ -76,7 +76,7 @@ pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
                 "events": added.events,
                 "newRequests": added.requests,
                 "otherLines": added.problems,
-                "cutFiles": added.cut.iter().map(|it| it.path.display().to_string()).collect::<Vec<_>>(),
+                "cutFiles": added.cut.iter().map(|file| file.path.display().to_string()).collect::<Vec<_>>(),
             })
         ))?;
         return Ok(Exit::SUCCESS);

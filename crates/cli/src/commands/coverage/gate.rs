@@ -29,15 +29,15 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
     let mut coverage = store.coverage(&scope)?;
     if let Some(list) = &args.not_eligible {
         let names = listed(list, &coverage)?;
-        for it in &mut coverage {
-            let is_listed = names.contains(&it.operation.to_lowercase());
-            it.not_eligible = is_listed.then(|| list.display().to_string());
+        for entry in &mut coverage {
+            let is_listed = names.contains(&entry.operation.to_lowercase());
+            entry.not_eligible = is_listed.then(|| list.display().to_string());
         }
     }
     if let Some(list) = &args.pending {
         let names = listed(list, &coverage)?;
-        for it in &mut coverage {
-            it.pending = names.contains(&it.operation.to_lowercase());
+        for entry in &mut coverage {
+            entry.pending = names.contains(&entry.operation.to_lowercase());
         }
     }
     let missing = gate(&coverage, scope.release);
@@ -58,7 +58,7 @@ fn listed(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliErr
     let text = read_text(path)?;
     let built_in = known().into_iter().map(|known| known.operation.name.to_lowercase());
     let all: BTreeSet<_> =
-        built_in.chain(coverage.iter().map(|it| it.operation.to_lowercase())).collect();
+        built_in.chain(coverage.iter().map(|entry| entry.operation.to_lowercase())).collect();
     let (found, unknown): (Vec<_>, Vec<_>) =
         names_in(&text).partition(|name| all.contains(&name.to_lowercase()));
     if let Some(first) = unknown.first() {

@@ -102,9 +102,8 @@ fn counts(args: &SummaryArgs, store: &Store, style: Style) -> Result<String, Cli
 
 fn untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, CliError> {
     let coverage = store.coverage(&scope(&args.scope, store)?)?;
-    let is_wanted = |it: &&Coverage| match args.all {
-        true => !it.tested,
-        false => it.is_eligible() && !it.conformance,
+    let is_wanted = |entry: &&Coverage| {
+        if args.all { !entry.tested } else { entry.is_eligible() && !entry.conformance }
     };
     let untested: Vec<&Coverage> = coverage.iter().filter(is_wanted).collect();
     if !args.scope.json {

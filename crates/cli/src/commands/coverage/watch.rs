@@ -14,7 +14,7 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{clean, note, print_line};
 
 /// The longest line on standard input.
-const MOST_LINE: usize = 256 << 20;
+const MAX_LINE: usize = 256 << 20;
 
 /// Shows what a user agent does, until the log ends or the webhook is stopped.
 pub(super) fn run(args: &WatchArgs, path: &Path) -> Result<Exit, CliError> {
@@ -70,9 +70,9 @@ fn read(mut show: impl FnMut(&[u8]) -> Result<(), CliError>) -> Result<(), CliEr
     let failed = |error| CliError::environment(format!("cannot read the log: {error}"));
     loop {
         let mut line = Vec::new();
-        match input.by_ref().take(MOST_LINE as u64).read_until(b'\n', &mut line).map_err(failed)? {
+        match input.by_ref().take(MAX_LINE as u64).read_until(b'\n', &mut line).map_err(failed)? {
             0 => return Ok(()),
-            MOST_LINE => {
+            MAX_LINE => {
                 return Err(CliError::input("expected audit events, found a line of 256 MiB"));
             }
             _ => show(&line)?,
@@ -82,16 +82,16 @@ fn read(mut show: impl FnMut(&[u8]) -> Result<(), CliError>) -> Result<(), CliEr
 
 fn describe(news: &News, live: &Live) -> String {
     match news {
-        News::Uses(it) if it.tested && it.tests == 0 => {
-            format!("{}  used by a suite before, outside of its tests", clean(&it.operation))
+        News::Uses(used) if used.tested && used.tests == 0 => {
+            format!("{}  used by a suite before, outside of its tests", clean(&used.operation))
         }
-        News::Uses(it) if it.tested => {
-            format!("{}  used by {} before", clean(&it.operation), count_of(it.tests, "test"))
+        News::Uses(used) if used.tested => {
+            format!("{}  used by {} before", clean(&used.operation), count_of(used.tests, "test"))
         }
-        News::Uses(it) => {
+        News::Uses(used) => {
             let [before, more, all] = live.change();
             let change = format!("tests now use {} of {all} stable operations", before + more);
-            format!("{}  NEW: no test used it before; {change}", clean(&it.operation))
+            format!("{}  NEW: no test used it before; {change}", clean(&used.operation))
         }
         News::Deprecated(name) => format!("{name}  is deprecated, and does not count"),
         News::Unmatched(request, why) => format!("{}  no operation: {why}", clean(request)),

@@ -38,16 +38,16 @@ pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
 
 /// For CI systems.
 pub(crate) fn junit(gate: &Gate<'_>) -> String {
-    let case = |it: &&Coverage| {
-        let (outcome, message, text) = if gate.missing.contains(it) {
-            let request = format!("{} {}", it.method, it.path);
+    let case = |entry: &&Coverage| {
+        let (outcome, message, text) = if gate.missing.contains(entry) {
+            let request = format!("{} {}", entry.method, entry.path);
             (Outcome::Failed, "no conformance test uses this operation", request)
-        } else if it.conformance {
+        } else if entry.conformance {
             (Outcome::Passed, "", String::new())
         } else {
             (Outcome::Skipped, "it needs a conformance test later", String::new())
         };
-        let (classname, name) = (gate.release.to_string(), it.operation.clone());
+        let (classname, name) = (gate.release.to_string(), entry.operation.clone());
         Case { classname, name, seconds: None, outcome, message: message.to_owned(), text }
     };
     let cases = gate.new.iter().map(case).collect();

@@ -83,12 +83,12 @@ pub(crate) struct OfSig {
 pub(crate) fn by_sig(touches: &[Touch]) -> Vec<OfSig> {
     let mut sigs: BTreeMap<&str, [BTreeSet<&str>; 2]> = BTreeMap::new();
     let mut users: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for it in touches.iter().filter(|it| it.by.is_none() && !it.test.is_empty()) {
-        let name = sig(&it.test);
+    for touch in touches.iter().filter(|touch| touch.by.is_none() && !touch.test.is_empty()) {
+        let name = sig(&touch.test);
         let [tests, operations] = sigs.entry(name).or_default();
-        tests.insert(&it.test);
-        operations.insert(&it.operation);
-        users.entry(&it.operation).or_default().insert(name);
+        tests.insert(&touch.test);
+        operations.insert(&touch.operation);
+        users.entry(&touch.operation).or_default().insert(name);
     }
     let of = |(name, [tests, operations]): (&str, [BTreeSet<&str>; 2])| OfSig {
         name: if name.is_empty() { "(none)" } else { name }.to_owned(),
@@ -102,9 +102,9 @@ pub(crate) fn by_sig(touches: &[Touch]) -> Vec<OfSig> {
 /// The same as a table.
 pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
     let mut table = Table::new(["SIG", "tests", "operations", "only here"]);
-    for it in sigs {
-        let numbers = [it.tests, it.operations, it.only_here].map(|number| number.to_string());
-        table.row([it.name.clone()].into_iter().chain(numbers));
+    for sig in sigs {
+        let numbers = [sig.tests, sig.operations, sig.only_here].map(|number| number.to_string());
+        table.row([sig.name.clone()].into_iter().chain(numbers));
     }
     paint_table(&table, style)
 }
@@ -112,8 +112,8 @@ pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
 /// Operations, each with what a test would have to do.
 pub(crate) fn untested(coverage: &[&Coverage], style: Style) -> String {
     let mut table = Table::new(["operation", "a test would have to"]);
-    for it in coverage {
-        table.row([it.operation.clone(), todo(it)]);
+    for entry in coverage {
+        table.row([entry.operation.clone(), todo(entry)]);
     }
     format!("{}{}\n", paint_table(&table, style), count(coverage.len(), "operation"))
 }
@@ -124,11 +124,11 @@ pub(crate) fn touches(touches: &[Touch], style: Style) -> String {
         return "no test uses it\n".to_owned();
     }
     let mut table = Table::new(["operation", "requests", "sent by", "test"]);
-    for it in touches {
-        let by = it.by.as_deref().unwrap_or("the test");
+    for touch in touches {
+        let by = touch.by.as_deref().unwrap_or("the test");
         let by = if by.is_empty() { "(no user agent)" } else { by };
-        let test = if it.test.is_empty() { "(outside of tests)" } else { &it.test };
-        let cells = [it.operation.as_str(), &it.requests.to_string(), by, test];
+        let test = if touch.test.is_empty() { "(outside of tests)" } else { &touch.test };
+        let cells = [touch.operation.as_str(), &touch.requests.to_string(), by, test];
         table.row(cells.map(str::to_owned));
     }
     paint_table(&table, style)
@@ -140,15 +140,15 @@ pub(crate) fn new(coverage: &[&Coverage], scope: &Scope, style: Style) -> String
         return format!("{} added no operation that needs a conformance test\n", scope.release);
     }
     let mut table = Table::new(["operation", "conformance test", "request"]);
-    for it in coverage {
-        let state = match it {
-            it if it.conformance => "yes",
-            it if it.credited_conformance => "only by other programs",
-            it if it.pending => "later",
+    for entry in coverage {
+        let state = match entry {
+            entry if entry.conformance => "yes",
+            entry if entry.credited_conformance => "only by other programs",
+            entry if entry.pending => "later",
             _ => "no",
         };
-        let request = format!("{} {}", it.method, it.path);
-        table.row([it.operation.clone(), state.to_owned(), request]);
+        let request = format!("{} {}", entry.method, entry.path);
+        table.row([entry.operation.clone(), state.to_owned(), request]);
     }
     paint_table(&table, style)
 }
@@ -168,20 +168,20 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
         "operations",
         "covered in all",
     ]);
-    for it in progress {
+    for step in progress {
         let numbers = [
-            it.new,
-            it.covered,
-            it.covered_by_old_tests,
-            it.covered_later,
-            it.still_untested,
-            it.old_debt,
-            it.old_debt_paid,
-            it.new_tests,
-            it.total,
-            it.total_tested,
+            step.new,
+            step.covered,
+            step.covered_by_old_tests,
+            step.covered_later,
+            step.still_untested,
+            step.old_debt,
+            step.old_debt_paid,
+            step.new_tests,
+            step.total,
+            step.total_tested,
         ];
-        let release = [it.release.to_string()];
+        let release = [step.release.to_string()];
         table.row(release.into_iter().chain(numbers.map(|number| number.to_string())));
     }
     paint_table(&table, style)
@@ -190,10 +190,10 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
 /// The runs of a store.
 pub(crate) fn runs(runs: &[Run], style: Style) -> String {
     let mut table = Table::new(["run", "release", "requests", "from", "to"]);
-    for it in runs {
+    for run in runs {
         let minute = |time: &str| time.chars().take("2026-12-18T17:39".len()).collect();
-        let (release, requests) = (it.release.to_string(), it.requests.to_string());
-        table.row([it.name.clone(), release, requests, minute(&it.begins), minute(&it.ends)]);
+        let (release, requests) = (run.release.to_string(), run.requests.to_string());
+        table.row([run.name.clone(), release, requests, minute(&run.begins), minute(&run.ends)]);
     }
     paint_table(&table, style)
 }
@@ -204,12 +204,12 @@ pub(crate) fn changes(changes: &[Change], style: Style) -> String {
         return "tests use the same operations in both\n".to_owned();
     }
     let mut table = Table::new(["change", "operation", "used by", ""]);
-    for it in changes {
+    for change in changes {
         let cells = [
-            if it.gained { "gained" } else { "lost" },
-            &it.operation,
-            if it.conformance { "conformance tests" } else { "other tests" },
-            if it.only_there { "the other release does not have it" } else { "" },
+            if change.gained { "gained" } else { "lost" },
+            &change.operation,
+            if change.conformance { "conformance tests" } else { "other tests" },
+            if change.only_there { "the other release does not have it" } else { "" },
         ];
         table.row(cells.map(str::to_owned));
     }
@@ -222,10 +222,10 @@ pub(crate) fn unmatched(unmatched: &[Unmatched], style: Style) -> String {
         return "every request belongs to an operation\n".to_owned();
     }
     let mut table = Table::new(["requests", "tests", "why", "for example by", "request"]);
-    for it in unmatched {
-        let agent = it.user_agent.split([' ', '/']).next().unwrap_or_default();
-        let numbers = [it.requests, it.tests].map(|number| number.to_string());
-        let texts = [it.reason.as_str(), agent, &it.request].map(str::to_owned);
+    for entry in unmatched {
+        let agent = entry.user_agent.split([' ', '/']).next().unwrap_or_default();
+        let numbers = [entry.requests, entry.tests].map(|number| number.to_string());
+        let texts = [entry.reason.as_str(), agent, &entry.request].map(str::to_owned);
         table.row(numbers.into_iter().chain(texts));
     }
     paint_table(&table, style)

@@ -42,12 +42,12 @@ struct Spec<'a> {
 /// # Errors
 /// When `out` cannot be written.
 pub(crate) fn write(out: &mut impl Write, history: &History, wanted: &Wanted) -> io::Result<()> {
-    let specs = shown(history, wanted).into_iter().map(|it| Spec {
-        spec: it.spec,
-        labels: it.labels,
-        expected_seconds: it.robust.typical.as_secs_f64(),
-        spread_seconds: it.robust.spread.as_secs_f64(),
-        seconds: it.took.iter().map(Duration::as_secs_f64).collect(),
+    let specs = shown(history, wanted).into_iter().map(|entry| Spec {
+        spec: entry.spec,
+        labels: entry.labels,
+        expected_seconds: entry.robust.typical.as_secs_f64(),
+        spread_seconds: entry.robust.spread.as_secs_f64(),
+        seconds: entry.took.iter().map(Duration::as_secs_f64).collect(),
     });
     let listing = Listing { format: FORMAT, specs: specs.collect() };
     serde_json::to_writer_pretty(&mut *out, &listing)?;

@@ -19,26 +19,27 @@ pub(crate) fn write(
 ) -> io::Result<()> {
     let shown = shown(history, wanted);
     if shown.is_empty() {
-        return match history.is_empty() {
-            true => writeln!(
+        return if history.is_empty() {
+            writeln!(
                 out,
                 "no durations yet: every run adds some, and so does `multibeam durations import`"
-            ),
-            false => writeln!(out, "no matching spec"),
+            )
+        } else {
+            writeln!(out, "no matching spec")
         };
     }
     let head = format!("{:>9} {:>8}  runs  spec", "expected", "± about");
     writeln!(out, "{}", Line::of(Role::Dim, &head).paint(style))?;
-    for it in &shown {
+    for entry in &shown {
         let numbers = format!(
             "{:>9} {:>8}  {:>4}  ",
-            exact(it.robust.typical),
-            exact(it.robust.spread),
-            it.took.len()
+            exact(entry.robust.typical),
+            exact(entry.robust.spread),
+            entry.took.len()
         );
         let mut line = Line::of(Role::Plain, &numbers);
-        line.push(Role::Plain, it.spec);
-        let labels = it.labels.iter().map(|(key, value)| format!("{key}={value}"));
+        line.push(Role::Plain, entry.spec);
+        let labels = entry.labels.iter().map(|(key, value)| format!("{key}={value}"));
         let labels: Vec<String> = labels.collect();
         if !labels.is_empty() {
             line.push(Role::Dim, &format!("  {}", labels.join(" ")));

@@ -42,7 +42,8 @@ pub(super) fn write(
     shards: &[PlannedShard],
     whole: Duration,
 ) -> io::Result<()> {
-    let Some(slowest) = shards.iter().map(|it| it.expected_seconds).reduce(f64::max) else {
+    let Some(slowest) = shards.iter().map(|planned| planned.expected_seconds).reduce(f64::max)
+    else {
         return Ok(());
     };
     let time = |seconds| short(Duration::from_secs_f64(seconds));
@@ -51,12 +52,12 @@ pub(super) fn write(
             .into_iter()
             .chain(["specs", "serial", "expected"].map(Column::right)),
     );
-    for it in shards {
+    for planned in shards {
         table.row([
-            it.shard.to_string(),
-            it.specs.to_string(),
-            time(it.serial_seconds),
-            time(it.expected_seconds),
+            planned.shard.to_string(),
+            planned.specs.to_string(),
+            time(planned.serial_seconds),
+            time(planned.expected_seconds),
         ]);
     }
     writeln!(out, "\n{}", table.lines().join("\n"))?;

@@ -52,7 +52,7 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
     let (name, content) = match dialect {
         Dialect::GinkgoJson => {
             let specs = tests().map(|(name, letter)| {
-                let state = [('F', "failed"), ('S', "skipped")].iter().find(|it| it.0 == letter).map_or("passed", |it| it.1);
+                let state = [('F', "failed"), ('S', "skipped")].iter().find(|pair| pair.0 == letter).map_or("passed", |pair| pair.1);
                 json!({
                     "LeafNodeType": "It", "LeafNodeText": format!("p.{name}"), "State": state, "RunTime": 2_000_000_000,
                     "MaxFlakeAttempts": 2, "NumAttempts": 1 + u8::from(letter == 'R'), "Failure": {"Message": "no"},
@@ -71,10 +71,11 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
                 'S' => "skip",
                 _ => "fail",
             };
-            let mut events: String = tests().map(|(name, it)| ran(&name, end(it))).collect();
+            let mut events: String =
+                tests().map(|(name, letter)| ran(&name, end(letter))).collect();
             events += &event(if letters.contains(['F', 'R']) { "fail" } else { "pass" }, "");
             // gotestsum runs the package again for each retry.
-            let retried = tests().filter(|it| it.1 == 'R');
+            let retried = tests().filter(|test| test.1 == 'R');
             events.extend(retried.map(|(name, _)| ran(&name, "pass") + &event("pass", "")));
             ("go.out", events)
         }
@@ -90,7 +91,7 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
         Dialect::Node => ("results.xml", format!("<testsuites>{cases}</testsuites>")),
         Dialect::Playwright => {
             let again: String =
-                tests().filter(|it| it.1 != 'S').map(|(name, _)| usual(&name, 'P')).collect();
+                tests().filter(|test| test.1 != 'S').map(|(name, _)| usual(&name, 'P')).collect();
             (
                 "junit.xml",
                 format!(
@@ -137,7 +138,10 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
 
     let grid: Value = serde_json::from_str(&output(home, "grid job --json").0).unwrap();
     let rows = list(&grid["targets"][0]["tests"]);
-    assert_eq!(rows.iter().map(|it| it["results"].as_str().unwrap()).collect::<String>(), letters);
+    assert_eq!(
+        rows.iter().map(|row| row["results"].as_str().unwrap()).collect::<String>(),
+        letters
+    );
     let run = &grid["targets"][0]["runs"][0];
     let reason = run["reason"].as_str();
     assert_eq!(
@@ -149,13 +153,13 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
     let (text, warnings) = output(home, "compare job/1 --json");
     let compared: Value = serde_json::from_str(&text).unwrap();
     let failing =
-        Vec::from_iter(list(&compared["groups"]).iter().flat_map(|it| list(&it["specs"])));
+        Vec::from_iter(list(&compared["groups"]).iter().flat_map(|group| list(&group["specs"])));
     assert_eq!(
         (texts(&failing, "spec"), texts(&list(&compared["unsteady"]), "spec")),
         (with('F'), with('R'))
     );
     assert_eq!(compared["targets"][0]["skipped"], with('S').len());
-    assert_eq!(warnings.split_once("is incomplete: ").map(|it| it.1.trim_end()), reason);
+    assert_eq!(warnings.split_once("is incomplete: ").map(|parts| parts.1.trim_end()), reason);
 
     output(home, "report job/1 -o page.html");
     let page = fs::read_to_string(home.join("page.html")).unwrap();

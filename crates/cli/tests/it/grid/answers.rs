@@ -12,7 +12,7 @@ use crate::common::multibeam;
 fn junit(attributes: &str, failed: &[&str]) -> String {
     let failed = failed
         .iter()
-        .map(|it| format!("<testcase name='{it}'><failure message='late'/></testcase>"));
+        .map(|name| format!("<testcase name='{name}'><failure message='late'/></testcase>"));
     format!(
         "<testsuite {attributes}><testcase name='ok' time='1'/>{}</testsuite>",
         failed.collect::<String>()

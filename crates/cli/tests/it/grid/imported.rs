@@ -40,7 +40,7 @@ fn rows(home: &Path, path: &str) -> Vec<String> {
     assert_eq!((code, errors.as_str()), (0, ""));
     let grid: Value = serde_json::from_str(&text).unwrap();
     let tests = grid["targets"][0]["tests"].as_array().unwrap().iter();
-    tests.map(|it| format!("{} {}", it["test"], it["results"]).replace('"', "")).collect()
+    tests.map(|row| format!("{} {}", row["test"], row["results"]).replace('"', "")).collect()
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn the_step_that_runs_the_tests_counts_only_if_none_of_them_failed() {
     let home = home.path();
     let night = |number, passed: [bool; 3], step| {
         let tests = ["[It] a", "[It] b", "[It] c"].into_iter().zip(passed);
-        build(home, number, step, &Vec::from_iter(tests.map(|(name, it)| ("s", name, it))));
+        build(home, number, step, &Vec::from_iter(tests.map(|(name, result)| ("s", name, result))));
         let runner = junit(&[("e2e.go", "Test", step)]);
         write(home, &format!("logs/job/{number}/artifacts/junit_runner.xml"), &runner);
     };

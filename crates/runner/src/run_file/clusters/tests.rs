@@ -29,7 +29,7 @@ fn chosen(kubeconfig: &[&Path], context: &[&str]) -> Result<Vec<Chosen>, Error> 
 }
 
 fn short(chosen: &[Chosen]) -> Vec<(&str, &str)> {
-    chosen.iter().map(|it| (it.name.as_str(), it.context.as_str())).collect()
+    chosen.iter().map(|cluster| (cluster.name.as_str(), cluster.context.as_str())).collect()
 }
 
 #[test]

@@ -80,7 +80,8 @@ targets: [{name: a, clusters: [{name: x}]}]
     );
     let concurrency = run.limits.concurrency;
     assert_eq!((concurrency.per_cluster, concurrency.adaptive), (Some(6), true));
-    let rules: Vec<_> = concurrency.by_tag.iter().map(|it| (it.tag.as_str(), it.at_once)).collect();
+    let rules: Vec<_> =
+        concurrency.by_tag.iter().map(|rule| (rule.tag.as_str(), rule.at_once)).collect();
     assert_eq!(rules, [("[Heavy]", 2)]);
 }
 

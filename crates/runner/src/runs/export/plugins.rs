@@ -12,7 +12,7 @@ use crate::error::with_causes;
 use crate::files::read;
 
 /// The size of a file in Sonobuoy's own format whose tree is kept.
-const MOST_BYTES: usize = multibeam_reader::limits::MANUAL as usize;
+const MAX_BYTES: usize = multibeam_reader::limits::MANUAL as usize;
 
 /// The file that says why a pod has no results, below the directory of its plugin.
 pub(super) fn error_file(pod: &PodJson) -> String {
@@ -48,7 +48,7 @@ fn failure(why: &str) -> Item {
 
 fn of_file(directory: &Path, plugin: &PluginJson, file: &Path) -> Item {
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let own_tree = || sonobuoy_results(&read(file, MOST_BYTES).ok()?).ok();
+    let own_tree = || sonobuoy_results(&read(file, MAX_BYTES).ok()?).ok();
     let item = match (plugin.result_format, file_tests(plugin, file)) {
         (ResultFormat::Raw, _) => Item::new(name, "passed"),
         (_, Err(error)) => Item::over(name, vec![failure(&with_causes(&error))]),

@@ -84,7 +84,7 @@ pub fn sonobuoy_archive_with(
             // Sonobuoy's layout has room for one cluster.
             let place = if index == 0 { String::new() } else { format!("clusters/{cluster}/") };
             add_tree(&mut tarball, directory, &place, &|file| {
-                journals.iter().all(|it| it.1 != file)
+                journals.iter().all(|(_, journal)| *journal != file)
             })?;
         }
         tarball.archive.end()

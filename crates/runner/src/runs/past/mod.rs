@@ -84,6 +84,6 @@ mod tests {
         assert_eq!(read_at(&paths, &cache, later, &Default::default()).unwrap(), second);
         fs::remove_dir_all(results.join("1")).unwrap();
         let runs = read_at(&paths, &cache, later, &Default::default()).unwrap();
-        assert_eq!(runs.columns().map(|it| it.run.as_str()).collect::<Vec<_>>(), ["2"]);
+        assert_eq!(runs.columns().map(|column| column.run.as_str()).collect::<Vec<_>>(), ["2"]);
     }
 }

@@ -20,7 +20,8 @@ impl Pages {
     /// their files were written to `fetched`.
     #[must_use]
     pub fn of(results: &Results, fetched: &Path, page: &Path) -> Self {
-        let from = page.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let from =
+            page.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let from = fs::canonicalize(from).unwrap_or_default();
         let mut pages = BTreeMap::new();
         let fetched = fs::canonicalize(fetched).unwrap_or_else(|_| fetched.to_owned());
@@ -28,7 +29,8 @@ impl Pages {
             let path = fetched.join(place);
             // `multibeam report` writes the page of another tool's results beside them.
             if !pages.contains_key(place)
-                && let Some(page) = [beside(&path), path.join(PAGE)].iter().find(|it| it.is_file())
+                && let Some(page) =
+                    [beside(&path), path.join(PAGE)].iter().find(|page| page.is_file())
             {
                 let address = address(&from.to_string_lossy(), &page.to_string_lossy());
                 pages.insert(place.clone(), address);

@@ -66,12 +66,14 @@ fn nothing(results: &Results, wanted: &Wanted) -> Error {
         names.join(", ")
     };
     let label = |(key, value): (&String, &String)| format!("{key}={value}");
-    let targets = list(results.columns().map(|it| it.target.clone()).collect());
-    let labels = list(results.columns().flat_map(|it| it.labels.iter().map(label)).collect());
+    let targets = list(results.columns().map(|column| column.target.clone()).collect());
+    let labels =
+        list(results.columns().flat_map(|column| column.labels.iter().map(label)).collect());
     let labels = if labels.is_empty() { "there are no labels".to_owned() } else { labels };
-    let hint = match wanted.labels.is_empty() && wanted.by.is_none() {
-        true => format!("the targets are {targets}"),
-        false => format!("the targets are {targets}, their labels: {labels}"),
+    let hint = if wanted.labels.is_empty() && wanted.by.is_none() {
+        format!("the targets are {targets}")
+    } else {
+        format!("the targets are {targets}, their labels: {labels}")
     };
     Error::input("expected the name or the labels of a target that there is").hint(hint)
 }
@@ -82,6 +84,6 @@ pub fn link(page: &str, test: Option<&str>) -> String {
     // The page is searched as it is shown.
     let test = multibeam_pages::visible(test);
     // A word after a minus sign would hide the test.
-    let words: Vec<&str> = test.split_whitespace().filter(|it| !it.starts_with('-')).collect();
+    let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
     format!("{page}?find={}#failures", encoded(&words.join(" ")))
 }
