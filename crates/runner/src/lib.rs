@@ -26,50 +26,40 @@
 //! Worker pods run the `multibeam` program, so a run [in the cluster](Run::in_cluster) needs its path in
 //! `pods.program`.
 //!
-//! # The other modules
+//! # The parts of this crate
 //!
-//! `src/run/steps.rs` has the steps of a run from top to bottom. The public modules are its parts, for front ends that
-//! do more than run:
+//! The run itself is in two folders of `src`: `run`, where `steps.rs` has its steps from top to bottom, and
+//! [`services`], which starts its coordinator, ledger, and workers, or connects to them. The other folders are not the
+//! run, and also serve commands that run nothing:
 //!
-//! | module | for |
-//! |---|---|
-//! | [`run_file`] | reading and checking a run file |
-//! | [`suites`] | fetching the suite of a release, and listing its specs and images |
-//! | [`runs`] | finding a run, whoever serves it, and fetching or exporting its results |
-//! | [`page`] | the page of a run |
-//! | [`shards`] | dividing a run among jobs, and merging their results |
-//! | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
-//! | [`history`] | how long specs took in earlier runs |
-//! | [`coverage`] | the API coverage of a run |
-//! | [`doctor`] | whether clusters are ready for a suite |
-//! | [`snapshot`] | snapshots of clusters |
-//! | [`services`] | connecting to a coordinator, and what its servers have in common |
-//! | [`files`] | reading with a limit, and writing whole files |
+//! | folder | module | for |
+//! |---|---|---|
+//! | `setup`: before a run | [`run_file`] | reading and checking a run file |
+//! | | [`suites`] | fetching the suite of a release, and listing its specs and images |
+//! | | [`doctor`] | whether clusters are ready for a suite |
+//! | `addons`: on request | [`shards`] | dividing a run among jobs, and merging their results |
+//! | | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
+//! | | [`coverage`], [`snapshot`] | the API coverage of a run, and snapshots of its clusters |
+//! | `results`: after a run | [`runs`] | finding a run, and fetching or exporting its results |
+//! | | [`page`], [`history`] | the page of a run, and how long specs took in earlier runs |
+//! | `support` | [`error`], [`notice`], [`files`] | messages for the user, bounded reads, and atomic writes |
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
-pub mod blocking;
-pub mod clock;
-pub mod coverage;
-pub mod doctor;
-pub mod error;
-pub mod files;
-pub mod history;
-pub mod location;
-pub mod notice;
-pub mod page;
-pub mod plugins;
-mod report_dir;
+mod addons;
+mod results;
 mod run;
-pub mod run_file;
-pub mod runs;
 pub mod services;
-pub mod shards;
-pub mod shown_path;
-pub mod snapshot;
-pub mod suites;
+mod setup;
+mod support;
+
+use addons::report_dir;
 #[doc(hidden)]
-pub mod triage;
+pub use addons::triage;
+pub use addons::{coverage, plugins, shards, snapshot};
+pub use results::{history, page, runs};
+pub use setup::{doctor, run_file, suites};
+pub use support::{blocking, clock, error, files, location, notice, shown_path};
 
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};
