@@ -79,5 +79,7 @@ def commands_of(program: Path) -> list[Command]:
         # A dash in the name of a man page is a space only if a command stands before it.
         parent, _, child = page.partition("-")
         words = [parent, child] if child and parent in pages else [page]
-        commands.append(parse(" ".join(words), output_of(program, *words, "--help")))
+        # `run --help` has shortened texts.
+        arguments = ["help", "run"] if page == "run" else [*words, "--help"]
+        commands.append(parse(" ".join(words), output_of(program, *arguments)))
     return commands

@@ -126,7 +126,8 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
         );
         reason(one, reported, index < IN_FULL, lines);
         let again = reported.of(one).map_or("", |reason| &reason.again);
-        if failing.len() <= EACH_AGAIN && !again.is_empty() {
+        // For a single failure, the command at the end does the same.
+        if (2..=EACH_AGAIN).contains(&failing.len()) && !again.is_empty() {
             lines.push(labelled("    again: ", again));
         }
     }

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use clap::Arg;
 use clap::builder::{StyledStr, Styles};
+use clap::{Arg, ArgAction};
 
 /// All commands in groups, with texts short enough for one screen.
 const GROUPS: &[(&str, &[(&str, &str)])] = &[
@@ -62,39 +62,38 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     ),
 ];
 
-/// The flags of `run` by their headings. Those without one are the usual ones, and come first.
-const RUN_FLAGS: &[(Option<&str>, &[&str])] = &[
+/// The usual flags of `run`, with texts short enough for the first screen. `multibeam help run` has the full ones.
+const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
+    ("kubeconfig", "The kubeconfig of a cluster. Can be repeated"),
+    ("context", "A context in the kubeconfig. Can be repeated"),
+    ("file", "A run file, in place of flags for the suite and its clusters"),
+    ("suite", "A Ginkgo test binary, or a release. Default: the cluster's release"),
+    ("focus", "Run the specs whose name matches, such as '\\[sig-network\\]'"),
+    ("skip", "Leave out the specs whose name matches"),
+    ("mode", "Run a usual set of specs"),
+    ("processes", "Suite processes per cluster, or auto"),
+    ("results", "Directory for the results"),
+    ("registry", "A mirror of Kubernetes' images, such as localhost:5000/k8s"),
+    ("seed", "Ginkgo's random seed"),
+    ("save", "Save these settings as a run file"),
+];
+
+/// The other flags of `run`, by their headings.
+const RUN_FLAGS: &[(&str, &[&str])] = &[
+    ("The suite", &["label_filter", "flake_attempts", "timeout", "fail_fast", "env", "args"]),
+    ("Results", &["name", "label", "report_dir", "report_prefix"]),
+    ("Probe of the clusters", &["require_ready", "no_probe"]),
+    ("Follow", &["detach", "web", "json", "plain"]),
+    ("Resume or repeat", &["resume", "force", "rerun_failed", "spec"]),
     (
-        None,
-        &[
-            "kubeconfig",
-            "context",
-            "file",
-            "suite",
-            "focus",
-            "skip",
-            "mode",
-            "processes",
-            "results",
-            "registry",
-            "seed",
-            "save",
-        ],
-    ),
-    (Some("The suite"), &["label_filter", "flake_attempts", "timeout", "fail_fast", "env", "args"]),
-    (Some("Results"), &["name", "label", "report_dir", "report_prefix"]),
-    (Some("Probe of the clusters"), &["require_ready", "no_probe"]),
-    (Some("Follow"), &["detach", "web", "json", "plain"]),
-    (Some("Resume or repeat"), &["resume", "force", "rerun_failed", "spec"]),
-    (
-        Some("Flakes and known failures"),
+        "Flakes and known failures",
         &["confirm_failures", "confirm_specs", "confirm_timeout", "repeat", "notes"],
     ),
-    (Some("Shards"), &["shard", "durations"]),
-    (Some("Plugins"), &["plugin", "plugin_env", "plugin_timeout"]),
-    (Some("Workers as pods"), &["in_cluster", "namespace", "pod_image"]),
-    (Some("Snapshot"), &["snapshot", "journal_pod"]),
-    (Some("Services and TLS"), &["endpoint", "ca", "cert", "key", "plaintext"]),
+    ("Shards", &["shard", "durations"]),
+    ("Plugins", &["plugin", "plugin_env", "plugin_timeout"]),
+    ("Workers as pods", &["in_cluster", "namespace", "pod_image"]),
+    ("Snapshot", &["snapshot", "journal_pod"]),
+    ("Services and TLS", &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];
 
 /// The template of `multibeam --help`.
@@ -111,13 +110,24 @@ pub(super) fn overview() -> StyledStr {
     (text + "{after-help}").into()
 }
 
-/// Puts a flag of `run` in its place.
+/// A `--help` that prints the compact layout of `-h`. In the spacious one, `run` would fill ten screens.
+pub(super) fn compact_help_flag() -> Arg {
+    let flag = Arg::new("help").short('h').long("help").action(ArgAction::HelpShort);
+    flag.help("Print help. `multibeam help run` says more").help_heading(None).display_order(102)
+}
+
+/// Gives a flag of `run` its heading and its position in the help.
 pub(super) fn place_run_flag(flag: Arg) -> Arg {
+    if let Some(order) = USUAL_RUN_FLAGS.iter().position(|(id, _)| flag.get_id() == id) {
+        let full = flag.get_long_help().or(flag.get_help()).cloned().unwrap_or_default();
+        let flag = flag.help(USUAL_RUN_FLAGS[order].1).long_help(full);
+        // The flags of all commands, such as --color, have higher numbers.
+        return flag.help_heading(None).display_order(order);
+    }
     let found = RUN_FLAGS.iter().find_map(|(heading, flags)| {
         Some((*heading, flags.iter().position(|id| flag.get_id() == id)?))
     });
     match found {
-        // The flags of all commands, such as --color, have higher numbers.
         Some((heading, order)) => flag.help_heading(heading).display_order(order),
         None => flag,
     }

@@ -92,7 +92,9 @@ pub struct ListArgs {
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"
     )),
-    mut_args(super::help::place_run_flag)
+    mut_args(super::help::place_run_flag),
+    disable_help_flag = true,
+    arg = super::help::compact_help_flag()
 )]
 pub struct RunArgs {
     /// The run file. Without one, the other flags describe the suite and its clusters.

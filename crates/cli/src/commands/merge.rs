@@ -10,7 +10,7 @@ use crate::args::{ColorChoice, MergeArgs};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::running::end;
-use crate::terminal::print;
+use crate::terminal::{note, print};
 use crate::view::Look;
 
 /// Makes one run of the results of several jobs, and prints its summary.
@@ -23,14 +23,13 @@ pub(super) fn run(
     let wanted = Merge { paths, results, targets, durations };
     let outcome = merge_with_notes(&wanted, notes, &notices())?;
     if json {
-        // That of the outcome also counts the tests of plugins.
+        // `outcome.summary` differs from the file: it also counts the tests of plugins.
         let written = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;
         print(|out| written.write(out))?;
     }
-    end::show(
-        &outcome,
-        RunAt::Here(&wanted.results),
-        Look { json, plain: true, color },
-        notes.is_some(),
-    )
+    if let Some(warning) = outcome.summary.mode.as_ref().and_then(|mode| mode.warning()) {
+        note(warning);
+    }
+    let look = Look { json, plain: true, color };
+    end::show(&outcome, RunAt::Here(&wanted.results), look, notes.is_some())
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
-use multibeam_model::run::RunMode;
+use multibeam_model::spec_text::finds;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::RunJson;
@@ -16,8 +16,14 @@ use multibeam_view::failed::{Reason, Reported};
 use multibeam_view::summary::summary_with_triage;
 
 use crate::error::{CliError, Exit};
-use crate::terminal::{Style, note, print_text, say, shown_path, warn};
+use crate::terminal::{Style, print_text, say, shown_path, warn};
 use crate::view::Look;
+
+/// A shorter part of a spec's name would not tell a person which spec is meant.
+const MIN_SELECTOR: usize = 12;
+
+/// With more failures than this, names are not shortened: each is compared with all others.
+const MAX_COMPARED: usize = 200;
 
 /// Prints the summary of a run, and gives its exit status. `place` is where commands find the run.
 ///
@@ -33,9 +39,6 @@ pub(crate) fn show(
     if !look.json {
         let end = end_status(summary, status);
         print_text(&text(&end, summary, directory.path(), page, place, look.style()))?;
-    }
-    if let Some(warning) = summary.mode.as_ref().and_then(RunMode::warning) {
-        note(warning);
     }
     if status.verdict.is_none() {
         let resume = command(&["run", "--resume", &summary.run], place);
@@ -63,13 +66,8 @@ pub(crate) fn text(
     let reported = reported(found, directory, written, place);
     let triage = triage::read(directory).map_err(warn).unwrap_or_default();
     let directory = directory.to_string_lossy();
-    summary_with_triage(
-        status,
-        &reported,
-        &triage.sections(found),
-        Some(&shown_path(&directory)),
-        style,
-    )
+    let sections = triage.sections(found);
+    summary_with_triage(status, &reported, &sections, Some(&shown_path(&directory)), style)
 }
 
 /// What the reports of a run say about its failures.
@@ -80,6 +78,8 @@ pub(crate) fn reported(
     place: RunAt<'_>,
 ) -> Reported {
     let rerun = rerun_words(found, directory);
+    let failed = found.targets.iter().flat_map(|target| &target.failures);
+    let failed = Vec::from_iter(failed.map(|failure| failure.spec.as_str()));
     let mut reported = Reported { causes: written.causes.clone(), ..Reported::default() };
     for (index, target) in found.targets.iter().enumerate() {
         for (spec, failure) in written.failures(index, target) {
@@ -89,7 +89,7 @@ pub(crate) fn reported(
                 again: if is_plugin_test(spec) {
                     String::new()
                 } else {
-                    command(&[&rerun[..], &["--spec", spec]].concat(), place)
+                    command(&[&rerun[..], &["--spec", selector(spec, &failed)]].concat(), place)
                 },
             };
             reported.reasons.insert((index, spec.to_owned()), reason);
@@ -102,4 +102,41 @@ pub(crate) fn reported(
     let page = written.page.as_ref().map(|page| shown_path(&page.to_string_lossy()).into_owned());
     reported.page = page.unwrap_or_default();
     reported
+}
+
+/// A value for `--spec` that selects only `spec` among the `failed` ones: the last few words before its tags, or else
+/// its whole name, which `--spec` takes as exact.
+fn selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
+    let mut words = spec;
+    while let Some((before, _tag)) = words.rsplit_once(" [").filter(|_| words.ends_with(']')) {
+        words = before;
+    }
+    let is_unique = |part: &str| {
+        failed.len() <= MAX_COMPARED
+            && failed.iter().all(|name| *name == spec || !finds(part, name))
+    };
+    let mut endings = words.rmatch_indices(' ').map(|(at, _)| &words[at + 1..]);
+    endings.find(|ending| ending.len() >= MIN_SELECTOR && is_unique(ending)).unwrap_or(spec)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::selector;
+
+    #[test]
+    fn a_few_words_select_one_failed_spec() {
+        let cases = [
+            (
+                "[sig-a] Services serve an endpoint from pods [Slow] [Conformance]",
+                "endpoint from pods",
+            ),
+            ("[sig-a] Secrets are mounted as a volume", "Secrets are mounted as a volume"),
+            ("[sig-a] Config maps are mounted as a volume", "maps are mounted as a volume"),
+            ("[sig-a] Pods can be updated", "[sig-a] Pods can be updated"),
+            ("[sig-a] Pods can be updated twice", "updated twice"),
+        ];
+        for (spec, expected) in cases {
+            assert_eq!(selector(spec, &cases.map(|(spec, _)| spec)), expected);
+        }
+    }
 }

@@ -86,7 +86,10 @@ impl<W: Write> PlainView<W> {
 impl<W: Write + Send> View for PlainView<W> {
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
         let Some(event) = event else {
-            let text = format!("following run {} ({})", status.run, status.name);
+            let mut text = format!("following run {}", status.run);
+            if status.name != multibeam_runfile::DEFAULT_RUN_NAME {
+                text += &format!(" ({})", status.name);
+            }
             self.note(&text)?;
             return queued(status).map_or(Ok(()), |text| self.note(&text));
         };

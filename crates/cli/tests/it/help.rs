@@ -55,3 +55,11 @@ fn the_usual_flags_of_run_come_first_and_tls_last() {
         flags.filter_map(|line| line.split(' ').find(|word| word.starts_with("--"))).collect();
     assert_eq!((flags[0], flags[flags.len() - 1]), ("--kubeconfig", "--plaintext"), "{help}");
 }
+
+#[test]
+fn the_usual_flags_of_run_fit_the_first_screen() {
+    let help = |line| Cli::command().try_get_matches_from(line).unwrap_err().to_string();
+    let compact = help(["multibeam", "run", "--help"]);
+    assert!(compact.lines().take(24).any(|line| line.contains("--registry")), "{compact}");
+    assert!(help(["multibeam", "help", "run"]).contains("$KUBECONFIG"));
+}

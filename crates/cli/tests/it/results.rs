@@ -211,7 +211,7 @@ fn exports_lie_where_they_are_said_to() {
 }
 
 #[test]
-fn a_mode_that_cannot_certify_says_so_before_and_after() {
+fn a_mode_that_cannot_certify_says_so_once() {
     let home = tempfile::tempdir().unwrap();
     let write = |more: &str| {
         let text = format!(
@@ -234,7 +234,7 @@ fn a_mode_that_cannot_certify_says_so_before_and_after() {
     write("");
     let (code, _, errors) = run(home.path(), &["run", "-f", "run.yaml", "--mode", "quick"]);
     let note = "note: mode quick cannot lead to a certificate: it runs a single spec";
-    assert_eq!((code, errors.matches(note).count()), (0, 2), "{errors}");
+    assert_eq!((code, errors.matches(note).count()), (0, 1), "{errors}");
     let (_, summary, _) = run(home.path(), &["results", "--json"]);
     let summary: Value = serde_json::from_str(&summary).unwrap();
     assert_eq!(summary["mode"]["name"], "quick");

@@ -4,39 +4,36 @@
 use std::collections::BTreeSet;
 
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::run::RunSpec;
+use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_model::spec_text::squeeze;
 use multibeam_runfile::Mode;
 
 use crate::notice::Notices;
 
-const UNCERTIFIED: &str = "the run lacks `certified: true` (hint: set that in the run file, or use `--mode certified-conformance`)";
+const UNCERTIFIED: &str =
+    "a certificate needs `--mode certified-conformance`, or `certified: true` in a run file";
 
-/// Sends a note for each suite whose results will not do, although most of what a certificate needs is selected.
+/// Sends a note for each suite that seems meant for a certificate, but whose results will not do for one.
 /// Each suite comes with the indices of its targets.
 pub(super) fn note_gaps(run: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Notices) {
-    note_all(
-        run,
-        suites.iter().filter_map(|(_, suite)| gap(run.certified, suite)).collect(),
-        notices,
-    );
+    let gaps = suites.iter().filter_map(|(_, suite)| gap(run.certified, suite));
+    note_all(run, gaps.collect(), notices);
 }
 
-/// The same for a run whose suites are not on this host. Only its focus shows what it is meant for.
+/// Sends a note if a run has all conformance tests but is not certified. Its suites are not on this host, so only
+/// its filters show that.
 pub(super) fn note_uncertified(run: &RunSpec, notices: &Notices) {
     let conformance = Mode::CertifiedConformance.focus();
-    if !run.certified && run.targets.iter().any(|target| target.suite.focus == conformance) {
+    let has_all = |suite: &SuiteSpec| suite.focus == conformance && suite.skip.is_empty();
+    if !run.certified && run.targets.iter().any(|target| has_all(&target.suite)) {
         note_all(run, [UNCERTIFIED.to_owned()].into(), notices);
     }
 }
 
 fn note_all(run: &RunSpec, gaps: BTreeSet<String>, notices: &Notices) {
     // Modes have warnings of their own, and repeated failures are never meant for a certificate.
-    if run.mode.is_some() || run.rerun_of.is_some() {
-        return;
-    }
-    for gap in gaps {
-        notices.note(format_args!("these results cannot be used for a certificate: {gap}"));
+    if run.mode.is_none() && run.rerun_of.is_none() {
+        gaps.iter().for_each(|gap| notices.note(gap));
     }
 }
 
@@ -51,12 +48,13 @@ fn gap(certified: bool, suite: &Catalog) -> Option<String> {
         return None;
     }
     if !certified {
-        return Some(UNCERTIFIED.to_owned());
+        // A user who leaves out required tests does not want a certificate.
+        return (missing == 0).then(|| UNCERTIFIED.to_owned());
     }
     let release = suite.suite_version.as_deref().unwrap_or("the release");
     (missing > 0).then(|| {
         format!(
-            "{missing} of the {required} tests that {release} requires are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
+            "these results cannot be used for a certificate: {missing} of the {required} tests that {release} requires are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
         )
     })
 }
@@ -83,11 +81,9 @@ mod tests {
         assert_eq!(gap(true, &suite), None);
         assert!(gap(false, &suite).unwrap().contains("certified: true"));
         suite.specs[0].selection = Selection::Skipped;
-        assert!(
-            gap(true, &suite).unwrap().starts_with("1 of the 3 tests"),
-            "{:?}",
-            gap(true, &suite)
-        );
+        let note = gap(true, &suite).unwrap();
+        assert!(note.contains("certificate: 1 of the 3 tests"), "{note}");
+        assert_eq!(gap(false, &suite), None, "the user has left one out");
         suite.specs[1].selection = Selection::Skipped;
         assert_eq!(
             (gap(true, &suite), gap(false, &suite)),

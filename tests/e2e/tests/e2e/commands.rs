@@ -63,7 +63,7 @@ fn assert_agrees(status: &RunStatus, results: &Results) {
         assert_eq!(folded["selected"], target["specs"]["selected"]);
         assert_eq!(folded["verdict"], target["verdict"]);
         // Suite nodes may also have been interrupted, but run.json only has their number.
-        let is_spec = |failure: &&Value| failure.get("attempt").is_none_or(|it| !it.is_null());
+        let is_spec = |failure: &&Value| failure.get("attempt").is_none_or(|attempt| !attempt.is_null());
         let failed = |failures: &Value| {
             let failures = failures.as_array().unwrap().iter().filter(is_spec);
             failures.map(|failure| failure["spec"].to_string()).collect::<Vec<_>>()
@@ -265,7 +265,7 @@ fn one_failed_spec_is_read_and_run_again() {
     let (ended, first) = scratch.run_to_end(file);
     let ended = ended.expect(1);
     let spec = "[sig-zoo] States fails";
-    let again = format!("multibeam run --rerun-failed {} --spec '{spec}'", first.run());
+    let again = format!("multibeam run --rerun-failed {} --spec 'States fails'", first.run());
     for expected in ["this one fails on purpose\n", "states.go:15\n", &again] {
         assert!(ended.stdout.contains(expected), "{expected:?} in\n{}", ended.stdout);
     }
@@ -276,7 +276,7 @@ fn one_failed_spec_is_read_and_run_again() {
     assert!(logs.contains("this one fails on purpose"), "{logs}");
     assert!(!logs.contains("[zoo] passed") && !logs.contains("[zoo] skipped"), "{logs}");
 
-    let args = ["run", "--plain", "--rerun-failed", &first.run(), "--spec", spec];
+    let args = ["run", "--plain", "--rerun-failed", &first.run(), "--spec", "States fails"];
     let _ = scratch.run(args).expect(1);
     let runs = scratch.runs();
     let failures = runs[1].target("zoo")["failures"].clone();

@@ -29,7 +29,7 @@ fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
     let processes: BTreeSet<u32> = scratch.trace("a").iter().map(|line| line.process).collect();
     assert_eq!(processes, BTreeSet::from([1, 2, 3]));
     assert!(trace::most_at_once(executions.iter()) <= 3);
-    let tagged = executions.iter().filter(|it| it.start.text.contains("[sig-node]"));
+    let tagged = executions.iter().filter(|execution| execution.start.text.contains("[sig-node]"));
     assert!(tagged.clone().count() > 20);
     assert_eq!(trace::most_at_once(tagged), 1);
 }
@@ -44,7 +44,7 @@ fn auto_says_what_it_begins_with_and_runs_everything() {
         .target("t", &["a"]);
     let (ended, results) = scratch.run_to_end(file);
     let ended = ended.expect(0);
-    assert!(ended.stderr.contains("a: processes: auto begins with 4 specs"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("a: 4 specs at once to begin with"), "{}", ended.stderr);
     assert!(results.report("t").suite_succeeded);
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);

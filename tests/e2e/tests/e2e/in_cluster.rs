@@ -282,9 +282,9 @@ fn pods_get_the_release_and_the_logins_of_the_run_file() {
         // Only what is created matters here.
         .set(&["pods", "program"], "/bin/false");
     let ended = start_with(&scratch, file).wait().expect(4);
-    assert!(ended.stderr.contains("lacks `certified: true`"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("a certificate needs `--mode"), "{}", ended.stderr);
     let sent =
-        |kind| east.server.log().into_iter().find(|it| it.body["kind"] == kind).unwrap().body;
+        |kind| east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body;
     let pod = &sent("Pod")["spec"];
     assert_eq!(pod["containers"][0]["image"], "registry.k8s.io/conformance:v1.36.1");
     assert_eq!(pod["imagePullSecrets"], json!([{"name": "worker-1"}]));
