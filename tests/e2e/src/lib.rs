@@ -10,7 +10,6 @@
 
 mod events;
 mod junit;
-mod loopback;
 mod oracle;
 mod outcome;
 mod program;
@@ -19,14 +18,12 @@ mod results;
 mod runfile;
 mod scratch;
 mod search;
-pub mod suites;
 mod surface;
 pub mod trace;
-mod wait;
 
 pub use events::fold;
 pub use junit::{Case, Junit};
-pub use loopback::loopback;
+pub use multibeam_host::{WAIT_TIMEOUT, loopback, suites, wait_for};
 pub use oracle::assert_rendered_as_by_ginkgo;
 pub use outcome::{Outcome, assert_plain_zoo, assert_same};
 pub use program::{Ended, Program, copy as copy_program, path as program_path};
@@ -36,4 +33,3 @@ pub use runfile::{RunFile, zoo};
 pub use scratch::Scratch;
 pub use search::search;
 pub use surface::Surface;
-pub use wait::{LIMIT, wait_for};

@@ -10,7 +10,7 @@ use std::time::Instant;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::wait::{LIMIT, wait_for};
+use crate::{WAIT_TIMEOUT, wait_for};
 
 /// The path of the program, which cargo builds for the tests of this package, or the value of
 /// `MULTIBEAM_BIN`.
@@ -63,7 +63,7 @@ struct Stream {
 }
 
 impl Stream {
-    fn of(mut source: impl std::io::Read + Send + 'static) -> Self {
+    fn new(mut source: impl std::io::Read + Send + 'static) -> Self {
         let bytes = Arc::new(Mutex::new(Vec::new()));
         let sink = Arc::clone(&bytes);
         let reader = std::thread::spawn(move || {
@@ -97,8 +97,8 @@ impl Program {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap_or_else(|error| panic!("{what}: {error}"));
-        let stdout = Stream::of(child.stdout.take().unwrap());
-        let stderr = Stream::of(child.stderr.take().unwrap());
+        let stdout = Stream::new(child.stdout.take().unwrap());
+        let stderr = Stream::new(child.stderr.take().unwrap());
         Self { child, what, stdout, stderr }
     }
 
@@ -146,9 +146,9 @@ impl Program {
             if let Some(status) = self.child.try_wait().unwrap() {
                 break status;
             }
-            if begun.elapsed() > LIMIT {
+            if begun.elapsed() > WAIT_TIMEOUT {
                 let (out, err) = (self.stdout(), self.stderr());
-                panic!("{} has not ended after {LIMIT:?}:\n{out}\n{err}", self.what);
+                panic!("{} has not ended after {WAIT_TIMEOUT:?}:\n{out}\n{err}", self.what);
             }
             std::thread::sleep(std::time::Duration::from_millis(10));
         };

@@ -11,7 +11,7 @@ use crate::program::{Ended, Program};
 use crate::results::Results;
 use crate::runfile::RunFile;
 use crate::trace::{self, Line};
-use crate::wait::wait_for;
+use crate::wait_for;
 
 /// A directory for everything that one test creates: run files, results, caches, and traces. It is removed
 /// when this is dropped. If the test has panicked, it is kept and its path is printed.
@@ -69,7 +69,7 @@ impl Scratch {
         self.multibeam_at(&program, args)
     }
 
-    /// The same with a copy of the program.
+    /// A command that runs another program, such as a copy, in this directory and with its private cache.
     pub fn multibeam_at<A: AsRef<OsStr>>(
         &self,
         program: &Path,
@@ -148,7 +148,7 @@ impl Scratch {
         file.env("SHAPED_GATE", self.path.join("gate").to_str().unwrap())
     }
 
-    /// Lets them go on. The files `gate.parallel` and `gate.serial` do that for one phase each.
+    /// Lets the specs of a [gated](Self::gated) run go on. The files `gate.parallel` and `gate.serial` do that for one phase each.
     pub fn open_gate(&self) {
         self.write("gate.parallel", "");
         self.write("gate.serial", "");

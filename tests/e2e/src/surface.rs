@@ -140,8 +140,10 @@ impl Surface {
         let asked = asked.filter_map(|(name, is)| {
             let known = name.rsplit_once(": ").is_some_and(|(of, _)| self.0.contains_key(of));
             let before = self.0.get(name).map(|was| &was.values);
-            let more =
-                is.values.iter().filter(|value| before.is_none_or(|it| !it.contains(*value)));
+            let more = is
+                .values
+                .iter()
+                .filter(|value| before.is_none_or(|before| !before.contains(*value)));
             let more = known && more.clone().any(|value| !new(value));
             more.then(|| format!("{} has new requirements", line(name, is)))
         });

@@ -96,7 +96,8 @@ pub fn times_run(executions: &[Execution]) -> BTreeMap<(String, String), usize> 
 /// The most executions that ran at the same time. Those without an end do not count.
 #[must_use]
 pub fn most_at_once<'a>(executions: impl Iterator<Item = &'a Execution>) -> usize {
-    let ended = executions.filter_map(|it| Some((it.start.time, it.end.as_ref()?.time)));
+    let ended = executions
+        .filter_map(|execution| Some((execution.start.time, execution.end.as_ref()?.time)));
     // At the same moment, ends come first, because the next spec may begin exactly when the previous one
     // ends.
     let mut changes: Vec<(i64, i32)> = ended.flat_map(|(from, to)| [(from, 1), (to, -1)]).collect();

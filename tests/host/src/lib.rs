@@ -1,37 +1,48 @@
-//! What some tests need of the machine and not every machine gives. Where it is missing, they are
-//! skipped, which they say; where a variable says that it must be there, they fail.
+//! What the tests of several crates need of the machine: addresses, built suites, small disks, and a registry of
+//! images. A test that this machine cannot run calls [`skip`].
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod loopback;
+pub mod suites;
+mod wait;
+
+use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// `required` in this variable: small file systems must be had.
+pub use loopback::loopback;
+pub use wait::{WAIT_TIMEOUT, wait_for};
+
+/// If this variable is `required`, a test that cannot mount a small disk fails.
 const DISKS: &str = "MULTIBEAM_DISK_TESTS";
 
-/// A test cannot do its work here, and ends when this returns.
+/// Reports that the current test is skipped, and why. The test then has to return.
 ///
 /// # Panics
-/// When `variable` is set to `required`: a machine that is there to run such tests must not let them
-/// out unseen.
+/// When `variable` is set to `required`: a machine that is there to run such tests must not skip them.
 pub fn skip(obstacle: &str, variable: &str) {
     let required = std::env::var_os(variable).is_some_and(|value| value == "required");
     assert!(!required, "{obstacle} (hint: {variable} is set to `required`)");
     let test = std::thread::current().name().unwrap_or_default().to_owned();
-    // Not `eprintln`, which nobody sees of a test that passes.
-    let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {obstacle}");
+    let line = format!("SKIPPED {test}: {obstacle}\n");
+    // `cargo test` hides what a test that passes prints with `eprintln`.
+    let _ = std::io::stderr().write_all(line.as_bytes());
+    // nextest hides all its output, so tests/nextest shows this file at the end.
+    if let Some(list) = std::env::var_os("SKIPPED_TESTS_FILE") {
+        File::options().append(true).open(list).unwrap().write_all(line.as_bytes()).unwrap();
+    }
 }
 
-/// A small file system in memory, which is soon full. It goes with its owner.
+/// A small file system in memory, which is soon full. It is unmounted when this is dropped.
 #[derive(Debug)]
 pub struct SmallDisk {
     at: PathBuf,
 }
 
 impl SmallDisk {
-    /// Mounts one of a size such as `3m` on a directory; `None` where that is not permitted, which is
-    /// told.
+    /// Mounts a disk of a size such as `3m` on a directory. If that is not permitted, calls [`skip`] and gives `None`.
     #[must_use]
     pub fn mount(at: &Path, size: &str) -> Option<Self> {
         let options = format!("size={size}");
@@ -46,7 +57,7 @@ impl SmallDisk {
         None
     }
 
-    /// Gives it another size.
+    /// Gives the disk another size.
     ///
     /// # Panics
     /// When that fails.
@@ -73,7 +84,7 @@ pub struct ClosedPort {
 }
 
 impl ClosedPort {
-    /// Takes one.
+    /// Takes a free port.
     ///
     /// # Panics
     /// When the system has none.
@@ -95,10 +106,10 @@ impl ClosedPort {
     }
 }
 
-/// `required` in this variable: a registry of images must be had.
+/// If this variable is `required`, a test that cannot start a registry fails.
 const REGISTRIES: &str = "MULTIBEAM_REGISTRY_TESTS";
 
-/// A real registry of images on the loopback interface. It ends with its owner.
+/// A real registry of images on the loopback interface. It is killed when this is dropped.
 #[derive(Debug)]
 pub struct ImageRegistry {
     process: Child,
@@ -106,7 +117,7 @@ pub struct ImageRegistry {
 }
 
 impl ImageRegistry {
-    /// Starts one that keeps its images in a directory; `None` where it is not installed, which is told.
+    /// Starts a registry that keeps its images in a directory. If none is installed, calls [`skip`] and gives `None`.
     ///
     /// # Panics
     /// When it does not start.
@@ -115,7 +126,7 @@ impl ImageRegistry {
         Self::configured(directory, "", "")
     }
 
-    /// Starts one that only lets in the user `kim` with the password `sesame`.
+    /// Starts a registry that only lets in the user `kim` with the password `sesame`.
     ///
     /// # Panics
     /// When it does not start.
@@ -131,7 +142,7 @@ impl ImageRegistry {
         )
     }
 
-    /// Starts one with TLS. With `client`, it only lets in those who present that certificate. All are PEM.
+    /// Starts a registry with TLS. With `client`, it only lets in those who present that certificate. All are PEM.
     ///
     /// # Panics
     /// When it does not start.

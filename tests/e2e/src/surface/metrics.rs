@@ -7,7 +7,7 @@ impl Surface {
     pub fn metrics(&mut self, page: &str) {
         for line in page.lines() {
             if let Some((name, kind)) =
-                line.strip_prefix("# TYPE ").and_then(|it| it.split_once(' '))
+                line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '))
             {
                 self.same(name, kind);
             }
