@@ -94,12 +94,12 @@ impl Reply {
         Self { cut: true, ..Self::text(0, "") }
     }
 
-    /// The same with a `Retry-After` header.
+    /// Adds a `Retry-After` header.
     pub fn retry_after(self, wait: &str) -> Self {
         Self { retry_after: Some(wait.to_owned()), ..self }
     }
 
-    /// The same at another time, such as `Sat, 21 Nov 2026 03:03:51 GMT`.
+    /// Sets the `Date` header to a time such as `Sat, 21 Nov 2026 03:03:51 GMT`.
     pub fn at(self, date: &str) -> Self {
         Self { date: Some(date.to_owned()), ..self }
     }
@@ -111,7 +111,7 @@ impl Reply {
         Self::json(code, &status)
     }
 
-    /// The same with a delay.
+    /// Delays the reply.
     pub fn after(self, delay: Duration) -> Self {
         Self { delay, ..self }
     }
@@ -268,7 +268,7 @@ impl StandIn {
         self.kubeconfig_to(&self.url(), user)
     }
 
-    /// The same with another URL of this server.
+    /// Writes a kubeconfig that reaches this server by another URL.
     pub fn kubeconfig_to(&self, server: &str, user: &str) -> PathBuf {
         std::fs::write(self.dir.path().join("ca.crt"), self.ca.pem()).unwrap();
         let text = format!(
@@ -347,7 +347,7 @@ async fn answer(
         let (pod, cut) = {
             let state = state.lock().unwrap();
             (
-                state.kubelet.as_ref().and_then(|it| it.pod(&path, &state.objects)),
+                state.kubelet.as_ref().and_then(|kubelet| kubelet.pod(&path, &state.objects)),
                 state.cut.subscribe(),
             )
         };

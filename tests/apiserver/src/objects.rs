@@ -209,7 +209,7 @@ impl Objects {
     }
 
     fn list(&self, collection: &str, query: &str) -> Reply {
-        let selection = Selection::of(query);
+        let selection = Selection::from_query(query);
         let items = self.all.iter().filter(|(path, _)| is_in(collection, path));
         let items = items.map(|(_, object)| object).filter(|object| selection.has(object));
         let (items, rest) = selection.page(items.collect());

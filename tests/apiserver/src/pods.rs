@@ -43,13 +43,13 @@ pub(crate) struct Kubelet {
 /// A pod that runs.
 #[derive(Clone)]
 pub(crate) struct Pod {
-    /// Those of its containers that run.
+    /// The processes of its running containers.
     pids: Vec<Pid>,
     directory: PathBuf,
     /// The paths of its volumes.
     mounts: Vec<String>,
     files: Vec<(String, String)>,
-    /// That of its last container, in which commands run.
+    /// The environment of its last container, in which commands run.
     environment: Vec<(String, String)>,
     cuts: Arc<AtomicUsize>,
 }
@@ -126,7 +126,8 @@ impl Kubelet {
     pub(crate) fn pod(&self, path: &str, objects: &Objects) -> Option<Pod> {
         let node = objects.all.get(path)?["spec"]["nodeName"].as_str()?;
         let node = objects.all.get(&format!("/api/v1/nodes/{node}"));
-        let is_lost = node.is_some_and(|it| it["status"]["conditions"][0]["status"] == "Unknown");
+        let is_lost =
+            node.is_some_and(|node| node["status"]["conditions"][0]["status"] == "Unknown");
         self.pods.get(path).cloned().filter(|_| !is_lost)
     }
 
@@ -145,7 +146,7 @@ impl Kubelet {
             (Method::GET, rest) if rest.ends_with("/log") => {
                 let pod = self.pods.get(path.strip_suffix("/log")?)?;
                 let container =
-                    asked.query.split('&').find_map(|it| it.strip_prefix("container="))?;
+                    asked.query.split('&').find_map(|pair| pair.strip_prefix("container="))?;
                 Some(Reply::text(200, &fs::read_to_string(pod.log(container)).ok()?))
             }
             (Method::DELETE, rest)
@@ -184,14 +185,15 @@ impl Kubelet {
         if object["spec"]["nodeName"].is_null() {
             object["spec"]["nodeName"] = json!("this-machine");
         }
-        if containers.iter().any(|it| text(&it["image"]).starts_with(UNPULLED)) {
+        if containers.iter().any(|container| text(&container["image"]).starts_with(UNPULLED)) {
             let waiting = json!({"waiting": {"reason": "ErrImagePull", "message": "not found"}});
             object["status"] = status("Pending", &containers, &waiting);
             return objects.put(&path, object);
         }
         let directory =
             self.directory.join(path.replace('/', "_") + &text(&object["metadata"]["uid"]));
-        let all_mounts = || containers.iter().flat_map(|it| items(&it["volumeMounts"]));
+        let all_mounts =
+            || containers.iter().flat_map(|container| items(&container["volumeMounts"]));
         // What a test keeps in the real directory has to be found there.
         let mounts =
             all_mounts().map(|mount| text(&mount["mountPath"])).filter(|path| path != "/tmp");
@@ -210,7 +212,9 @@ impl Kubelet {
         let credentials = pod.place(CREDENTIALS);
         fs::write(format!("{credentials}/ca.crt"), &self.ca).unwrap();
         fs::write(format!("{credentials}/token"), format!("token-of-{name}")).unwrap();
-        for volume in items(&object["spec"]["volumes"]).filter(|it| it["configMap"].is_object()) {
+        for volume in
+            items(&object["spec"]["volumes"]).filter(|volume| volume["configMap"].is_object())
+        {
             let namespace = path.split_once("/pods/").unwrap().0;
             let map = &objects.all
                 [&format!("{namespace}/configmaps/{}", text(&volume["configMap"]["name"]))];
@@ -275,7 +279,7 @@ impl Kubelet {
         let Some(pod) = self.pods.get_mut(path).filter(|pod| pod.pids.contains(&pid)) else {
             return;
         };
-        pod.pids.retain(|it| *it != pid);
+        pod.pids.retain(|other| *other != pid);
         let is_last = pod.pids.is_empty();
         if is_last {
             self.pods.remove(path);
@@ -298,9 +302,11 @@ impl Kubelet {
 
     /// Removes deleted namespaces without running pods, with what is in them and what belongs to them.
     fn collect(&mut self, objects: &mut Objects) {
-        let leaving = objects.all.iter().filter(|(_, it)| it["status"]["phase"] == "Terminating");
-        let leaving: Vec<(String, Value)> =
-            leaving.map(|(path, it)| (path.clone(), it["metadata"]["uid"].clone())).collect();
+        let leaving =
+            objects.all.iter().filter(|(_, object)| object["status"]["phase"] == "Terminating");
+        let leaving: Vec<(String, Value)> = leaving
+            .map(|(path, object)| (path.clone(), object["metadata"]["uid"].clone()))
+            .collect();
         for (namespace, uid) in leaving {
             let inside = format!("{namespace}/");
             if self.pods.keys().any(|pod| pod.starts_with(&inside)) {
@@ -324,8 +330,9 @@ impl Pod {
 
     /// What arrives of the output of a command.
     pub(crate) fn arriving<'a>(&self, output: &'a [u8]) -> &'a [u8] {
-        let take =
-            || self.cuts.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |it| it.checked_sub(1));
+        let take = || {
+            self.cuts.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1))
+        };
         output.get(..1 << 20).filter(|_| take().is_ok()).unwrap_or(output)
     }
 
@@ -344,9 +351,8 @@ impl Pod {
 
     /// A command that runs in the pod.
     pub(crate) fn command(&self, line: &[String]) -> Command {
-        let mut words = line.iter().map(|word| match word.starts_with("--accept=") {
-            true => "--accept=0".to_owned(),
-            false => self.place(word),
+        let mut words = line.iter().map(|word| {
+            if word.starts_with("--accept=") { "--accept=0".to_owned() } else { self.place(word) }
         });
         let mut command = Command::new(words.next().unwrap());
         command.args(words).current_dir(&self.directory).env_clear();
@@ -364,8 +370,8 @@ impl Pod {
 }
 
 fn status(phase: &str, containers: &[Value], state: &Value) -> Value {
-    let status = |it: &Value| {
-        json!({"name": it["name"], "image": it["image"], "imageID": "", "ready": phase == "Running",
+    let status = |container: &Value| {
+        json!({"name": container["name"], "image": container["image"], "imageID": "", "ready": phase == "Running",
             "restartCount": 0, "state": state})
     };
     json!({"phase": phase, "containerStatuses": Vec::from_iter(containers.iter().map(status))})

@@ -13,7 +13,7 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) fn of(query: &str) -> Self {
+    pub(super) fn from_query(query: &str) -> Self {
         let mut selection = Self::default();
         for (key, value) in form_urlencoded::parse(query.as_bytes()) {
             let parts = || value.split(',').map(str::to_owned).collect();
@@ -38,7 +38,8 @@ impl Selection {
     /// The objects of the page, and the token for the next one.
     pub(super) fn page(&self, all: Vec<&Value>) -> (Vec<Value>, Option<String>) {
         let end = self.after + self.limit.unwrap_or(all.len());
-        let page = all.iter().skip(self.after).take(end - self.after).map(|it| (*it).clone());
+        let page =
+            all.iter().skip(self.after).take(end - self.after).map(|object| (*object).clone());
         (page.collect(), (end < all.len()).then(|| end.to_string()))
     }
 }

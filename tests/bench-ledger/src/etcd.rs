@@ -25,7 +25,8 @@ use crate::store::Store;
 /// The largest quota that etcd recommends. Its default of 2 GB would end longer measurements.
 const QUOTA_BYTES: u64 = 8 << 30;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long to wait until the members have a leader and have caught up with it.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(50);
 
 /// `PutRequest`.
@@ -168,16 +169,20 @@ impl Etcd {
             }
             let statuses: Result<Vec<_>, _> = statuses.into_iter().collect();
             if let Ok(statuses) = statuses {
-                let leads = |it: &StatusResponse| {
-                    it.leader != 0 && it.header.as_ref().is_some_and(|h| h.member_id == it.leader)
+                let leads = |status: &StatusResponse| {
+                    status.leader != 0
+                        && status.header.as_ref().is_some_and(|h| h.member_id == status.leader)
                 };
-                let last = statuses.iter().map(|it| it.raft_index).max().unwrap_or_default();
-                let agree = statuses.iter().all(|it| it.leader != 0 && it.raft_index + 100 >= last);
+                let last =
+                    statuses.iter().map(|status| status.raft_index).max().unwrap_or_default();
+                let agree = statuses
+                    .iter()
+                    .all(|status| status.leader != 0 && status.raft_index + 100 >= last);
                 if let Some(leader) = statuses.iter().position(leads).filter(|_| agree) {
                     return Ok(leader);
                 }
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > READY_TIMEOUT {
                 return Err("etcd does not become healthy".into());
             }
             tokio::time::sleep(LOOK).await;

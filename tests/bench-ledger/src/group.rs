@@ -30,8 +30,8 @@ pub(crate) const MEMBERS: u64 = 3;
 /// The cluster that all reports come from.
 pub(crate) const CLUSTER: &str = "bench";
 
-/// How long to wait for a group.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long to wait for a group to answer, or for its members to catch up.
+const GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often to check it.
 const LOOK: Duration = Duration::from_millis(50);
@@ -198,7 +198,7 @@ impl Group {
 
     /// The members as the leader sees them.
     pub(crate) async fn list(&self) -> Outcome<wire::ListMembersResponse> {
-        tokio::time::timeout(PATIENCE, self.admin()?.list()).await?
+        tokio::time::timeout(GROUP_TIMEOUT, self.admin()?.list()).await?
     }
 
     pub(crate) async fn leader(&self) -> Outcome<u64> {
@@ -234,12 +234,13 @@ impl Group {
                 let wanted = *wanted.get_or_insert(list.commit);
                 seen = format!("{list:?}");
                 let members = list.members.iter();
-                let good = members.filter(|it| it.alive() && it.votes && it.matched() >= wanted);
+                let good = members
+                    .filter(|member| member.alive() && member.votes && member.matched() >= wanted);
                 if good.count() == running {
                     return Ok(());
                 }
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > GROUP_TIMEOUT {
                 let tails: Vec<String> = self.members.values().map(Process::last_words).collect();
                 let tails = tails.join("\n");
                 return Err(format!("the group does not become healthy: {seen}\n{tails}").into());
@@ -290,9 +291,10 @@ impl Admin {
     async fn done(&self, changed: Result<(), Status>, node: u64, member: bool) -> Outcome<()> {
         let Err(refusal) = changed else { return Ok(()) };
         let members = self.list().await?.members;
-        match members.iter().any(|it| it.node == node) == member {
-            true => Ok(()),
-            false => Err(refusal.into()),
+        if members.iter().any(|listed| listed.node == node) == member {
+            Ok(())
+        } else {
+            Err(refusal.into())
         }
     }
 }

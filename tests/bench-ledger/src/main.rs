@@ -140,7 +140,7 @@ struct Plan {
 struct Payloads {
     /// Reports as suites send them.
     plain: Vec<Bytes>,
-    /// The same, as workers send them to the ledger.
+    /// Reports as workers send them to the ledger.
     packed: Vec<Bytes>,
     /// Incompressible data with the same lengths as the plain reports.
     noise: Vec<Bytes>,
@@ -188,7 +188,7 @@ async fn run(args: Args) -> Outcome<()> {
     let directory = tempfile::Builder::new().prefix("multibeam-bench-").tempdir_in(&args.dir)?;
     let dir = directory.path();
     let (workers, ledger): (Vec<_>, Vec<_>) =
-        args.measures.iter().copied().partition(|it| *it == Measure::Workers);
+        args.measures.iter().copied().partition(|measure| *measure == Measure::Workers);
     if !ledger.is_empty() {
         measure_ledger(&args, ledger, dir).await?;
     }
@@ -288,7 +288,7 @@ impl Payloads {
         let reports = reports::usual(seed, REPORTS)?;
         let noise = reports::noise(seed, reports.iter().map(|report| report.plain.len()));
         let (plain, packed) =
-            reports.into_iter().map(|it| (it.plain.into(), it.packed.into())).unzip();
+            reports.into_iter().map(|report| (report.plain.into(), report.packed.into())).unzip();
         Ok(Self { plain, packed, noise: noise.into_iter().map(Bytes::from).collect() })
     }
 }

@@ -31,7 +31,7 @@ const AREAS: [(&str, &str, &str); 6] = [
 pub(crate) struct Report {
     /// JSON.
     pub(crate) plain: Vec<u8>,
-    /// The same, compressed with zstd.
+    /// The JSON, compressed with zstd.
     pub(crate) packed: Vec<u8>,
 }
 

@@ -121,7 +121,7 @@ impl Coordinator {
     }
 
     async fn propose(&self, commands: Vec<Command>) -> Outcome<Vec<Reply>> {
-        let commands: Vec<Bytes> = commands.iter().map(|it| it.encode().into()).collect();
+        let commands: Vec<Bytes> = commands.iter().map(|command| command.encode().into()).collect();
         let answer = retry(Backoff::SERVICE, random, || {
             let (mut client, commands) = (self.client.clone(), commands.clone());
             async move { client.propose(ProposeRequest { commands }).await }

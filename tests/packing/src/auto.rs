@@ -4,14 +4,14 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Conditions, Scene, Takes, rest};
+use multibeam_forecast::{Conditions, Scenario, Takes, rest};
 use multibeam_history::Durations;
-use multibeam_model::load::{Load, MOST_PROCESSES};
+use multibeam_model::load::{Load, MAX_PROCESSES};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
 use multibeam_sched::Hints;
 
-use crate::conformance::{group, scene};
+use crate::conformance::{group, scenario};
 
 const RUN: &str = include_str!("../data/v1.36-run.csv");
 
@@ -25,7 +25,7 @@ const OTHER_BUILD: &str = "conflict between pods with same hostPort";
 #[derive(Clone, Debug)]
 pub struct RealRun {
     /// The run as it is planned.
-    pub scene: Scene,
+    pub scenario: Scenario,
     /// Weights, and what workers measure.
     pub conditions: Conditions,
     /// How long its specs took.
@@ -58,14 +58,14 @@ impl RealRun {
         let auto = (0..clusters).filter(|_| processes.is_none());
         let loads = auto.map(|id| (ClusterId(id), Load::ASSUMED)).collect();
         let plan = TargetPlan { target: TARGET, groups };
-        let scene = scene(plan, clusters, processes.unwrap_or(MOST_PROCESSES));
-        Self { scene, conditions: Conditions { loads, hints: [(TARGET, hints)].into() }, takes }
+        let scenario = scenario(plan, clusters, processes.unwrap_or(MAX_PROCESSES));
+        Self { scenario, conditions: Conditions { loads, hints: [(TARGET, hints)].into() }, takes }
     }
 
     /// What the scheduler expects.
     #[must_use]
     pub fn plan(&self) -> &TargetPlan {
-        &self.scene.targets[0].plan
+        &self.scenario.targets[0].plan
     }
 
     /// The time left that is shown, divided by the true one, at each twentieth from 10 % to 90 % of the run. After
@@ -75,12 +75,12 @@ impl RealRun {
     /// If the run never ends.
     #[must_use]
     pub fn times_left(&self) -> Vec<f64> {
-        let end = self.conditions.play(&self.scene, &self.takes).expect("it ends").end();
+        let end = self.conditions.play(&self.scenario, &self.takes).expect("it ends").end();
         let start = Moment::default();
         let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
-        let states = self.conditions.replay(&self.scene, &self.takes, &times);
+        let states = self.conditions.replay(&self.scenario, &self.takes, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
-            let said = rest(scheduler, &self.scene, now).expect("it is under way")[&TARGET];
+            let said = rest(scheduler, &self.scenario, now).expect("it is under way")[&TARGET];
             said.div_duration_f64(end - now.since(start))
         });
         ratios.collect()

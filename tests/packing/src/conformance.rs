@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{ClusterScene, Costs, Scene, Takes, TargetScene};
+use multibeam_forecast::{ClusterScenario, Costs, Scenario, Takes, TargetScenario};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
@@ -47,16 +47,16 @@ pub fn plan() -> TargetPlan {
 
 /// One target on this many clusters with this many processes each.
 #[must_use]
-pub fn scene(plan: TargetPlan, clusters: u32, slots: u32) -> Scene {
+pub fn scenario(plan: TargetPlan, clusters: u32, slots: u32) -> Scenario {
     let ids = (0..clusters).map(ClusterId).collect();
-    Scene {
-        targets: vec![TargetScene {
+    Scenario {
+        targets: vec![TargetScenario {
             name: "v1.30".to_owned(),
             clusters: ids,
             plan,
             spread: Default::default(),
         }],
-        clusters: (0..clusters).map(|c| ClusterScene::new(&format!("c{c}"), slots)).collect(),
+        clusters: (0..clusters).map(|c| ClusterScenario::new(&format!("c{c}"), slots)).collect(),
         costs: Costs::default(),
         concurrency: Default::default(),
     }

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Scene, Takes, record};
+use multibeam_forecast::{Scenario, Takes, record};
 use multibeam_model::Moment;
 use multibeam_model::TargetId;
 use multibeam_model::plan::TargetPlan;
 use multibeam_sched::{Input, Output, Scheduler};
 
-use crate::conformance::{group, scene};
+use crate::conformance::{group, scenario};
 
 /// The number of processes of a worker.
 const SLOTS: u32 = 8;
@@ -19,15 +19,15 @@ pub type Inputs = Vec<(Moment, Input)>;
 
 /// This many clusters with this many processes each, and this many parallel groups of 1 to 20 seconds.
 #[must_use]
-pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scene {
+pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scenario {
     let groups = (0..groups).map(|id| group(id, false, Duration::from_secs((id % 20 + 1).into())));
     let plan = TargetPlan { target: TargetId(0), groups: groups.collect() };
-    let mut scene = scene(plan, clusters, slots);
-    for cluster in &mut scene.clusters {
+    let mut scenario = scenario(plan, clusters, slots);
+    for cluster in &mut scenario.clusters {
         cluster.workers =
             (0..slots).step_by(SLOTS as usize).map(|n| SLOTS.min(slots - n)).collect();
     }
-    scene
+    scenario
 }
 
 /// All inputs of such a run: about three for each group.

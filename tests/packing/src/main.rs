@@ -10,7 +10,7 @@ use multibeam_forecast::{Costs, Takes, limit, play};
 use multibeam_model::plan::TargetPlan;
 use multibeam_packing::auto::RealRun;
 use multibeam_packing::baseline::{Order, makespan};
-use multibeam_packing::conformance::{self, GOALS, exactly, scene};
+use multibeam_packing::conformance::{self, GOALS, exactly, scenario};
 use multibeam_packing::optimum::Small;
 use multibeam_packing::overload::{WORLDS, World};
 use multibeam_packing::plot::{self, Line, Words};
@@ -39,7 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// The duration of the schedule, and the limit.
 fn measure(believed: &TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> (f64, f64) {
-    let course = play(&scene(believed.clone(), clusters, slots), &exactly(truth));
+    let course = play(&scenario(believed.clone(), clusters, slots), &exactly(truth));
     let took = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
     let least = limit(truth, clusters, slots).map_or(f64::NAN, |least| least.as_secs_f64());
     (took, least)
@@ -52,11 +52,11 @@ fn auto() {
     );
     for (clusters, processes) in [(1, None), (1, Some(4)), (1, Some(16)), (2, None), (2, Some(8))] {
         let run = RealRun::new(clusters, processes);
-        let plan = run.conditions.planned_course(&run.scene).unwrap_or_default().end().as_secs();
+        let plan = run.conditions.planned_course(&run.scenario).unwrap_or_default().end().as_secs();
         let least = limit(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
         let ratios = sorted(run.times_left());
         let (low, high) = (at(&ratios, 0), at(&ratios, 100));
-        let processes = processes.map_or("auto".to_owned(), |it| it.to_string());
+        let processes = processes.map_or("auto".to_owned(), |count| count.to_string());
         println!("| {clusters} × {processes} | {plan} s | {least} s | {low:.2} to {high:.2} |");
     }
     println!("\n| the cluster | auto | 4 processes | 25 processes |\n|---|---|---|---|");
@@ -191,12 +191,12 @@ fn allocations() {
 /// 1,000 workers with eight processes each on ten clusters, and 100,000 specs of 1 to 20 s.
 fn large() {
     let (clusters, slots, groups) = (10, 800, 100_000);
-    let scene = cost::instance(clusters, slots, groups);
+    let scenario = cost::instance(clusters, slots, groups);
     let begun = Instant::now();
-    let course = play(&scene, &Takes::new());
+    let course = play(&scenario, &Takes::new());
     let took = begun.elapsed();
     let end = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
-    let least = limit(&scene.targets[0].plan, clusters, slots);
+    let least = limit(&scenario.targets[0].plan, clusters, slots);
     let least = least.map_or(f64::NAN, |least| least.as_secs_f64());
     println!(
         "\n| K × N | specs | limit | schedule | ratio | simulated in |\n|---|---|---|---|---|---|"

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Costs, Draw, Scene, play};
+use multibeam_forecast::{Costs, Draw, Scenario, play};
 use multibeam_model::TargetId;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 
-use crate::conformance::{exactly, group, scene};
+use crate::conformance::{exactly, group, scenario};
 
 /// A small instance: at most 8 groups on at most 3 clusters with at most 3 processes each.
 #[derive(Clone, Debug)]
@@ -42,9 +42,9 @@ impl Small {
     /// If the run does not end.
     #[must_use]
     pub fn scheduled(&self) -> Duration {
-        let scene = scene(self.plan.clone(), self.clusters, self.slots);
-        let scene = Scene { costs: Costs::NOTHING, ..scene };
-        play(&scene, &exactly(&self.plan)).expect("every run ends").end()
+        let scenario = scenario(self.plan.clone(), self.clusters, self.slots);
+        let scenario = Scenario { costs: Costs::NOTHING, ..scenario };
+        play(&scenario, &exactly(&self.plan)).expect("every run ends").end()
     }
 
     /// The shortest possible time. This tries every assignment of parallel groups to processes and of serial

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use multibeam_forecast::{Draw, Next, Orders};
 use multibeam_model::link::{ProcessNews, ProcessOrder};
-use multibeam_model::load::{Load, MOST_PROCESSES};
+use multibeam_model::load::{Load, MAX_PROCESSES};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, ProcessId, WorkerId};
@@ -83,7 +83,7 @@ impl World {
     #[must_use]
     pub fn run(self, seed: u64) -> Outcome {
         let (worker, mut sim) = (WorkerId::from("w"), Sim::new(seed));
-        let slots = self.processes.unwrap_or(MOST_PROCESSES);
+        let slots = self.processes.unwrap_or(MAX_PROCESSES);
         let groups = sim.run.plan().groups.iter().filter(|group| !group.serial).cloned().collect();
         sim.inputs.extend([
             Input::WorkerJoined { worker: worker.clone(), cluster: ClusterId(0), slots },
@@ -120,8 +120,9 @@ impl Sim {
     fn new(seed: u64) -> Self {
         let (run, mut draw) = (RealRun::new(1, None), Draw(seed));
         let hints = run.conditions.hints[&TARGET].clone();
-        let weights = hints.weights.iter().map(|(id, it)| (*id, it * draw.off_by(2.0))).collect();
-        let mut scheduler = Scheduler::new(run.scene.shape(), None);
+        let weights =
+            hints.weights.iter().map(|(id, weight)| (*id, weight * draw.off_by(2.0))).collect();
+        let mut scheduler = Scheduler::new(run.scenario.shape(), None);
         scheduler.set_hints(TARGET, hints);
         let (now, processes, inputs, outcome) = Default::default();
         Self { run, weights, scheduler, now, processes, inputs, outcome }
@@ -153,7 +154,7 @@ impl Sim {
             if matches!(order, ProcessOrder::Start(_)) {
                 self.processes.insert(process, Process::default());
             } else if let Some(news) =
-                self.processes.get_mut(&process).and_then(|it| it.orders.take(order))
+                self.processes.get_mut(&process).and_then(|state| state.orders.take(order))
             {
                 self.inputs.push_back(Input::Process { process, news });
             }
@@ -200,7 +201,7 @@ impl Sim {
 
 /// The worlds of the benchmark.
 pub const WORLDS: [(&str, World); 5] = {
-    let strong = World { bears: |_| 16.0, memory: |_| MOST_PROCESSES, processes: None };
+    let strong = World { bears: |_| 16.0, memory: |_| MAX_PROCESSES, processes: None };
     [
         ("bears 16 specs", strong),
         ("bears 2", World { bears: |_| 2.0, ..strong }),
@@ -214,7 +215,7 @@ pub const WORLDS: [(&str, World); 5] = {
         ),
         (
             "bears 16; memory for 8 processes from 60 s on",
-            World { memory: |at| if at < 60 { MOST_PROCESSES } else { 8 }, ..strong },
+            World { memory: |at| if at < 60 { MAX_PROCESSES } else { 8 }, ..strong },
         ),
     ]
 };

@@ -36,7 +36,7 @@ pub struct Words {
 /// If the file cannot be written.
 pub fn log_log(file: &Path, words: Words, lines: &[Line]) -> Result<(), Box<dyn Error>> {
     let wider = |range: Range<f64>| range.start / 1.5..range.end * 1.5;
-    let (x, y) = (wider(span(lines, |it| it.0)), wider(span(lines, |it| it.1)));
+    let (x, y) = (wider(span(lines, |point| point.0)), wider(span(lines, |point| point.1)));
     draw(file, words, x.log_scale(), y.log_scale(), lines)
 }
 
@@ -45,7 +45,7 @@ pub fn log_log(file: &Path, words: Words, lines: &[Line]) -> Result<(), Box<dyn 
 /// # Errors
 /// If the file cannot be written.
 pub fn linear(file: &Path, words: Words, lines: &[Line]) -> Result<(), Box<dyn Error>> {
-    draw(file, words, span(lines, |it| it.0), span(lines, |it| it.1), lines)
+    draw(file, words, span(lines, |point| point.0), span(lines, |point| point.1), lines)
 }
 
 fn span(lines: &[Line], of: fn(&(f64, f64)) -> f64) -> Range<f64> {

@@ -20,7 +20,7 @@ impl Seen {
 
     /// How often something happened.
     #[must_use]
-    pub fn of(&self, what: &str) -> u64 {
+    pub fn times(&self, what: &str) -> u64 {
         self.0.get(what).copied().unwrap_or(0)
     }
 }

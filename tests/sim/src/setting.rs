@@ -134,7 +134,7 @@ impl Setting {
         TargetPlan { target, groups: groups.collect() }
     }
 
-    /// The same for the report.
+    /// The groups of a target, as its report needs them.
     pub(crate) fn planned(&self, target: TargetId) -> Vec<PlannedGroup> {
         let groups = self.groups[&target].values();
         let planned = groups.map(|group| PlannedGroup {

@@ -125,7 +125,9 @@ impl World {
         replies: &[Reply],
     ) {
         let Some(suite) = self.suite_mut(host, process) else { return };
-        let Some(shipping) = suite.shipping.take_if(|it| it.number == number) else { return };
+        let Some(shipping) = suite.shipping.take_if(|shipping| shipping.number == number) else {
+            return;
+        };
         let reply = replies.first();
         match shipping.what {
             Shipment::Node => {

@@ -25,7 +25,7 @@ pub fn run(seed: u64, fault: Option<Fault>) -> Outcome {
     simulate(seed, fault, false).0
 }
 
-/// The same with a trace: a line for everything that happens.
+/// Runs a seed, and also gives a trace: a line for everything that happens.
 #[must_use]
 pub fn trace(seed: u64, fault: Option<Fault>) -> (Outcome, Vec<String>) {
     simulate(seed, fault, true)

@@ -267,7 +267,8 @@ impl World {
         if self.agent(host).leaving && matches!(news, ProcessNews::Ended { .. }) {
             return;
         }
-        if let Some(suite) = self.suite_mut(host, process).filter(|it| it.shipping.is_some()) {
+        if let Some(suite) = self.suite_mut(host, process).filter(|suite| suite.shipping.is_some())
+        {
             return suite.unheard.push(news);
         }
         self.say(host, News::Process { process, news });

@@ -26,8 +26,8 @@ const REST: Duration = Duration::from_secs(15);
 
 const LOOK: Duration = Duration::from_millis(100);
 
-/// The longest time that a member may take.
-const PATIENCE: Duration = Duration::from_secs(600);
+/// The longest time that a member may take to catch up.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Prints both tables.
 pub(crate) async fn measure(bench: &mut Bench) -> Outcome<()> {
@@ -38,10 +38,7 @@ pub(crate) async fn measure(bench: &mut Bench) -> Outcome<()> {
 async fn grow(bench: &mut Bench) -> Outcome<()> {
     let columns = ["reports", "live bytes", "disk usage of one node", "disk to live", "per second"];
     let mut table = Table::new("Disk usage", &columns);
-    let payloads = match bench.plan.usual {
-        true => &bench.payloads.packed,
-        false => &bench.payloads.noise,
-    };
+    let payloads = if bench.plan.usual { &bench.payloads.packed } else { &bench.payloads.noise };
     let mean = payloads.iter().map(bytes::Bytes::len).sum::<usize>() / payloads.len().max(1);
     let whole = bench.plan.ledger_bytes;
     let mut reports = 0;
@@ -98,7 +95,7 @@ async fn replace(bench: &mut Bench) -> Outcome<()> {
         if member.is_some_and(|member| member.votes && member.matched() >= list.commit) {
             break;
         }
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > CATCH_UP_TIMEOUT {
             return Err("the empty member does not catch up".into());
         }
         tokio::time::sleep(LOOK).await;

@@ -122,7 +122,7 @@ fn print(bench: &Bench, cases: &[Case], rounds: &[Vec<Round>]) -> f64 {
         median(rounds[place].iter().map(of)).unwrap_or_default()
     };
     let rate = |case: Case| {
-        let place = cases.iter().position(|it| *it == case)?;
+        let place = cases.iter().position(|other| *other == case)?;
         Some(middle(place, |round| round.per_second))
     };
     let usual = rate(Case::Usual).unwrap_or_default();

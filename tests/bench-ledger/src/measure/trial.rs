@@ -32,7 +32,7 @@ const BETWEEN: Duration = Duration::from_millis(730);
 const MIDST: Duration = Duration::from_millis(120);
 
 /// How long a step may take until every report is answered.
-const PATIENCE: Duration = Duration::from_secs(300);
+const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What happens while reports arrive.
 #[derive(Clone, Copy, Debug)]
@@ -67,9 +67,10 @@ pub(crate) async fn measure(bench: &mut Bench) -> Outcome<()> {
     let mut sent = 0;
     for step in STEPS {
         note(&format!("trial: {}", step.name()));
-        let played = timeout(PATIENCE, step.play(bench)).await;
-        let load = played
-            .map_err(|_| format!("{}: not over after {} s", step.name(), PATIENCE.as_secs()))??;
+        let played = timeout(STEP_TIMEOUT, step.play(bench)).await;
+        let load = played.map_err(|_| {
+            format!("{}: not over after {} s", step.name(), STEP_TIMEOUT.as_secs())
+        })??;
         sent += load.count();
         let at = |share| ms(load.quantile(share));
         table.row(&[step.name().into(), load.count().to_string(), at(0.5), at(0.99), at(1.0)]);

@@ -21,8 +21,8 @@ use crate::group::{Authority, Group, free_urls, security};
 use crate::processes::Process;
 use crate::runs;
 
-/// How long to wait for it.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// How long to wait for the coordinator.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often to check it.
 const LOOK: Duration = Duration::from_millis(50);
@@ -91,7 +91,7 @@ impl ActiveCoordinator {
             if value >= wanted as f64 {
                 return Ok(());
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > COORDINATOR_TIMEOUT {
                 let last = self.process.last_words();
                 return Err(format!("{metric} stays at {value}, expected {wanted}\n{last}").into());
             }

@@ -175,10 +175,13 @@ impl Worker {
                 }
                 Ok(())
             }
-            ProcessOrder::TakeBack { attempt } => match process.give_back(attempt) {
-                true => self.tell(run, id, ProcessNews::GivenBack { attempt }).await,
-                false => Ok(()),
-            },
+            ProcessOrder::TakeBack { attempt } => {
+                if process.give_back(attempt) {
+                    self.tell(run, id, ProcessNews::GivenBack { attempt }).await
+                } else {
+                    Ok(())
+                }
+            }
             ProcessOrder::NoMoreGroups | ProcessOrder::SerialPhase { .. } => {
                 process.rest();
                 Ok(())
@@ -211,7 +214,8 @@ impl Worker {
     /// Reports the groups that have ended, and begins the next ones.
     fn end_groups(&mut self) {
         let now = Instant::now();
-        let due = self.processes.iter().filter(|(_, it)| it.due().is_some_and(|at| at <= now));
+        let due =
+            self.processes.iter().filter(|(_, process)| process.due().is_some_and(|at| at <= now));
         for id in due.map(|(id, _)| *id).collect::<Vec<_>>() {
             let Some(process) = self.processes.get_mut(&id) else { continue };
             let run = process.run.clone();

@@ -11,7 +11,7 @@ use crate::crates::{Definition, Item, list, variant};
 #[derive(Default)]
 pub(crate) struct Names {
     pub(crate) by_definition: BTreeMap<Definition, String>,
-    /// Those that have been written.
+    /// The types and traits that the listing has mentioned so far.
     pub(crate) mentioned: RefCell<BTreeSet<Definition>>,
 }
 

@@ -38,7 +38,7 @@ fn finished(system: &System) -> Results {
     // Two members are enough to end a run.
     wait_for("all members to have the run", || {
         let members = system.members()?;
-        members.iter().all(|it| it["matched"] == members[0]["matched"]).then_some(())
+        members.iter().all(|member| member["matched"] == members[0]["matched"]).then_some(())
     });
     system.scratch.results()
 }
@@ -57,7 +57,8 @@ fn assert_leaderless(system: &System) {
     let listed = wait_for("the group to have no leader", || {
         let listed = list(&["--stale", "--json"]).expect(0);
         let listed: Value = serde_json::from_str(&listed.stdout).unwrap();
-        let led = listed["members"].as_array().unwrap().iter().any(|it| it["leads"] == true);
+        let led =
+            listed["members"].as_array().unwrap().iter().any(|member| member["leads"] == true);
         (!led).then_some(listed)
     });
     assert_eq!((&listed["stale"], &listed["by"]), (&json!(true), &json!(2)), "{listed}");

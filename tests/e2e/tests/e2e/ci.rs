@@ -130,7 +130,7 @@ fn a_night_passes_the_gate_only_with_all_its_targets() {
     let cells = matrix
         .iter()
         .filter(|(key, _)| *key != "shard")
-        .map(|(_, it)| it.as_array().unwrap().len());
+        .map(|(_, list)| list.as_array().unwrap().len());
     assert_eq!(workflow["env"]["TARGETS"], cells.product::<usize>());
     let arguments = &mut workflow["jobs"]["test"]["steps"][3]["with"]["arguments"];
     *arguments = format!("{}--focus=sig-auth", arguments.as_str().unwrap()).into();
@@ -170,7 +170,10 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     for (job, index) in [("durations", ""), ("test", "1"), ("test", "2"), ("merge", "")] {
         let lines = [&pipeline["default"]["before_script"], &pipeline[job]["script"]];
         let lines = Vec::from_iter(
-            lines.into_iter().flat_map(|it| it.as_array().unwrap()).filter_map(Value::as_str),
+            lines
+                .into_iter()
+                .flat_map(|script| script.as_array().unwrap())
+                .filter_map(Value::as_str),
         );
         let env = names([("PROGRAM", program), ("CI_NODE_INDEX", index), ("CI_NODE_TOTAL", "2")]);
         let script = lines.join("\n").replace("multibeam run", "multibeam run --focus FlowSchema");
@@ -238,8 +241,9 @@ fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
     let cluster = lab.cluster("a");
     let (mut runner, jobs) = (set_up(&scratch, &cluster), yaml("examples/ci/prow.yaml"));
     let container = &jobs["periodics"][0]["spec"]["containers"][0];
-    let variable =
-        |it: &Value| ["name", "value"].map(|key| it[key].as_str().unwrap().to_owned()).into();
+    let variable = |variable: &Value| {
+        ["name", "value"].map(|key| variable[key].as_str().unwrap().to_owned()).into()
+    };
     let mut env: Names = container["env"].as_array().unwrap().iter().map(variable).collect();
     env.remove("RELEASE");
     env.extend(names([

@@ -203,7 +203,7 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
         let note = wait_for("two processes", || {
             let lines = scratch.trace(cluster.name).into_iter();
             let mut notes =
-                lines.filter_map(|it| it.text.strip_prefix("KUBECONFIG=").map(str::to_owned));
+                lines.filter_map(|line| line.text.strip_prefix("KUBECONFIG=").map(str::to_owned));
             notes.nth(1)
         });
         let copy = Path::new(&note);

@@ -63,7 +63,8 @@ fn assert_agrees(status: &RunStatus, results: &Results) {
         assert_eq!(folded["selected"], target["specs"]["selected"]);
         assert_eq!(folded["verdict"], target["verdict"]);
         // Suite nodes may also have been interrupted, but run.json only has their number.
-        let is_spec = |failure: &&Value| failure.get("attempt").is_none_or(|attempt| !attempt.is_null());
+        let is_spec =
+            |failure: &&Value| failure.get("attempt").is_none_or(|attempt| !attempt.is_null());
         let failed = |failures: &Value| {
             let failures = failures.as_array().unwrap().iter().filter(is_spec);
             failures.map(|failure| failure["spec"].to_string()).collect::<Vec<_>>()

@@ -47,8 +47,8 @@ fn address(program: &Program) -> String {
 fn credited(scratch: &Scratch, run: &str) -> Vec<String> {
     let found = scratch.run(["coverage", "operations", "--run", run, "--json"]).expect(0).stdout;
     let found: Vec<Value> = serde_json::from_str(&found).unwrap();
-    assert!(found.iter().all(|it| it["by"] == "its process"), "{found:?}");
-    found.iter().map(|it| it["test"].as_str().unwrap().to_owned()).collect()
+    assert!(found.iter().all(|credit| credit["by"] == "its process"), "{found:?}");
+    found.iter().map(|credit| credit["test"].as_str().unwrap().to_owned()).collect()
 }
 
 fn file(audit: &str, clusters: &[&str]) -> RunFile {

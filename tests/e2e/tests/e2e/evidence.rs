@@ -18,14 +18,15 @@ fn offer_watches(cluster: &Cluster<'_>) {
         if asked.path.ends_with("/log") {
             return Some(Reply::text(200, "logging in with password=sesame\n"));
         }
-        let mut body: Value = match asked.method == "GET" && asked.path.ends_with('s') {
-            true => serde_json::from_str(&objects.answer(asked).body).ok()?,
-            false => return None,
-        };
+        if asked.method != "GET" || !asked.path.ends_with('s') {
+            return None;
+        }
+        let mut body: Value = serde_json::from_str(&objects.answer(asked).body).ok()?;
         let items = body["items"].as_array()?;
         if asked.query.contains("watch=true") {
-            let lines =
-                items.iter().map(|it| format!("{}\n", json!({"type": "ADDED", "object": it})));
+            let lines = items
+                .iter()
+                .map(|object| format!("{}\n", json!({"type": "ADDED", "object": object})));
             return Some(Reply::text(200, &lines.collect::<String>()));
         }
         body["metadata"]["resourceVersion"] = json!("1");
@@ -40,7 +41,7 @@ fn wait_until_seen(cluster: &Cluster<'_>, path: &str) {
             .server
             .log()
             .iter()
-            .filter(|it| it.path == path && it.query.contains("watch"))
+            .filter(|request| request.path == path && request.query.contains("watch"))
             .count()
     };
     let before = watches();
@@ -76,8 +77,8 @@ fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
 
     let results = scratch.results();
     let folders = std::fs::read_dir(results.target_dir("t").join("evidence")).unwrap();
-    let mut names = folders.map(|it| it.unwrap().file_name().into_string().unwrap());
-    let folder = format!("t/evidence/{}", names.find(|it| it.starts_with("own-")).unwrap());
+    let mut names = folders.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let folder = format!("t/evidence/{}", names.find(|name| name.starts_with("own-")).unwrap());
     assert_eq!(
         results.read(&format!("{folder}/logs/web.main.log")),
         "logging in with password=[redacted]\n"

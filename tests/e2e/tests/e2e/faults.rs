@@ -220,7 +220,8 @@ fn a_hung_spec_is_interrupted() {
     );
     assert_eq!(lost(&results).len(), 0);
     let failures = results.target("sick")["failures"].clone();
-    let failure = failures.as_array().unwrap().iter().find(|it| it["state"] == "interrupted");
+    let failure =
+        failures.as_array().unwrap().iter().find(|failure| failure["state"] == "interrupted");
     assert_eq!(failure.unwrap()["cause"], "interrupted after its limit of 3 s (specTimeout)");
 }
 
@@ -306,7 +307,7 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     let mut container = Command::new("unshare");
     container.args(["--mount", "sh", "-c", within]).arg(&group);
     let can = Command::new("unshare").args(["--mount", "true"]).output();
-    if !can.is_ok_and(|it| it.status.success()) {
+    if !can.is_ok_and(|output| output.status.success()) {
         return multibeam_host::skip("mount namespaces are not available", "MULTIBEAM_DISK_TESTS");
     }
     let file = file(json!({"ZOO_SLOW_MS": "300"}), &[]);
@@ -324,7 +325,8 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     let results = scratch.results();
     let targets = ["sick", "well"].map(|name| results.target(name));
     let lost = targets.iter().flat_map(|target| target["lostAttempts"].as_array().unwrap());
-    let told = lost.filter(|it| it["cause"].as_str().unwrap().contains("4096 MiB together"));
+    let told =
+        lost.filter(|attempt| attempt["cause"].as_str().unwrap().contains("4096 MiB together"));
     assert!(told.count() > 0, "{targets:#?}\n{}", ended.stdout);
     processes::wait_until_gone(scratch.path());
 }

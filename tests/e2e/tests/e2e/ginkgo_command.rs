@@ -86,7 +86,7 @@ fn command(program: &Path, project: &Scratch, line: &str) -> Command {
     let words = shlex::split(&line.replace("$D", project.path().to_str().unwrap())).unwrap();
     let variables = words
         .iter()
-        .map_while(|it| it.split_once('=').filter(|_| it.starts_with(char::is_uppercase)));
+        .map_while(|word| word.split_once('=').filter(|_| word.starts_with(char::is_uppercase)));
     let mut command = project.multibeam_at(program, &words[variables.clone().count()..]);
     let at = |path: &str| project.path().join(path);
     command.env("PATH", format!("{}:{}", at("tools").display(), std::env::var("PATH").unwrap()));
@@ -109,16 +109,17 @@ struct Seen {
 }
 
 fn seen(project: &Scratch, ended: &Ended) -> Seen {
-    let begun = trace::executions(&project.trace("all")).into_iter().map(|it| it.start.text);
+    let begun =
+        trace::executions(&project.trace("all")).into_iter().map(|execution| execution.start.text);
     let mut files = BTreeMap::new();
     let mut open = vec![project.path().to_owned()];
     while let Some(path) = open.pop() {
         let name = path.strip_prefix(project.path()).unwrap().to_owned();
         let is_other = ["cache", "state", "kept", "meet", "tools", "all.trace"]
             .iter()
-            .any(|it| name.ends_with(it));
+            .any(|suffix| name.ends_with(suffix));
         if path.is_dir() && !is_other {
-            open.extend(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
+            open.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
         } else if !is_other && !path.is_symlink() {
             // The stand-in for Kubernetes' suite has no prefix.
             let name = name.to_str().unwrap().replace("kubetest.a.", "");
@@ -130,23 +131,28 @@ fn seen(project: &Scratch, ended: &Ended) -> Seen {
             || line.starts_with("Test Suite ")
             || line.starts_with("composite")
     };
-    let counts =
-        ended.stdout.lines().filter(sums_up).map(|it| it.rsplit(" -- ").next().unwrap().to_owned());
+    let counts = ended
+        .stdout
+        .lines()
+        .filter(sums_up)
+        .map(|line| line.rsplit(" -- ").next().unwrap().to_owned());
     Seen { status: ended.code(), begun: sorted(begun.collect()), files, counts: counts.collect() }
 }
 
 fn content(path: &Path) -> Vec<String> {
     let text = fs::read_to_string(path).unwrap();
-    match path.extension().and_then(|it| it.to_str()) {
+    match path.extension().and_then(|extension| extension.to_str()) {
         Some("json") => {
             let suites: Vec<Value> = serde_json::from_str(&text).unwrap();
             let of_suite = |suite: &Value| {
                 let specs = suite["SpecReports"].as_array().cloned().unwrap_or_default();
                 let specs = specs.into_iter().filter(|spec| spec["LeafNodeType"] == "It");
-                let spec = |it: Value| {
+                let spec = |report: Value| {
                     format!(
                         "{} {} {}",
-                        it["LeafNodeText"], it["LeafNodeLocation"]["LineNumber"], it["State"]
+                        report["LeafNodeText"],
+                        report["LeafNodeLocation"]["LineNumber"],
+                        report["State"]
                     )
                 };
                 specs
@@ -158,15 +164,16 @@ fn content(path: &Path) -> Vec<String> {
         Some("xml") => {
             let document = roxmltree::Document::parse(&text).unwrap();
             let is_spec = |node: &roxmltree::Node<'_, '_>| {
-                node.attribute("name").is_some_and(|it| it.starts_with("[It]"))
+                node.attribute("name").is_some_and(|name| name.starts_with("[It]"))
             };
             let case = |node: roxmltree::Node<'_, '_>| {
                 // Specs that are pending or not selected never reach a process, so they have no timeline.
                 let is_skipped = matches!(node.attribute("status"), Some("skipped" | "pending"));
-                let parts = node.children().filter(|it| it.is_element());
-                let parts = parts.filter(|it| !(is_skipped && it.has_tag_name("system-err")));
-                let parts =
-                    Vec::from_iter(parts.map(|it| (it.tag_name().name(), it.attribute("message"))));
+                let parts = node.children().filter(|part| part.is_element());
+                let parts = parts.filter(|part| !(is_skipped && part.has_tag_name("system-err")));
+                let parts = Vec::from_iter(
+                    parts.map(|part| (part.tag_name().name(), part.attribute("message"))),
+                );
                 format!("{:?} {parts:?}", ["name", "status"].map(|key| node.attribute(key)))
             };
             let root = ["errors", "failures", "disabled"]
@@ -279,7 +286,11 @@ fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
     let line = "MULTIBEAM_RESULTS=kept --seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
     let [theirs, ours] = both(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
-            project.trace("all").into_iter().filter(|it| it.event == "start").map(|it| it.text),
+            project
+                .trace("all")
+                .into_iter()
+                .filter(|line| line.event == "start")
+                .map(|line| line.text),
         )
     });
     assert!(theirs.len() > 2, "{theirs:?}");
@@ -296,7 +307,7 @@ fn the_console_has_the_same_blocks() {
         let [theirs, ours] = both(suites::NEWEST, 1, &line).map(|(project, ended)| {
             let text = ended.stdout.replace(project.path().to_str().unwrap(), "");
             // Times, seeds, and the order differ, and so does the number of marks for invalid UTF-8.
-            let varies = |it: char| it.is_ascii_digit() || ".µ\u{fffd}".contains(it);
+            let varies = |c: char| c.is_ascii_digit() || ".µ\u{fffd}".contains(c);
             // With `-v`, Ginkgo also names the spec that is not selected.
             let lines = text.lines().filter(|line| !line.contains("to report progress"));
             // With `--succinct`, whatever comes first follows the header on its line.
@@ -346,7 +357,9 @@ fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
     );
     assert!(project.trace("all").iter().any(|line| line.note == "cleanup ran"));
     assert!(
-        content(&project.path().join("r.json")).iter().any(|it| it.ends_with("\"interrupted\""))
+        content(&project.path().join("r.json"))
+            .iter()
+            .any(|line| line.ends_with("\"interrupted\""))
     );
 }
 

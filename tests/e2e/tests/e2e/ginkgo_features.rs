@@ -140,9 +140,10 @@ fn a_spec_whose_report_ginkgo_cannot_send_runs_once_and_fails() {
     assert_eq!(notes.len(), 6, "{notes:?}");
     for name in notes {
         let spec = report.specs().find(|spec| spec.text().ends_with(&format!(" {name}"))).unwrap();
-        match name.starts_with("unsendable") {
-            true => assert!(spec.state == "failed" && spec.message().contains("sent no report")),
-            false => assert_eq!(spec.state, "passed"),
+        if name.starts_with("unsendable") {
+            assert!(spec.state == "failed" && spec.message().contains("sent no report"))
+        } else {
+            assert_eq!(spec.state, "passed")
         }
     }
     assert_rendered_as_by_ginkgo(suites::NEWEST, &results.target_dir("t"));

@@ -84,7 +84,7 @@ fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
         disk.resize(&(used + (5 << 19)).to_string());
     }
     let says = |system: &System, text: &str| {
-        system.aggregators.iter().flatten().filter(|it| it.stderr().contains(text)).count()
+        system.aggregators.iter().flatten().filter(|member| member.stderr().contains(text)).count()
     };
     wait_for("full disks", || (says(&system, "the disk is nearly full") == 3).then_some(()));
     let accepted = system.run(&["runs"]).expect(0);
@@ -95,8 +95,11 @@ fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
     wait_for("space", || (says(&system, "there is space on the disk again") == 3).then_some(()));
     let _ = run.wait().expect(0);
     assert_whole(&system);
-    let ended =
-        system.aggregators.iter_mut().flatten().filter_map(|it| it.has_ended().then_some(()));
+    let ended = system
+        .aggregators
+        .iter_mut()
+        .flatten()
+        .filter_map(|member| member.has_ended().then_some(()));
     assert_eq!(ended.count(), 0, "an aggregator has ended");
 }
 

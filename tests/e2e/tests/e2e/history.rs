@@ -42,7 +42,9 @@ fn a_second_run_expects_the_durations_of_the_first() {
 
     let listed = json_of(scratch.run(["history", "list", "--json"]));
     assert_eq!(listed["specs"].as_array().unwrap().len() as u64, specs);
-    assert!(listed["specs"].as_array().unwrap().iter().all(|it| it["labels"]["cni"] == "cilium"));
+    assert!(
+        listed["specs"].as_array().unwrap().iter().all(|spec| spec["labels"]["cni"] == "cilium")
+    );
 
     // The durations in the results are the same as those that were learned during the run.
     let text = scratch.run(["history", "export"]).expect(0).stdout;
@@ -51,7 +53,7 @@ fn a_second_run_expects_the_durations_of_the_first() {
     let listed_again = json_of(scratch.run(["history", "list", "--json", "--results", "copy"]));
     let names = |listed: &Value| {
         let specs = listed["specs"].as_array().unwrap().iter();
-        let mut names: Vec<String> = specs.map(|it| it["spec"].to_string()).collect();
+        let mut names: Vec<String> = specs.map(|spec| spec["spec"].to_string()).collect();
         names.sort();
         names
     };

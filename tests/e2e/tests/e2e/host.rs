@@ -110,7 +110,7 @@ fn patched(scratch: &Scratch, program: &Path, old: &str, new: &str) -> Option<Pa
     let copy = scratch.path().join("patched");
     assert!(Command::new("strip").arg("-o").arg(&copy).arg(program).status().unwrap().success());
     let bytes = fs::read(&copy).unwrap();
-    let at = bytes.windows(old.len()).take(1 << 20).position(|it| it == old.as_bytes())?;
+    let at = bytes.windows(old.len()).take(1 << 20).position(|window| window == old.as_bytes())?;
     // Another program writes it: a child of this one could inherit the open file, and keep it from starting.
     let mut dd = Command::new("dd");
     dd.arg(format!("if={}", scratch.write("name", new).display()))

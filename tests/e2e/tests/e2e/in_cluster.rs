@@ -63,12 +63,15 @@ fn workers_in_pods_join_again_after_the_program_was_paused() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
-    let program = start(&scratch, file(100, &[&cluster]));
+    // The Serial specs wait, so the run cannot end before the pause.
+    scratch.write("gate.parallel", "");
+    let program = start(&scratch, scratch.gated(file(100, &[&cluster])));
     wait_for_specs(&scratch, "a", 2);
-    // Longer than the lease and its margin. A longer pause does no harm.
+    // The pause has to outlast the lease and its margin, and a paused coordinator cannot show when it has.
     program.signal(Signal::SIGSTOP);
     std::thread::sleep(std::time::Duration::from_secs(13));
     program.signal(Signal::SIGCONT);
+    scratch.open_gate();
     let _ = program.wait().expect(0);
     assert_eq!(scratch.results().report("t").count("passed"), 40);
     assert_eq!(objects(&cluster), [""; 0]);
@@ -283,8 +286,9 @@ fn pods_get_the_release_and_the_logins_of_the_run_file() {
         .set(&["pods", "program"], "/bin/false");
     let ended = start_with(&scratch, file).wait().expect(4);
     assert!(ended.stderr.contains("a certificate needs `--mode"), "{}", ended.stderr);
-    let sent =
-        |kind| east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body;
+    let sent = |kind| {
+        east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body
+    };
     let pod = &sent("Pod")["spec"];
     assert_eq!(pod["containers"][0]["image"], "registry.k8s.io/conformance:v1.36.1");
     assert_eq!(pod["imagePullSecrets"], json!([{"name": "worker-1"}]));

@@ -85,7 +85,12 @@ targets:
     assert_eq!(found["format"], 1);
     let items = found["items"].as_array().unwrap().iter();
     let places: Vec<(String, &str)> = items
-        .map(|it| (format!("{}:{}", it["line"], it["column"]), it["code"].as_str().unwrap()))
+        .map(|finding| {
+            (
+                format!("{}:{}", finding["line"], finding["column"]),
+                finding["code"].as_str().unwrap(),
+            )
+        })
         .collect();
     let places: Vec<(&str, &str)> = places.iter().map(|(at, code)| (at.as_str(), *code)).collect();
     assert_eq!(places, mistakes, "{found:#}");

@@ -72,6 +72,7 @@ fn a_follower_comes_and_goes_and_a_worker_loses_packets() {
     let run = system.submit(Suite::Shaped, LONG);
     let follower = others(system.leader(&AGGREGATORS))[0];
     let lossy = Fault::Lossy("a1", &AGGREGATORS, 20);
+    // These sleeps wait for nothing: they are the rhythm in which the link flaps.
     for round in 0..8 {
         system.faults(&[lossy, Fault::Isolated(follower)]);
         std::thread::sleep(Duration::from_secs(1));

@@ -207,11 +207,11 @@ fn each_driver_and_format_runs_after_the_suite() {
     // Its second container takes `done` away, as Sonobuoy's post-processor does.
     let process = "cd $RESULTS_DIR; until [ -e done ]; do sleep 0.1; done; rm done
         echo 'items: [{name: s, items: [{name: t, status: passed}]}]' > r.yaml";
-    site.plugin("manual", "Job", "manual", "echo none > done", |it| {
-        it["podSpec"] = json!({"containers": [{"name": "after", "image": "i", "command": ["sh", "-c", process]}]});
+    site.plugin("manual", "Job", "manual", "echo none > done", |plugin| {
+        plugin["podSpec"] = json!({"containers": [{"name": "after", "image": "i", "command": ["sh", "-c", process]}]});
     });
     let raw = "ls $TEST/results/*/t/e2e.log $TEST/results/*/t/plugins/bench/results/other > seen; echo $API_TOKEN | tee -a seen";
-    site.plugin("raw", "Job", "raw", raw, |it| it["sonobuoy-config"]["order"] = json!(1));
+    site.plugin("raw", "Job", "raw", raw, |plugin| plugin["sonobuoy-config"]["order"] = json!(1));
     let file = shaped(100_000)
         .set(&["suite", "focus"], json!([r"\[sig-instrumentation\]"]))
         .set(&["plugins"], json!([{"path": "plugins", "env": {"API_TOKEN": "open-sesame-1234"}}]))
@@ -280,8 +280,8 @@ fn what_keeps_a_plugin_from_its_results_is_named() {
     );
     site.plugin("empty", "Job", "raw", "", |_| {});
     site.plugin("outside", "Job", "raw", "ln -s $TEST link; echo $PWD/link > done", |_| {});
-    site.plugin("nowhere", "DaemonSet", "raw", "", |it| {
-        it["podSpec"] = json!({"nodeSelector": {"a": "b"}})
+    site.plugin("nowhere", "DaemonSet", "raw", "", |plugin| {
+        plugin["podSpec"] = json!({"nodeSelector": {"a": "b"}})
     });
     site.plugin("works", "Job", "junit", PASSES, |_| {});
     let ended = site.start(&[]).wait().expect(2);
@@ -309,7 +309,9 @@ fn a_missing_image_and_a_plugin_without_an_end_are_bounded() {
     let lab = Lab::new();
     let site = Site::new(&lab);
     site.plugin("endless", "Job", "raw", "sleep 1000", |_| {});
-    site.plugin("missing", "Job", "raw", "", |it| it["spec"]["image"] = json!("unpullable:1"));
+    site.plugin("missing", "Job", "raw", "", |plugin| {
+        plugin["spec"]["image"] = json!("unpullable:1")
+    });
     let program = site.start(&[]);
     wait_for("a warning", || {
         program.stderr().contains("unpullable:1 cannot be pulled").then_some(())
@@ -335,7 +337,9 @@ fn a_deleted_pod_is_replaced_and_a_lost_node_is_named() {
     let program = site.start(&[]);
     site.wait_for_starts("job", 1);
     site.wait_for_starts("each", 2);
-    site.cluster.server.delete(site.objects().iter().find(|it| it.contains("/pods/job-")).unwrap());
+    site.cluster
+        .server
+        .delete(site.objects().iter().find(|path| path.contains("/pods/job-")).unwrap());
     site.node("other", "Unknown");
     site.wait_for_starts("job", 2);
     wait_for("a warning", || {
@@ -409,7 +413,8 @@ fn mistakes_start_nothing_and_a_refusal_is_named() {
 #[test]
 fn progress_is_shown() {
     if Command::new("busybox").args(["wget", "--help"]).output().is_err() {
-        return eprintln!("skipped: the sidecar needs busybox to take progress updates");
+        let obstacle = "the sidecar needs busybox to take progress updates";
+        return multibeam_host::skip(obstacle, "MULTIBEAM_PLUGIN_TESTS");
     }
     let lab = Lab::new();
     let site = Site::new(&lab);

@@ -24,13 +24,17 @@ fn run(cluster: &Cluster<'_>, suite: &Path, image: &str, flag: &str) -> Ended {
     );
     let suite = scratch.write("e2e.test", &script);
     fs::set_permissions(&suite, Permissions::from_mode(0o755)).unwrap();
-    let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|it| it.to_str().unwrap());
+    let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|path| path.to_str().unwrap());
     let focus = "--focus=should get a host IP|^Quirks";
     scratch.run(["run", "--plain", "--suite", suite, "--kubeconfig", kubeconfig, focus, flag])
 }
 
 fn has_probed(cluster: &Cluster<'_>) -> bool {
-    cluster.server.log().iter().any(|it| it.method == "POST" && it.path.ends_with("/pods"))
+    cluster
+        .server
+        .log()
+        .iter()
+        .any(|request| request.method == "POST" && request.path.ends_with("/pods"))
 }
 
 #[test]
@@ -42,8 +46,15 @@ fn a_fault_ends_a_run_that_requires_a_ready_cluster() {
     assert!(!has_probed(&cluster));
     let stdout = run(&cluster, &suite, image, "--require-ready").expect(2).stdout;
     assert!(has_probed(&cluster) && stdout.contains(" is not ready: the scheduler "), "{stdout}");
-    let mut deleted = cluster.server.log().into_iter().filter(|it| it.method == "DELETE");
-    assert!(deleted.any(|it| it.path.rsplit('/').next().unwrap().starts_with("multibeam-probe-")));
+    let mut deleted = cluster.server.log().into_iter().filter(|request| request.method == "DELETE");
+    assert!(
+        deleted.any(|request| request
+            .path
+            .rsplit('/')
+            .next()
+            .unwrap()
+            .starts_with("multibeam-probe-"))
+    );
 }
 
 #[test]

@@ -33,7 +33,8 @@ fn results_are_next_to_the_run_file_unless_a_directory_is_given() {
     let runs = |place: &str| {
         let entries = fs::read_dir(scratch.path().join(place).join("results"));
         // The same directory has a file with their durations.
-        let runs = entries.into_iter().flatten().filter(|it| it.as_ref().unwrap().path().is_dir());
+        let runs =
+            entries.into_iter().flatten().filter(|entry| entry.as_ref().unwrap().path().is_dir());
         runs.count()
     };
 

@@ -114,7 +114,7 @@ fn assert_told_of_all(report: &Report) {
 /// Kubernetes.
 fn compare_junit(theirs: &Theirs, ours: &Junit) {
     let texts: Vec<String> =
-        theirs.report.specs().map(|it| format!("[It] {}", it.text())).collect();
+        theirs.report.specs().map(|spec| format!("[It] {}", spec.text())).collect();
     let is_text = |name: &str| texts.iter().any(|text| text == name);
     // Kubernetes leaves out labels, but the command appends them.
     let without_labels = |name: &str| match name.rsplit_once(" [") {

@@ -125,14 +125,15 @@ fn planted_secrets_are_nowhere() {
     ] {
         printed.push(Program::start(command(args)).wait().expect(code));
     }
-    let first = &scratch.runs().into_iter().find(|it| it.run() == run).unwrap();
+    let first = &scratch.runs().into_iter().find(|results| results.run() == run).unwrap();
     let arguments = first.target("t")["suite"]["arguments"].to_string();
     assert!(arguments.contains(r#""--api-token=[redacted]","-password","[redacted]""#));
     assert_eq!(with_secrets(scratch.path(), &secrets), [""; 0].map(PathBuf::from));
     let spans = collector.spans();
     assert!(!spans.is_empty());
     for text in [format!("{printed:?}"), format!("{spans:?}")] {
-        let line = text.split("\\n").find(|line| secrets.iter().any(|it| line.contains(it)));
+        let line =
+            text.split("\\n").find(|line| secrets.iter().any(|secret| line.contains(secret)));
         assert_eq!(line, None);
     }
 }

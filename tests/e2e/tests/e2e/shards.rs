@@ -210,7 +210,9 @@ fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
     let (_, results) = merge(&here, &jobs, 0);
     let ran = |job: &Scratch, cluster| {
         BTreeSet::from_iter(
-            trace::executions(&job.trace(cluster)).into_iter().map(|it| it.start.text),
+            trace::executions(&job.trace(cluster))
+                .into_iter()
+                .map(|execution| execution.start.text),
         )
     };
     let (in_pods, on_host) = (ran(&first, "a"), ran(&second, "b"));

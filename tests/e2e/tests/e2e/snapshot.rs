@@ -41,10 +41,7 @@ pub(crate) fn furnish(cluster: &Cluster<'_>) {
                 let mut pod = objects.all.get(path)?.clone();
                 let waiting = json!({"name": "journal", "image": "", "imageID": "", "ready": false, "restartCount": 0,
                     "state": {"waiting": {"reason": "ErrImagePull", "message": "no such image"}}});
-                pod["status"] = match pod["spec"]["containers"][0]["image"] == "missing" {
-                    true => json!({"phase": "Pending", "containerStatuses": [waiting]}),
-                    false => json!({"phase": "Succeeded"}),
-                };
+                pod["status"] = if pod["spec"]["containers"][0]["image"] == "missing" { json!({"phase": "Pending", "containerStatuses": [waiting]}) } else { json!({"phase": "Succeeded"}) };
                 Reply::json(200, &pod)
             }
             _ => return None,
@@ -103,7 +100,7 @@ fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     let [since, taken] = ["since", "taken"].map(|key| second(index[key].as_str().unwrap()));
     assert!(since <= asked && asked < taken, "{asked}: {index}");
     let missing = Vec::from_iter(
-        index["missing"].as_array().unwrap().iter().map(|it| it["what"].as_str().unwrap()),
+        index["missing"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap()),
     );
     let leases = "resources/ns/../../../out/coordination.k8s.io_v1_leases.json";
     assert_eq!(missing, [leases, "the journals of closed", "widgets of vendor.example/v1"]);
@@ -171,7 +168,8 @@ fn memory_does_not_grow_with_the_cluster() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
     let env = Vec::from_iter(
-        (0..40).map(|it| json!({"name": format!("V{it}"), "value": "some words ".repeat(6)})),
+        (0..40)
+            .map(|number| json!({"name": format!("V{number}"), "value": "some words ".repeat(6)})),
     );
     let pod = json!({"spec": {"nodeName": "a", "containers": [{"name": "c", "env": env}]}, "status": {"phase": "Running"}});
     let peaks = [0..1_000, 1_000..10_000].map(|numbers| {

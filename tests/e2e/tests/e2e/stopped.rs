@@ -52,9 +52,9 @@ fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
     attached.wait_for_output("status");
     for printed in [stop(program), attached.wait().expect(2).stdout] {
         let event = |line| serde_json::from_str::<Value>(line).unwrap();
-        let end = |it: Value| json!([it["event"], it["verdict"], it["resumable"]]);
+        let end = |event: Value| json!([event["event"], event["verdict"], event["resumable"]]);
         let last: Vec<Value> = printed.lines().rev().take(2).map(event).map(end).collect();
-        let expected = ["run-ended", "target-ended"].map(|it| json!([it, "incomplete", true]));
+        let expected = ["run-ended", "target-ended"].map(|kind| json!([kind, "incomplete", true]));
         assert_eq!(last, expected);
     }
     let end = || {
@@ -74,9 +74,12 @@ fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
 #[test]
 fn one_of_two_resumes_goes_on_and_the_other_is_told_so() {
     let scratch = Scratch::new();
-    stop(start(&scratch));
+    stop(start_with(&scratch, scratch.gated(file())));
     let run = scratch.results().run();
-    let both = [0, 1].map(|_| scratch.start(["run", "--plain", "--resume", &run]));
+    let mut both = [0, 1].map(|_| scratch.start(["run", "--plain", "--resume", &run]));
+    // The resume that gets the run waits at the gate until the other has given up.
+    wait_for("the end of a resume", || both.iter_mut().any(Program::has_ended).then_some(()));
+    scratch.open_gate();
     let mut both = both.map(Program::wait);
     both.sort_by_key(multibeam_e2e::Ended::code);
     assert_eq!([both[0].code(), both[1].code()], [0, 3], "{both:?}");
@@ -86,11 +89,12 @@ fn one_of_two_resumes_goes_on_and_the_other_is_told_so() {
 #[test]
 fn the_own_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
-    let program = start(&scratch);
+    let program = start_with(&scratch, scratch.gated(file()));
     // The coordinator gives a worker up a heartbeat and a tenth of the lease after its end. It is paused as well, so
     // nothing shows when that is. A longer pause does no harm.
     let begun = std::time::Instant::now();
     pause(&scratch, &program, || begun.elapsed().as_secs() >= 13);
+    scratch.open_gate();
     let _ = program.wait().expect(0);
     assert_eq!(scratch.results().report("t").count("passed"), 40);
 }
@@ -99,10 +103,11 @@ fn the_own_worker_joins_again_after_a_pause() {
 fn a_remote_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
-    let run = system.submit(file().target("t", &["b"]));
+    let run = system.submit(scratch.gated(file()).target("t", &["b"]));
     scratch.wait_for_a_spec("b");
     let is_given_up = || system.status(&run)["targets"][0]["lostAttempts"] != 0;
     pause(&scratch, &system.workers[2], is_given_up);
+    scratch.open_gate();
     let _ = system.run(&["attach", "--plain", &run]).expect(0);
 }
 

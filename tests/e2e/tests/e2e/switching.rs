@@ -93,7 +93,7 @@ fn the_lines_of_the_guides_work_in_their_order() {
         assert!(!text(&format!("results/{name}")).is_empty(), "{name}");
     }
     let [early, late] =
-        ["early.json", "late.json"].map(|it| serde_json::from_str::<Value>(&text(it)).unwrap());
+        ["early.json", "late.json"].map(|name| serde_json::from_str::<Value>(&text(name)).unwrap());
     assert!(early["status"] == "running" || early["status"] == "complete", "{early}");
     assert!(
         late["status"] == "complete"

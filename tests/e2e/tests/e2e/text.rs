@@ -21,7 +21,7 @@ fn no_command_of_a_suite_reaches_a_runner() {
         assert!(printed.contains("/none/a") || args[0] == "grid", "{args:?}: {printed}");
         for line in printed.lines() {
             let has_command =
-                ["##[", "##vso[", "section_start:"].iter().any(|it| line.contains(it));
+                ["##[", "##vso[", "section_start:"].iter().any(|marker| line.contains(marker));
             assert!(!has_command && !line.trim_start().starts_with("::"), "{args:?}: {line}");
         }
         if args == json {

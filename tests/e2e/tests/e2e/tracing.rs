@@ -212,7 +212,9 @@ fn open_spans_are_exported_at_a_clean_shutdown() {
     let _ = submit.expect(0);
     let _ = wait_for("a spec that hangs", || {
         let mut seen = trace::executions(&scratch.trace("a")).into_iter();
-        seen.find(|it| it.end.is_none() && it.start.text.contains("does not listen"))
+        seen.find(|execution| {
+            execution.end.is_none() && execution.start.text.contains("does not listen")
+        })
     });
     parts.end();
 
@@ -261,8 +263,9 @@ fn sizes_that_cannot_be_allocated_are_capped() {
     for (before, size) in ["2147483647", "9999999999999999999"].into_iter().enumerate() {
         let mut command = traced(&scratch, &collector, &["run", "--plain", "-f", "run.yaml"]);
         command.envs(sizes.map(|name| (name, size)));
-        command
-            .envs(["OTEL_BSP_SCHEDULE_DELAY", "OTEL_EXPORTER_OTLP_TIMEOUT"].map(|it| (it, size)));
+        command.envs(
+            ["OTEL_BSP_SCHEDULE_DELAY", "OTEL_EXPORTER_OTLP_TIMEOUT"].map(|name| (name, size)),
+        );
         let ended = Program::start(command).wait().expect(0);
         let warning = format!("warning: {} are too large, using 65536", sizes.join(", "));
         assert!(ended.stderr.contains(&warning), "{}", ended.stderr);

@@ -93,7 +93,8 @@ impl Site {
             let listed = self.scratch.run([list, aggregators, certificate("user-me")].concat());
             let listed: Value = serde_json::from_str(&listed.stdout).ok()?;
             let members = listed["members"].as_array()?;
-            (listed["stale"] != true && members.iter().all(|it| it["alive"] == true)).then_some(())
+            (listed["stale"] != true && members.iter().all(|member| member["alive"] == true))
+                .then_some(())
         });
     }
 

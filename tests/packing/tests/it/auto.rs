@@ -11,12 +11,12 @@ use multibeam_packing::overload::{WORLDS, World};
 fn the_plan_with_no_flag_is_close_to_the_limit_of_any_number_of_processes() {
     let run = RealRun::new(1, None);
     assert!(run.conditions.hints[&TARGET].guessed.is_empty(), "the table knows them all");
-    let course = run.conditions.planned_course(&run.scene).expect("it can run");
+    let course = run.conditions.planned_course(&run.scenario).expect("it can run");
     let least = limit(run.plan(), 1, 1000).expect("there are processes");
     println!("{:?} of {least:?}, with {} processes", course.end(), course.lives.len());
     assert!(course.end() <= least.mul_f64(1.02));
     assert!(course.lives.len() <= 32, "more would gain nothing");
-    let mut sleepers = course.bars.iter().filter(|it| !it.serial && it.length().as_secs() > 100);
+    let mut sleepers = course.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 100);
     assert!(sleepers.all(|bar| bar.from.as_secs() < 15));
 }
 
@@ -25,7 +25,7 @@ fn several_clusters_lose_nothing_against_a_fixed_number() {
     for clusters in [2, 3] {
         let [auto, fixed] = [None, Some(16)].map(|processes| {
             let run = RealRun::new(clusters, processes);
-            run.conditions.planned_course(&run.scene).expect("it can run").end()
+            run.conditions.planned_course(&run.scenario).expect("it can run").end()
         });
         println!("{clusters}: {auto:?}, {fixed:?}");
         assert!(auto <= fixed.mul_f64(1.05), "{clusters}: {auto:?} instead of {fixed:?}");
@@ -36,12 +36,13 @@ fn several_clusters_lose_nothing_against_a_fixed_number() {
 fn a_spec_that_nobody_knows_starts_early() {
     for processes in [None, Some(16)] {
         let mut run = RealRun::new(1, processes);
-        let groups = &mut run.scene.targets[0].plan.groups;
-        let long = groups.iter_mut().find(|it| it.expected.as_secs() == 261).expect("500 updates");
+        let groups = &mut run.scenario.targets[0].plan.groups;
+        let long =
+            groups.iter_mut().find(|group| group.expected.as_secs() == 261).expect("500 updates");
         long.expected = Duration::from_secs(4);
         let id: GroupId = long.id;
         run.conditions.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
-        let course = run.conditions.play(&run.scene, &run.takes).expect("it ends");
+        let course = run.conditions.play(&run.scenario, &run.takes).expect("it ends");
         let bar = course.bars.iter().find(|bar| bar.group == id).expect("it runs");
         assert!(bar.from.as_secs() < 15, "{processes:?}: {bar:?}");
     }
@@ -70,7 +71,7 @@ fn nothing_fails_on_clusters_that_slow_down() {
     for (name, world) in WORLDS {
         let [auto, four, many] =
             [None, Some(4), Some(25)].map(|processes| World { processes, ..world }.run(1));
-        let times = [&auto, &four, &many].map(|it| (it.seconds.len(), it.failed));
+        let times = [&auto, &four, &many].map(|run| (run.seconds.len(), run.failed));
         println!("{name}: {times:?}");
         assert_eq!(auto.failed, 0, "{name}");
         assert!(auto.seconds.len() < four.seconds.len(), "{name}");
@@ -81,7 +82,8 @@ fn nothing_fails_on_clusters_that_slow_down() {
 #[test]
 fn it_backs_off_and_comes_back() {
     let seconds = WORLDS[3].1.run(2).seconds;
-    let weight = |from: usize| seconds[from..from + 20].iter().map(|it| it.1).sum::<f64>() / 20.0;
+    let weight =
+        |from: usize| seconds[from..from + 20].iter().map(|second| second.1).sum::<f64>() / 20.0;
     println!("{:.1?}", (0..14).map(|at| (seconds[at * 20].0, weight(at * 20))).collect::<Vec<_>>());
     assert!(weight(100) < 6.0 && weight(220) > 1.5 * weight(100));
 }

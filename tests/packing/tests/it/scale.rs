@@ -7,9 +7,9 @@ use multibeam_packing::cost;
 /// specs.
 #[test]
 fn eight_thousand_processes_are_kept_busy() {
-    let scene = cost::instance(10, 800, 32_000);
-    let course = play(&scene, &Takes::new()).expect("it ends");
-    let plan = &scene.targets[0].plan;
+    let scenario = cost::instance(10, 800, 32_000);
+    let course = play(&scenario, &Takes::new()).expect("it ends");
+    let plan = &scenario.targets[0].plan;
     let ratio = course.end().as_secs_f64()
         / limit(plan, 10, 800).expect("there are processes").as_secs_f64();
     println!("{:?}, {ratio:.3} of the limit", course.end());

@@ -9,9 +9,10 @@ fn the_slowest_shard_is_close_to_the_limit() {
     let plan = conformance::plan();
     let work = Vec::from_iter(plan.groups.iter().map(|group| {
         let millis = u64::try_from(group.expected.as_millis()).expect("it is not that long");
-        match group.serial {
-            true => Work { parallel: 0, serial: millis },
-            false => Work { parallel: millis, serial: 0 },
+        if group.serial {
+            Work { parallel: 0, serial: millis }
+        } else {
+            Work { parallel: millis, serial: 0 }
         }
     }));
     for count in 2..=4 {
@@ -22,7 +23,7 @@ fn the_slowest_shard_is_close_to_the_limit() {
                 let (mut part, mut places) = (plan.clone(), places.iter());
                 part.groups.retain(|_| places.next() == Some(&shard));
                 let takes = conformance::exactly(&part);
-                play(&conformance::scene(part, 1, processes), &takes).expect("it ends").end()
+                play(&conformance::scenario(part, 1, processes), &takes).expect("it ends").end()
             });
             let slowest = ends.max().expect("there are shards");
             let least = limit(&plan, count, processes).expect("there are processes");

@@ -10,8 +10,8 @@ fn goals_are_met() {
     let plan = conformance::plan();
     let takes = conformance::exactly(&plan);
     for (clusters, slots, goal) in GOALS {
-        let scene = conformance::scene(plan.clone(), clusters, slots);
-        let course = play(&scene, &takes).expect("it ends");
+        let scenario = conformance::scenario(plan.clone(), clusters, slots);
+        let course = play(&scenario, &takes).expect("it ends");
         assert_eq!(course.verdicts[&TargetId(0)], Verdict::Passed);
         let least = limit(&plan, clusters, slots).expect("there are processes");
         let ratio = course.end().as_secs_f64() / least.as_secs_f64();

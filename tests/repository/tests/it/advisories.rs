@@ -40,10 +40,15 @@ fn found(
     let mut found = BTreeMap::new();
     for row in known {
         let [package, id, kind, safe] = &row[..] else { panic!("{row:?}") };
-        let safe: Vec<VersionReq> =
-            safe.split(" | ").filter(|it| !it.is_empty()).map(|it| it.parse().unwrap()).collect();
+        let safe: Vec<VersionReq> = safe
+            .split(" | ")
+            .filter(|range| !range.is_empty())
+            .map(|range| range.parse().unwrap())
+            .collect();
         let of = packages.iter().filter(|(name, _)| name == package);
-        for (_, version) in of.filter(|(_, version)| !safe.iter().any(|it| it.matches(version))) {
+        for (_, version) in
+            of.filter(|(_, version)| !safe.iter().any(|range| range.matches(version)))
+        {
             found.insert(id.clone(), format!("{package} {version}: {kind}"));
         }
     }

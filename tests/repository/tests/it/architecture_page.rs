@@ -19,7 +19,8 @@ fn every_file_on_the_page_is_there() {
     // Without the drawings, every second piece is between backticks.
     let text: String = page.split("```").step_by(2).collect();
     let quoted = text.split('`').skip(1).step_by(2);
-    let named = quoted.filter(|it| it.contains("/src") || it.contains('/') && it.ends_with(".rs"));
+    let named =
+        quoted.filter(|text| text.contains("/src") || text.contains('/') && text.ends_with(".rs"));
     let files: Vec<String> = named.flat_map(written_out).collect();
     assert!(files.len() > 20, "{files:?}");
     let there = |file: &&String| ["", "crates"].iter().any(|at| root.join(at).join(file).exists());

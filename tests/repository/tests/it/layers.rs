@@ -41,7 +41,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The most lines of a file with shipped code.
-const MOST_LINES: usize = 400;
+const MAX_LINES: usize = 400;
 
 /// Tables of data, which may be longer.
 const TABLES: &[&str] = &["ginkgo/src/order/shuffle/state.rs"];
@@ -109,11 +109,11 @@ fn no_file_of_shipped_code_is_too_long() {
     let files = roots.iter().filter(|root| root.is_file()).flat_map(|root| modules(root));
     let long = files.filter_map(|(_, file, text)| {
         let name = file.strip_prefix(crates).unwrap().display().to_string();
-        (text.lines().count() > MOST_LINES).then_some(name)
+        (text.lines().count() > MAX_LINES).then_some(name)
     });
     let mut long: Vec<String> = long.collect();
     long.sort();
-    assert_eq!(long, TABLES, "split files with more than {MOST_LINES} lines by topic");
+    assert_eq!(long, TABLES, "split files with more than {MAX_LINES} lines by topic");
 }
 
 /// The modules of a crate outside of tests, each with its file and source.
@@ -154,7 +154,7 @@ impl Sources {
         find_paths(&tokens, &mut paths);
         let resolved = paths.into_iter().filter_map(|path| {
             let mut at = module.clone();
-            let is_here = |name: &str| name == "self" || children.iter().any(|it| it == name);
+            let is_here = |name: &str| name == "self" || children.iter().any(|child| child == name);
             if !["crate", "super"].contains(&&*path[0]) && !is_here(&path[0]) {
                 return None;
             }
@@ -188,7 +188,8 @@ impl Sources {
         let mut found = Vec::new();
         for module in self.0.keys() {
             let Some(here) = layer(module) else { continue };
-            let below = LAYERS.iter().find(|(layer, _)| *layer == here).map_or(&[][..], |it| it.1);
+            let below =
+                LAYERS.iter().find(|(layer, _)| *layer == here).map_or(&[][..], |row| row.1);
             for used in self.used_by(module) {
                 let is_allowed = match layer(used) {
                     Some("commands") if here == "commands" => {
@@ -212,7 +213,7 @@ fn circle_from<'a>(
     way: &mut Vec<&'a Module>,
     done: &mut BTreeSet<&'a Module>,
 ) -> Option<String> {
-    if let Some(begin) = way.iter().position(|it| *it == module) {
+    if let Some(begin) = way.iter().position(|visited| *visited == module) {
         let names = way[begin..].iter().chain([&module]).map(|module| module.join("::"));
         return Some(names.collect::<Vec<_>>().join(" uses "));
     }
@@ -237,15 +238,15 @@ fn tokens(text: &str) -> Vec<TokenTree> {
     let mut all = all.into_iter();
     let mut kept = Vec::new();
     while let Some(token) = all.next() {
-        if !matches!(&token, TokenTree::Group(it) if is_for_tests(it)) {
+        if !matches!(&token, TokenTree::Group(group) if is_for_tests(group)) {
             kept.push(token);
             continue;
         }
         // Also remove the `#` before it.
         kept.pop();
         let ends = |token: &TokenTree| match token {
-            TokenTree::Punct(it) => it.as_char() == ';',
-            TokenTree::Group(it) => it.delimiter() == Delimiter::Brace,
+            TokenTree::Punct(punct) => punct.as_char() == ';',
+            TokenTree::Group(group) => group.delimiter() == Delimiter::Brace,
             _ => false,
         };
         all.find(ends);
@@ -292,8 +293,7 @@ fn find_path<'a>(
     before: &[String],
     paths: &mut Vec<Vec<String>>,
 ) -> &'a [TokenTree] {
-    let is =
-        |token: &TokenTree, sign| matches!(token, TokenTree::Punct(it) if it.as_char() == sign);
+    let is = |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
     let mut path = before.to_vec();
     loop {
         match rest {

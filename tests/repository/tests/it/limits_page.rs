@@ -36,7 +36,7 @@ impl Sources {
                 let path = directory.join(entry.file_name());
                 if entry.path().is_dir() {
                     open.extend((!path.ends_with("tests")).then_some(path));
-                } else if path.extension().is_some_and(|it| it == "rs")
+                } else if path.extension().is_some_and(|extension| extension == "rs")
                     && !path.ends_with("tests.rs")
                 {
                     files.insert(path, fs::read_to_string(entry.path()).unwrap());

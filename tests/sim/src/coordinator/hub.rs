@@ -256,7 +256,8 @@ impl World {
         note!(self, "coordinator{n}: {}", crate::rules::log::short(&format!("{output:?}")));
         match output {
             Output::Commit { decisions, then } => {
-                if decisions.iter().any(|it| matches!(it, Decision::OpenSession { .. })) {
+                if decisions.iter().any(|decision| matches!(decision, Decision::OpenSession { .. }))
+                {
                     self.seen.count("session opened");
                 } else {
                     // A session's first processes start with it.

@@ -29,15 +29,19 @@ pub(crate) struct Takeover {
 impl Takeover {
     /// What may still run according to a record. Processes of an open session that have no group yet may be
     /// on workers that the record does not name.
-    fn of(record: &RunRecord) -> Self {
-        let open = |session| record.sessions.get(session).is_some_and(|it| it.closed.is_none());
+    fn from_record(record: &RunRecord) -> Self {
+        let open =
+            |session| record.sessions.get(session).is_some_and(|stored| stored.closed.is_none());
         let named = record.attempts().filter(|(_, attempt)| {
             attempt.state == AttemptState::Live || open(&attempt.process.session)
         });
         let named: Vec<_> = named.map(|(_, attempt)| attempt).collect();
         let sessions: BTreeSet<_> = named.iter().map(|attempt| attempt.process.session).collect();
         Self {
-            anywhere: record.sessions.keys().any(|it| open(it) && !sessions.contains(it)),
+            anywhere: record
+                .sessions
+                .keys()
+                .any(|session| open(session) && !sessions.contains(session)),
             workers: named.into_iter().map(|attempt| attempt.worker.clone()).collect(),
         }
     }
@@ -47,10 +51,7 @@ impl ActiveState {
     /// Since when no other coordinator can have renewed a lease. After a forced takeover, the previous one
     /// may have continued until it noticed.
     pub(super) fn sole_since(&self) -> Moment {
-        match self.forced {
-            true => self.since + scale::CONFIRMED,
-            false => self.since,
-        }
+        if self.forced { self.since + scale::CONFIRMED } else { self.since }
     }
 }
 
@@ -73,7 +74,7 @@ impl World {
         match &active_state.stage {
             Stage::Asking if adopts => self.adopt_run(n, &record),
             Stage::Asking => {
-                let takeover = Takeover::of(&record);
+                let takeover = Takeover::from_record(&record);
                 note!(self, "coordinator{n} takes the run over: {takeover:?}");
                 if let Some(active_state) = self.active_state(n) {
                     active_state.stage = Stage::Waiting(takeover);
@@ -143,7 +144,8 @@ impl World {
     /// Checks that everything that counts as lost is dead. A process without any group yet may be on a worker
     /// that the record does not name, so that case is only counted.
     fn check_nothing_runs(&mut self, record: &RunRecord) {
-        let open = |session| record.sessions.get(session).is_some_and(|it| it.closed.is_none());
+        let open =
+            |session| record.sessions.get(session).is_some_and(|stored| stored.closed.is_none());
         let alive = self
             .suites
             .iter()

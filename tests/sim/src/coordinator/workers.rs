@@ -57,10 +57,7 @@ impl Known {
     /// The latest time at which its lease can have been renewed. Until it has ended the earlier processes, it
     /// may not even know that there is a new coordinator.
     fn renewed(&self, sole: Moment) -> Moment {
-        match self.settled {
-            true => self.heard,
-            false => self.heard.max(sole),
-        }
+        if self.settled { self.heard } else { self.heard.max(sole) }
     }
 }
 
@@ -153,7 +150,8 @@ impl World {
             News::Prepared { target } => self.prepared(n, worker, target),
             // The inventory includes everything that the worker said before it.
             News::Process { .. }
-                if self.setting.adopts && self.known(n, worker).is_none_or(|it| !it.settled) => {}
+                if self.setting.adopts
+                    && self.known(n, worker).is_none_or(|known| !known.settled) => {}
             News::Process { process, news } => {
                 if matches!(news, ProcessNews::Ended { .. })
                     && let Some(known) = self.known(n, worker)
@@ -292,7 +290,7 @@ impl World {
             // Its reports would be ignored.
             return;
         }
-        let here = self.workers.iter().position(|it| it.id == *worker);
+        let here = self.workers.iter().position(|host| host.id == *worker);
         let Some(host) = here.map(|n| self.worker_host(n)) else { return };
         let lives = self.suites.iter().find(|((on, _), suite)| *on == host && !suite.dead);
         if let Some(((_, process), _)) = lives {

@@ -120,7 +120,8 @@ impl World {
     /// Checks that watchers see what the report says.
     fn check_shown(&mut self, record: &RunRecord, target: TargetId) {
         let counted = self.counted(record, target);
-        let all_active = self.coordinators.iter().filter_map(|it| it.active_state.as_ref());
+        let all_active =
+            self.coordinators.iter().filter_map(|coordinator| coordinator.active_state.as_ref());
         let shown = all_active.filter(|active_state| active_state.shown.ended);
         for status in
             shown.map(|active_state| &active_state.shown.status.targets[target.0 as usize])

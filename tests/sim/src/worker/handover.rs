@@ -17,7 +17,7 @@ pub(super) struct Handover {
     /// What a coordinator that adopts them is told.
     pub(super) inventory: ProcessInventory,
     pub(super) alive: BTreeSet<ProcessId>,
-    /// Those whose end a coordinator waits for that adopts none.
+    /// The processes that have to end first if the new coordinator adopts none.
     before: BTreeSet<ProcessId>,
     owed: Option<Epoch>,
 }

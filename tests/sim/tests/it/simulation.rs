@@ -131,7 +131,7 @@ fn the_rules_hold_in_every_world() {
 }
 
 fn check_paths(seen: &Seen) {
-    let missed: Vec<&&str> = PATHS.iter().filter(|path| seen.of(path) == 0).collect();
+    let missed: Vec<&&str> = PATHS.iter().filter(|path| seen.times(path) == 0).collect();
     assert!(missed.is_empty(), "no seed took these paths: {missed:?}");
 }
 

@@ -58,7 +58,7 @@ impl Collector {
         Self::serve("http", Server::builder())
     }
 
-    /// One with TLS that demands a certificate, from the files of `Scratch::certificates`.
+    /// A collector with TLS that demands a certificate, from the files of `Scratch::certificates`.
     pub(crate) fn with_tls(pki: &Path) -> Self {
         let read = |name| std::fs::read(pki.join(name)).unwrap();
         let tls = ServerTlsConfig::new()
@@ -96,9 +96,10 @@ impl TraceService for Kept {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
-        let process = request.remote_addr().map(|it| it.to_string()).unwrap_or_default();
+        let process = request.remote_addr().map(|address| address.to_string()).unwrap_or_default();
         for resource in request.into_inner().resource_spans {
-            let of = resource.resource.map(|it| texts(it.attributes)).unwrap_or_default();
+            let of =
+                resource.resource.map(|resource| texts(resource.attributes)).unwrap_or_default();
             let service = of.into_iter().find(|(key, _)| key == "service.name");
             let service = service.map(|(_, value)| value).unwrap_or_default();
             let spans = resource.scope_spans.into_iter().flat_map(|scope| scope.spans);
@@ -109,7 +110,7 @@ impl TraceService for Kept {
                 name: span.name,
                 service: service.clone(),
                 process: process.clone(),
-                is_error: span.status.is_some_and(|it| it.code() == StatusCode::Error),
+                is_error: span.status.is_some_and(|status| status.code() == StatusCode::Error),
                 attributes: texts(span.attributes),
             }));
         }
@@ -124,8 +125,9 @@ fn texts(attributes: Vec<KeyValue>) -> Vec<(String, String)> {
         Value::IntValue(value) => value.to_string(),
         other => format!("{other:?}"),
     };
-    let one =
-        |it: KeyValue| (it.key, it.value.and_then(|it| it.value).map_or_else(String::new, text));
+    let one = |pair: KeyValue| {
+        (pair.key, pair.value.and_then(|any| any.value).map_or_else(String::new, text))
+    };
     attributes.into_iter().map(one).collect()
 }
 

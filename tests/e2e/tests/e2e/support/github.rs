@@ -45,7 +45,7 @@ fn evaluate(expression: &str, context: &Names) -> String {
     } else if let Some((left, right)) = expression.split_once("!=") {
         (value(left) != value(right)).to_string()
     } else if let Some((text, end)) =
-        expression.strip_prefix("!endsWith(").and_then(|it| it.split_once(','))
+        expression.strip_prefix("!endsWith(").and_then(|rest| rest.split_once(','))
     {
         (!value(text).ends_with(&value(end.trim_end_matches(')')))).to_string()
     } else if expression.starts_with('\'') {
@@ -65,7 +65,8 @@ fn expand(map: &Value, context: &Names) -> Names {
     let expand = |value: &Value| {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let part = |part: &str| {
-            part.split_once("}}").map_or(part.to_owned(), |(it, rest)| evaluate(it, context) + rest)
+            part.split_once("}}")
+                .map_or(part.to_owned(), |(expression, rest)| evaluate(expression, context) + rest)
         };
         text.split("${{").map(part).collect()
     };
@@ -202,7 +203,7 @@ impl GitHub<'_> {
                 }
             }
             "actions/upload-artifact" => {
-                let hidden = with.get("include-hidden-files").is_some_and(|it| it == "true");
+                let hidden = with.get("include-hidden-files").is_some_and(|value| value == "true");
                 let to = artifacts.join(&with["name"]);
                 let to = if path.is_file() { to.join(path.file_name().unwrap()) } else { to };
                 copy(&path, &to, hidden);
@@ -239,7 +240,7 @@ impl GitHub<'_> {
         (
             passed,
             outputs
-                .map(|(name, it)| (name.clone(), expand(it, &context)["value"].clone()))
+                .map(|(name, output)| (name.clone(), expand(output, &context)["value"].clone()))
                 .collect(),
         )
     }

@@ -72,9 +72,9 @@ fn services_and_messages() {
     let mut surface = Surface::default();
     for file in &found.file {
         let package = short(file.package());
-        file.service.iter().for_each(|it| service(&mut surface, package, it));
-        file.message_type.iter().for_each(|it| message(&mut surface, package, it));
-        file.enum_type.iter().for_each(|it| enumeration(&mut surface, package, it));
+        file.service.iter().for_each(|descriptor| service(&mut surface, package, descriptor));
+        file.message_type.iter().for_each(|descriptor| message(&mut surface, package, descriptor));
+        file.enum_type.iter().for_each(|descriptor| enumeration(&mut surface, package, descriptor));
     }
     surface.hold("grpc");
 }

@@ -104,9 +104,10 @@ impl World {
             return self.send_order(n, worker, Order::Forget);
         }
         for process in processes.iter().filter(|process| !process.has_ended()) {
-            self.seen.count(match process.running.is_empty() {
-                true => "process adopted",
-                false => "running group adopted",
+            self.seen.count(if process.running.is_empty() {
+                "process adopted"
+            } else {
+                "running group adopted"
             });
         }
         self.schedule(n, Input::Adopt { worker: worker.clone(), processes });

@@ -141,7 +141,7 @@ impl Options {
         format!("--processes={}{}{own} --{passed_on}", self.processes, self.seed_flag())
     }
 
-    /// The same as a run file with two clusters.
+    /// These options as a run file with two clusters.
     pub(super) fn run_file(&self) -> String {
         let mut file = RunFile::new(Path::new("./generated.test")).processes(self.processes);
         file = file.target("generated", &["east", "west"]);

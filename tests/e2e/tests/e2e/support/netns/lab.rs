@@ -1,9 +1,10 @@
 //! Hosts and a router between them, each in a network namespace. Nothing leaves this machine, and the
 //! addresses, links, and rules only exist within the namespaces.
 
+use std::fs::File;
 use std::process::Command;
+use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, Once, PoisonError};
 
 use multibeam_e2e::wait_for;
 use multibeam_host::skip;
@@ -16,8 +17,9 @@ use super::permitted::{obstacle, run};
 /// The names of all namespaces begin with this, followed by the id of the process that created them.
 const PREFIX: &str = "mblab-";
 
-/// `ip netns` creates its directory when it is first used. That fails if two processes do it at once.
-static MAKING: Mutex<()> = Mutex::new(());
+/// A test locks this file while it creates its network. `ip netns` creates its directory when it is first used, and
+/// that fails if two processes do it at once.
+const LOCK_FILE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/netns.lock");
 
 /// If this variable is `required`, a test that cannot create networks fails instead of being skipped, so that
 /// a machine that should run these tests does not silently skip them.
@@ -43,7 +45,8 @@ impl Lab {
     pub(crate) fn new(hosts: &[&'static str]) -> Option<Self> {
         static LABS: AtomicU32 = AtomicU32::new(1);
         static LEFTOVERS: Once = Once::new();
-        let _making = MAKING.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = File::create(LOCK_FILE).unwrap();
+        lock.lock().unwrap();
         if let Some(obstacle) = obstacle() {
             skip(&format!("network namespaces cannot be used here: {obstacle}"), REQUIRED);
             return None;

@@ -78,7 +78,8 @@ impl Suite {
         }
         let again = lost(results, dead);
         let begun = times(&executions);
-        let ended: Vec<_> = executions.into_iter().filter(|it| it.end.is_some()).collect();
+        let ended: Vec<_> =
+            executions.into_iter().filter(|execution| execution.end.is_some()).collect();
         let ended = times(&ended);
         let of = |times: &Times, spec| times.get(spec).copied().unwrap_or_default();
         // A worker that died may have begun another spec while a report was on its way.

@@ -191,10 +191,7 @@ impl Installed {
         };
         let answer = ask().map_err(|error| format!("{}: {error}", self.admin))?;
         let (head, body) = answer.split_once("\r\n\r\n").ok_or("incomplete answer")?;
-        match head.starts_with("HTTP/1.0 200") {
-            true => Ok(body.to_owned()),
-            false => Err(answer),
-        }
+        if head.starts_with("HTTP/1.0 200") { Ok(body.to_owned()) } else { Err(answer) }
     }
 
     /// Waits until it is not ready for this reason.

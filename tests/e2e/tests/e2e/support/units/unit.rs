@@ -70,11 +70,12 @@ impl Unit {
         self.host.join(path.strip_prefix('/').unwrap())
     }
 
-    /// The same, if the word is a path.
+    /// The real path if the word is a path on the host, and otherwise the word.
     fn at_host(&self, word: &str) -> String {
-        match word.starts_with('/') {
-            true => self.path(word).to_str().unwrap().to_owned(),
-            false => word.to_owned(),
+        if word.starts_with('/') {
+            self.path(word).to_str().unwrap().to_owned()
+        } else {
+            word.to_owned()
         }
     }
 }
