@@ -15,11 +15,10 @@ pub use objects::{objects_in, seconds_ago};
 use tokio::time::{sleep, timeout};
 use trials::{Outcomes, Trials};
 
-use crate::cluster::Cluster;
+use crate::client::{Cluster, said};
 use crate::doctor::{Finding, Severity, Wanted, diagnose_in_run, some};
+use crate::pods::namespace::{Purpose, Scratch};
 use crate::probe::ProbeSettings;
-use crate::probe::look::said;
-use crate::scratch::{Purpose, Scratch};
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);

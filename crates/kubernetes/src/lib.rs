@@ -1,5 +1,15 @@
-//! Everything that a worker does with the cluster under test: connecting, identifying it, checking whether it
-//! is ready, reserving it for one run, and removing what killed specs left behind.
+//! All access to a cluster under test. An [`Access`] names a kubeconfig, and gives a [`Cluster`], which the other
+//! parts take as an argument.
+//!
+//! | folder | job | begin with |
+//! |---|---|---|
+//! | `client` | connects as kubectl does, retries requests, and explains errors | [`Cluster`], [`kubeconfig`] |
+//! | `diagnosis`, `checkup` | find out whether a cluster and this host can run a suite | [`doctor`], [`probe`], [`pull`], [`host`] |
+//! | `lock` | reserves a cluster for one run | [`RunLock`] |
+//! | `leftovers` | removes what killed processes and earlier runs have left | [`cleanup`], [`clean`] |
+//! | `pods` | runs workers as pods, and manages the namespaces of all our pods | [`pods::RunPods`] |
+//! | `plugins` | runs plugins in Sonobuoy's format | [`plugins::PluginPod`] |
+//! | `observe` | reads objects, changes, and logs, to explain failures | [`snapshot`], [`inspect`], [`watch`] |
 //!
 //! Small pure functions decide ([`lock::decide`], [`cleanup::plan`], and the selection in [`kubeconfig`]),
 //! and a thin asynchronous shell around `kube` acts. What this crate never does:
@@ -10,56 +20,27 @@
 //! - It never retries a request that may have been carried out, unless it is idempotent.
 //! - It never deletes anything that may belong to a running suite process ([`cleanup`] explains how it
 //!   knows).
-//!
-//! ```text
-//! Access ──▶ Cluster ──▶ identify / ready      (is this the cluster we think it is?)
-//!               ├──────▶ diagnose, pull, probe (is it fit for a suite?)
-//!               ├──────▶ survey, remove        (what have earlier runs left?)
-//!               ├──────▶ inspect, watch        (what goes on in it?)
-//!               ├──────▶ RunLock               (one run at a time)
-//!               ├──────▶ Baseline::take        (before the first spec)
-//!               └──────▶ clean_up              (after a suite process was killed)
-//! ```
 
 #[doc(hidden)]
 pub mod checkup;
-pub mod clean;
-pub mod cleanup;
 mod client;
-mod cluster;
-mod credentials;
-pub mod doctor;
-mod error;
-mod explain;
-pub mod host;
-mod input;
-pub mod inspect;
-pub mod kubeconfig;
+mod diagnosis;
+mod leftovers;
 pub mod lock;
-mod mark;
+mod observe;
 pub mod plugins;
 pub mod pods;
-pub mod probe;
-mod proxy;
-pub mod pull;
-mod pull_secret;
-mod read;
-mod redact;
-mod repeat;
-mod scratch;
-mod server_clock;
-mod session;
-pub mod snapshot;
-mod tls;
-mod transport;
-pub mod watch;
 
 pub use cleanup::{Baseline, CleanupReport, Scope};
-pub use cluster::{Cluster, Identity, Readiness};
+pub use client::cluster::{Cluster, Identity, Readiness};
+pub use client::error::{ClusterError, Obstacle, Tries};
+pub use client::kubeconfig;
+pub use client::session::Timeouts;
+pub use diagnosis::{doctor, host, probe, pull};
 pub use doctor::{Diagnosis, Facts, Finding, Severity, Wanted, diagnose};
-pub use error::{ClusterError, Obstacle, Tries};
 pub use kubeconfig::{Access, Server};
+pub use leftovers::mark::{InvalidMark, SuiteMark};
+pub use leftovers::{clean, cleanup};
 pub use lock::{LockError, LockSettings, Member, Policy, RunLock};
-pub use mark::{InvalidMark, SuiteMark};
-pub use pull_secret::PullSecret;
-pub use session::Timeouts;
+pub use observe::{inspect, snapshot, watch};
+pub use pods::pull_secret::PullSecret;

@@ -10,18 +10,19 @@ mod abandoned;
 mod account;
 pub(crate) mod exec;
 mod install;
-mod leftovers;
+pub(crate) mod namespace;
 mod nodes;
 pub mod objects;
 mod place;
 mod program;
+pub(crate) mod pull_secret;
 pub mod state;
 
 pub use abandoned::OwnPod;
 pub use account::{AccountError, write_kubeconfig};
 pub use install::INPUTS;
 #[doc(hidden)]
-pub use leftovers::OwnNamespace;
+pub use namespace::OwnNamespace;
 pub use objects::{Site, WorkerPod};
 pub use place::{PodError, RunPods};
 pub use program::{Program, ProgramError};

@@ -5,12 +5,11 @@ use multibeam_probe::needs::Unmet;
 use multibeam_probe::state::{items, text};
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::SuiteMark;
+use crate::client::{Cluster, read};
 use crate::doctor::hook::{labels_of_a_spec, selects};
 use crate::doctor::some;
 use crate::inspect::mask_text;
-use crate::mark::SuiteMark;
-use crate::read;
 
 /// The most webhook configurations, and the most policies, that are read.
 const MAX_MUTATORS: usize = 200;

@@ -4,10 +4,7 @@ use futures::future::{join, join_all};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::read;
-use crate::repeat::Patience;
-use crate::server_clock::server_now;
+use crate::client::{Cluster, Patience, read, server_now};
 
 /// The most objects of each kind.
 const MAX_OBJECTS: usize = 20;

@@ -14,17 +14,13 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admission::{dry_run, name_mutators};
-use crate::cluster::Cluster;
-use crate::doctor::minor;
+use crate::client::cluster::minor;
+use crate::client::{Cluster, ClusterError, Patience, each, message};
 use crate::doctor::node::NodeView;
-use crate::error::ClusterError;
-use crate::explain::message;
 use crate::inspect::mask_text;
 use crate::pods::exec::{self, Ended};
+use crate::pods::namespace::Scratch;
 use crate::probe::ProbeSettings;
-use crate::read::each;
-use crate::repeat::Patience;
-use crate::scratch::Scratch;
 
 /// How many nodes get pods.
 const MAX_NODES: usize = 3;

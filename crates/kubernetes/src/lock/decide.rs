@@ -70,12 +70,9 @@ pub fn decide(
     unchanged_for: Duration,
     me: &Member,
 ) -> Decision {
-    let Some(lease) = lease else {
+    let Some(lease) = lease.filter(|lease| !lease.holder.is_empty()) else {
         return Decision::Acquire { from: None };
     };
-    if lease.holder.is_empty() {
-        return Decision::Acquire { from: None };
-    }
     if lease.run.as_deref() == Some(me.run.as_str()) {
         return Decision::Renew;
     }
@@ -141,14 +138,11 @@ pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departu
 }
 
 fn living(now: Timestamp, lease: &LeaseView) -> BTreeMap<String, Timestamp> {
-    lease
-        .members
-        .iter()
-        .filter(|(_, renewed)| {
-            add(**renewed, lease.duration).checked_add(CLOCK_MARGIN).is_ok_and(|end| end >= now)
-        })
-        .map(|(worker, renewed)| (worker.clone(), *renewed))
-        .collect()
+    let mut members = lease.members.clone();
+    members.retain(|_, renewed| {
+        add(*renewed, lease.duration).checked_add(CLOCK_MARGIN).is_ok_and(|end| end >= now)
+    });
+    members
 }
 
 fn add(time: Timestamp, duration: Duration) -> Timestamp {

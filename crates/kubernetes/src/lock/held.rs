@@ -12,12 +12,10 @@ use tracing::{info, warn};
 use super::decide::{Decision, Departure, LeaseView, Member, depart, renewed};
 use super::places::{self, Place, is_refusal};
 use super::{LockSettings, Policy, lease};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
-use crate::repeat::Patience;
+use crate::client::{Cluster, ClusterError, Patience};
 
 /// How often a conflicting write is retried at once. A run has few workers.
-const COLLISIONS: u32 = 10;
+const MAX_CONFLICTS: u32 = 10;
 
 /// Why a run does not hold its cluster.
 #[derive(Debug, thiserror::Error)]
@@ -167,7 +165,7 @@ impl RunLock {
     }
 
     async fn leave(&self) -> Result<(), LockError> {
-        for _ in 0..COLLISIONS {
+        for _ in 0..MAX_CONFLICTS {
             let mut left = Ok(());
             for place in self.read(Patience::Short).await? {
                 let written = match (self.departure(&place), &place.lease) {
@@ -206,7 +204,7 @@ impl RunLock {
         patience: Patience,
     ) -> Result<Step, LockError> {
         let mut looked_again = false;
-        for _ in 0..COLLISIONS {
+        for _ in 0..MAX_CONFLICTS {
             let mut places = self.read(patience).await?;
             let is_unchanged = seen == Some(versions(&places).as_str());
             let unchanged = if is_unchanged { seen_for } else { Duration::ZERO };
@@ -295,15 +293,11 @@ impl RunLock {
         let settings = LockSettings { namespace: place.namespace.clone(), ..self.settings.clone() };
         let lease = lease::write(place.lease.as_ref(), view, &settings);
         let params = PostParams::default();
-        connection
-            .explained("write the run lock", async {
-                match place.lease {
-                    None => api.create(&params, &lease).await,
-                    Some(_) => api.replace(&self.settings.name, &params, &lease).await,
-                }
-            })
-            .await?;
-        Ok(())
+        let written = match place.lease {
+            None => api.create(&params, &lease).await,
+            Some(_) => api.replace(&self.settings.name, &params, &lease).await,
+        };
+        written.map(drop).map_err(|error| connection.facts.explain("write the run lock", error))
     }
 
     async fn delete(&self, place: &Place, found: &Lease) -> Result<(), ClusterError> {
@@ -311,11 +305,8 @@ impl RunLock {
         let preconditions =
             Preconditions { uid: found.uid(), resource_version: found.resource_version() };
         let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() };
-        self.cluster
-            .connection
-            .explained("delete the run lock", api.delete(&self.settings.name, &params))
-            .await?;
-        Ok(())
+        let deleted = api.delete(&self.settings.name, &params);
+        self.cluster.connection.explained("delete the run lock", deleted).await.map(drop)
     }
 
     fn api(&self, place: &Place, patience: Patience) -> Api<Lease> {

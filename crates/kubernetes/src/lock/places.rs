@@ -8,11 +8,7 @@ use kube::ResourceExt as _;
 
 use super::decide::{Decision, LeaseView, Member, decide};
 use super::{LockSettings, lease};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
-use crate::explain::message;
-use crate::repeat::Patience;
-use crate::server_clock::server_now;
+use crate::client::{Cluster, ClusterError, Patience, server_now};
 
 /// Exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
 const FALLBACK: &str = "default";
@@ -80,13 +76,7 @@ async fn read_one(
     let answer = connection.get(&path, patience).await?;
     let found: Option<Lease> = match answer.status {
         404 => None,
-        200 => Some(serde_json::from_slice(&answer.body).map_err(|error| {
-            connection.facts.explain("read the run lock", kube::Error::SerdeError(error))
-        })?),
-        status => {
-            let message = message(&answer.body);
-            return Err(connection.facts.refused("read the run lock", status, &message));
-        }
+        _ => Some(connection.parse("read the run lock", &answer)?),
     };
     let (now, view) = (server_now(&answer.headers), found.as_ref().map(lease::read));
     Ok(Place { namespace: namespace.to_owned(), now, lease: found, view })

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use serde_saphyr::DuplicateKeyPolicy;
 
 /// The longest name of a plugin. It is the value of a label.
-const MOST_NAME: usize = 63;
+const MAX_NAME_BYTES: usize = 63;
 
 /// A plugin. Its parts of a pod are kept as they are written, with the fields of any release of Kubernetes.
 #[derive(Clone, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub enum DefinitionError {
     Driver(String),
     /// Kubernetes does not accept its name.
     #[error(
-        "expected up to {MOST_NAME} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
+        "expected up to {MAX_NAME_BYTES} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
     )]
     Name(String),
 }
@@ -129,8 +129,8 @@ impl Definition {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
             let variables = list(container, "env");
-            let at = variables.iter().position(|it| it["name"] == name).unwrap_or(0);
-            variables.retain(|it| it["name"] != name);
+            let at = variables.iter().position(|variable| variable["name"] == name).unwrap_or(0);
+            variables.retain(|variable| variable["name"] != name);
             if !value.is_empty() {
                 // Others can only refer to the variables before them.
                 variables.insert(at, json!({"name": name, "value": value}));
@@ -141,8 +141,9 @@ impl Definition {
     /// The names and values of the variables in all of its containers.
     pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
         let others = items(&self.pod["containers"]).chain(items(&self.pod["initContainers"]));
-        let variables = others.chain([&self.container]).flat_map(|it| items(&it["env"]));
-        variables.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)))
+        let variables =
+            others.chain([&self.container]).flat_map(|container| items(&container["env"]));
+        variables.filter_map(|entry| Some((entry["name"].as_str()?, entry["value"].as_str()?)))
     }
 }
 
@@ -180,7 +181,7 @@ fn is_name(name: &str) -> bool {
             && part.ends_with(is_plain)
             && part.chars().all(|c| is_plain(c) || c == '-')
     };
-    name.len() <= MOST_NAME && name.split('.').all(is_part)
+    name.len() <= MAX_NAME_BYTES && name.split('.').all(is_part)
 }
 
 /// The items of a list that may be missing.

@@ -10,22 +10,26 @@ pub(super) fn fits(pod: &PodSpec, node: &Node) -> bool {
     let (labels, name) = (node.labels(), node.name_any());
     let is_met = |term: &NodeSelectorTerm| {
         let by_label =
-            term.match_expressions.iter().flatten().map(|it| holds(it, labels.get(&it.key)));
-        let by_name = term.match_fields.iter().flatten().map(|it| holds(it, Some(&name)));
+            term.match_expressions.iter().flatten().map(|rule| holds(rule, labels.get(&rule.key)));
+        let by_name = term.match_fields.iter().flatten().map(|rule| holds(rule, Some(&name)));
         // An empty term matches no node.
         by_label.chain(by_name).reduce(|a, b| a && b).unwrap_or(false)
     };
-    let affinity = pod.affinity.as_ref().and_then(|it| it.node_affinity.as_ref());
-    let required =
-        affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
+    let required = pod.affinity.as_ref().and_then(|affinity| {
+        affinity
+            .node_affinity
+            .as_ref()?
+            .required_during_scheduling_ignored_during_execution
+            .as_ref()
+    });
     let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
     let is_tolerated = |taint: &Taint| {
         taint.effect == "PreferNoSchedule"
-            || pod.tolerations.iter().flatten().any(|it| tolerates(it, taint))
+            || pod.tolerations.iter().flatten().any(|toleration| tolerates(toleration, taint))
     };
     pod.node_name.as_ref().is_none_or(|only| *only == name)
         && pod.node_selector.iter().flatten().all(|(key, value)| labels.get(key) == Some(value))
-        && required.is_none_or(|it| it.node_selector_terms.iter().any(is_met))
+        && required.is_none_or(|selector| selector.node_selector_terms.iter().any(is_met))
         && taints.all(is_tolerated)
 }
 

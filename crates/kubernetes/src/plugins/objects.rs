@@ -7,8 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::definition::{Definition, list};
 use super::sidecar::{self, RESULTS};
+use crate::PullSecret;
 use crate::pods::Site;
-use crate::pull_secret::PullSecret;
 
 /// The service account that definitions name.
 pub(super) const ACCOUNT: &str = "sonobuoy-serviceaccount";
@@ -23,7 +23,7 @@ const RELEASE: &str = "SONOBUOY_K8S_VERSION";
 const PORT: u16 = 8099;
 
 /// How much longer than its time limit a pod lives, so that a resumed run can still get its results.
-const PATIENCE: Duration = Duration::from_secs(60 * 60);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// The taints that the pods of every DaemonSet tolerate, behind `node.kubernetes.io/`.
 const TOLERATED: [&str; 7] = [
@@ -94,9 +94,10 @@ impl Objects {
 
     /// The name of its ConfigMap: Sonobuoy's, unless others use the namespace too.
     pub(super) fn config_map_name(&self) -> String {
-        match self.site.own {
-            true => format!("plugin-{}-cm", self.definition.config.plugin_name),
-            false => self.name(None),
+        if self.site.own {
+            format!("plugin-{}-cm", self.definition.config.plugin_name)
+        } else {
+            self.name(None)
         }
     }
 
@@ -170,7 +171,7 @@ impl Objects {
         }
         if spec["activeDeadlineSeconds"].is_null() {
             spec["activeDeadlineSeconds"] =
-                json!(timeout.saturating_add(PATIENCE).as_secs().min(i32::MAX as u64));
+                json!(timeout.saturating_add(RESUME_TIMEOUT).as_secs().min(i32::MAX as u64));
         }
         if let Some(node) = node {
             spec["nodeName"] = json!(node);
@@ -204,7 +205,7 @@ mod tests {
     }
 
     fn all<'a>(list: &'a Value, key: &str) -> Vec<&'a str> {
-        items(list).map(|it| it[key].as_str().unwrap()).collect()
+        items(list).map(|item| item[key].as_str().unwrap()).collect()
     }
 
     #[test]

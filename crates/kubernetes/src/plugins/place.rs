@@ -8,10 +8,9 @@ use serde_json::json;
 use super::definition::Definition;
 use super::nodes::fits;
 use super::objects::{ACCOUNT, Objects, Settings};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
+use crate::client::{Cluster, ClusterError, read};
+use crate::pods::namespace::allow_privileged_pods;
 use crate::pods::{RunPods, Site};
-use crate::read;
 
 /// Creates the namespace for plugins, unless it is there. As in Sonobuoy, their pods may be privileged, and their
 /// service account may do everything. [`RunPods::remove`] removes it.
@@ -20,14 +19,12 @@ use crate::read;
 /// If the cluster refuses it.
 pub async fn create_namespace(place: &RunPods) -> Result<(), ClusterError> {
     let mut namespace = place.site().namespace();
-    namespace["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = json!("privileged");
+    allow_privileged_pods(&mut namespace);
     place.create_namespace(namespace, ACCOUNT).await?;
     // A controller makes this one, but the first pod may come earlier.
     let accounts = Api::<ServiceAccount>::namespaced(place.client(), &place.site().namespace);
-    place
-        .make(accounts, json!({"metadata": {"name": "default"}}), "service account")
-        .await
-        .map(drop)
+    place.make(accounts, json!({"metadata": {"name": "default"}}), "service account").await?;
+    Ok(())
 }
 
 /// A plugin on one cluster.
@@ -54,11 +51,8 @@ impl PluginPlace {
         let spec: PodSpec = serde_json::from_value(self.objects.pod_spec()).unwrap_or_default();
         let (nodes, all) = (Api::<Node>::all(self.pods.client()), ListParams::default());
         let keep = |node: Node| fits(&spec, &node).then(|| node.name_any());
-        Ok(read::each(&self.cluster, "the nodes", &nodes, all, keep)
-            .await?
-            .into_iter()
-            .flatten()
-            .collect())
+        let names = read::each(&self.cluster, "the nodes", &nodes, all, keep).await?;
+        Ok(names.into_iter().flatten().collect())
     }
 
     /// Creates its ConfigMap and the Secret with the logins for its images, if it has any.
@@ -87,10 +81,10 @@ impl PluginPlace {
     pub async fn remove(&self) -> Result<(), ClusterError> {
         let (maps, secrets) = self.apis();
         if !self.objects.definition.config_map.is_empty() {
-            self.pods.delete(&maps, &self.objects.config_map_name()).await?;
+            self.cluster.connection.delete(&maps, &self.objects.config_map_name()).await?;
         }
         if self.objects.settings.secret.is_some() {
-            self.pods.delete(&secrets, &self.objects.name(None)).await?;
+            self.cluster.connection.delete(&secrets, &self.objects.name(None)).await?;
         }
         Ok(())
     }

@@ -12,13 +12,13 @@ use super::definition::items;
 use super::place::PluginPlace;
 use super::sidecar::{self, LOOK, PACK, READ};
 use super::state::{Stage, stage};
+use crate::client::ClusterError;
 use crate::doctor::node::NodeView;
-use crate::error::ClusterError;
 use crate::inspect::{LogOptions, pod_log};
 use crate::pods::exec::{self, Ended};
 
 /// The most bytes of the results of a pod, compressed.
-const MOST_PACKED: u64 = 4 << 30;
+const MAX_PACKED_BYTES: u64 = 4 << 30;
 
 /// How many MiB of them one command sends. If a connection breaks, only these are sent again.
 const PART_MIB: u64 = 4;
@@ -29,19 +29,21 @@ const LOG: LogOptions = LogOptions { previous: false, since: None, lines: 100_00
 /// How long other containers have to take the file `done` away, as in Sonobuoy.
 const DONE_DELAY: Duration = Duration::from_secs(5);
 
-/// How long the API server or the pod may be out of reach, and how long containers may go on after one has failed.
-const PATIENCE: Duration = Duration::from_secs(5 * 60);
+/// How long the API server or the pod may be out of reach.
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// How long the other containers may go on after one has failed.
+const AFTER_FAILURE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// How long it may take to look into a pod, to read a part of its results, and to pack them.
-const LOOKING: Duration = Duration::from_secs(20);
-const READING: Duration = Duration::from_secs(2 * 60);
-const PACKING: Duration = Duration::from_secs(20 * 60);
+const LOOK_TIMEOUT: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(2 * 60);
+const PACK_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// The pause after something has not worked, and between looks at a pod that is deleted.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// How much longer than its grace period a deleted pod is waited for. After that, its node is taken for lost.
-const ENDING: Duration = Duration::from_secs(15);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a pod has no results.
 #[derive(Debug, thiserror::Error)]
@@ -123,19 +125,20 @@ impl<'a> PluginPod<'a> {
             match self.look().await? {
                 (Stage::Lost(why), _) => return Err(Trouble::Lost(why)),
                 (Stage::Failed(why), _) => return Err(Trouble::Failed(why)),
-                (Stage::Waiting { why, patience, stuck }, node) => {
+                (Stage::Waiting { why, timeout, stuck }, node) => {
                     self.check_node(node.as_deref()).await?;
-                    if lasts(&mut stuck_since, stuck).unwrap_or(begun.elapsed()) >= patience {
+                    if lasts(&mut stuck_since, stuck).unwrap_or(begun.elapsed()) >= timeout {
                         return Err(Trouble::Failed(why));
                     }
                     tell(if stuck { News::Stuck(why) } else { News::Starting(why) });
                 }
                 (Stage::Started { is_running, failure }, _) => {
-                    let (is_done, progress) = sidecar::seen(&self.command(&[LOOK], LOOKING).await?);
+                    let (is_done, progress) =
+                        sidecar::seen(&self.command(&[LOOK], LOOK_TIMEOUT).await?);
                     tell(News::Running(progress));
                     let stays_done = lasts(&mut done_since, is_done) >= Some(DONE_DELAY);
                     let stays_failed =
-                        lasts(&mut failed_since, failure.is_some()) >= Some(PATIENCE);
+                        lasts(&mut failed_since, failure.is_some()) >= Some(AFTER_FAILURE_TIMEOUT);
                     match failure.filter(|_| !is_done) {
                         Some(why) if !is_running || stays_failed => {
                             return Err(Trouble::Failed(why));
@@ -159,24 +162,26 @@ impl<'a> PluginPod<'a> {
         out: &mut (impl Write + Send),
     ) -> Result<(), Trouble> {
         let which = if wanted == Wanted::Named { "named" } else { "all" };
-        let said = self.command(&[PACK, which], PACKING).await?;
+        let said = self.command(&[PACK, which], PACK_TIMEOUT).await?;
         let said = String::from_utf8_lossy(&said);
         let found =
             said.trim().split_once(' ').and_then(|(size, path)| Some((size.parse().ok()?, path)));
         let (size, path): (u64, _) =
             found.ok_or_else(|| Trouble::Failed("its results cannot be packed".to_owned()))?;
-        if size > MOST_PACKED {
-            let [most, size] = [MOST_PACKED, size].map(multibeam_text::size);
+        if size > MAX_PACKED_BYTES {
+            let [most, size] = [MAX_PACKED_BYTES, size].map(multibeam_text::size);
             return Err(Trouble::Failed(format!(
                 "expected at most {most} of compressed results, got {size}"
             )));
         }
         for start in (0..size).step_by((PART_MIB << 20) as usize) {
             let numbers = [start >> 20, PART_MIB].map(|number| number.to_string());
-            let (length, end) = ((size - start).min(PART_MIB << 20), Instant::now() + PATIENCE);
+            let (length, end) =
+                ((size - start).min(PART_MIB << 20), Instant::now() + UNREACHABLE_TIMEOUT);
             // Some container runtimes drop the end of an output, and still report a success.
             loop {
-                let part = self.command(&[READ, path, &numbers[0], &numbers[1]], READING).await?;
+                let part =
+                    self.command(&[READ, path, &numbers[0], &numbers[1]], READ_TIMEOUT).await?;
                 if part.len() as u64 == length {
                     out.write_all(&part)?;
                     break;
@@ -195,7 +200,8 @@ impl<'a> PluginPod<'a> {
         let spec = &objects.pod(self.node)["spec"];
         let mut logs = Vec::new();
         for container in items(&spec["initContainers"]).chain(items(&spec["containers"])) {
-            let Some(name) = container["name"].as_str().filter(|it| *it != sidecar::NAME) else {
+            let Some(name) = container["name"].as_str().filter(|name| *name != sidecar::NAME)
+            else {
                 continue;
             };
             let log = pod_log(cluster, &objects.site.namespace, &self.name, name, LOG).await;
@@ -209,7 +215,7 @@ impl<'a> PluginPod<'a> {
     /// # Errors
     /// If the cluster refuses it.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
-        let (pods, end) = (&self.place.pods, Instant::now() + grace + ENDING);
+        let (pods, end) = (&self.place.pods, Instant::now() + grace + DELETION_TIMEOUT);
         let api = pods.api();
         for seconds in [grace.as_secs(), 0] {
             let params =
@@ -237,7 +243,7 @@ impl<'a> PluginPod<'a> {
 
     /// How far the pod is, and its node. An API server may be gone for a while.
     async fn look(&self) -> Result<(Stage, Option<String>), ClusterError> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + UNREACHABLE_TIMEOUT;
         loop {
             match self.get().await {
                 Ok(Some(pod)) => {
@@ -253,13 +259,13 @@ impl<'a> PluginPod<'a> {
     /// Fails if a node is known to be lost. Its pods seem to run for minutes after that.
     async fn check_node(&self, node: Option<&str>) -> Result<(), Trouble> {
         let (Some(node), pods) = (node, &self.place.pods) else { return Ok(()) };
-        match pods.ask("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await {
+        let found = pods.ask("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await;
+        match found.map(|found| found.map(NodeView::of)) {
             Ok(None) => Err(Trouble::Lost(format!("the node {node} is gone"))),
-            Ok(Some(found)) => match NodeView::of(found).ready {
-                true => Ok(()),
-                false => Err(Trouble::Lost(format!("the node {node} is not ready"))),
-            },
-            Err(_) => Ok(()),
+            Ok(Some(found)) if !found.ready => {
+                Err(Trouble::Lost(format!("the node {node} is not ready")))
+            }
+            Ok(Some(_)) | Err(_) => Ok(()),
         }
     }
 
@@ -270,12 +276,8 @@ impl<'a> PluginPod<'a> {
             (pods.api(), [&["sh", "-c", words[0], sidecar::NAME], &words[1..]].concat());
         loop {
             let output = exec::output(&api, &self.name, sidecar::NAME, &line, PART_MIB << 20);
-            let (why, is_answer) = match timeout(
-                limit,
-                pods.ask("run a command in the pod of a plugin", output),
-            )
-            .await
-            {
+            let output = pods.ask("run a command in the pod of a plugin", output);
+            let (why, is_answer) = match timeout(limit, output).await {
                 Ok(Ok((Ended::Well, printed))) => return Ok(printed),
                 // Kubelets also answer like this for a container that has just ended.
                 Ok(Ok((Ended::Badly(said), _))) => {
@@ -293,8 +295,8 @@ impl<'a> PluginPod<'a> {
                 return Err(Trouble::Lost(why));
             }
             self.check_node(node.as_deref()).await?;
-            let patience = if is_answer { DONE_DELAY } else { PATIENCE };
-            if since.get_or_insert_with(Instant::now).elapsed() >= patience {
+            let retry_time = if is_answer { DONE_DELAY } else { UNREACHABLE_TIMEOUT };
+            if since.get_or_insert_with(Instant::now).elapsed() >= retry_time {
                 return Err(Trouble::Failed(why));
             }
         }

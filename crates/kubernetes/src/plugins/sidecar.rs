@@ -73,7 +73,7 @@ pub(super) fn container(image: &str, port: u16, pod: &Value, main: &Value) -> (V
     if shared["runAsNonRoot"] == true || main["securityContext"]["runAsNonRoot"] == true {
         let users = [&main["securityContext"]["runAsUser"], &shared["runAsUser"]];
         security["runAsUser"] =
-            users.into_iter().find(|it| it.is_u64()).cloned().unwrap_or(json!(NOBODY));
+            users.into_iter().find(|user| user.is_u64()).cloned().unwrap_or(json!(NOBODY));
         security["runAsNonRoot"] = json!(true);
         security["capabilities"] = json!({"drop": ["ALL"]});
         security["seccompProfile"] = json!({"type": "RuntimeDefault"});

@@ -1,4 +1,4 @@
-//! How far the pod of a plugin is.
+//! Reads the status of a plugin's pod, and decides whether to wait for it, ask it for results, replace it, or give up.
 
 use std::time::Duration;
 
@@ -6,38 +6,39 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
 use multibeam_probe::state::{Wait, has_ended};
 
 use super::sidecar;
-use crate::pods::state::with;
+use crate::pods::state::{terminated, unscheduled, waiting, with_details};
 
 /// How long a node may try to get an image or to make a container. A busy registry may need several tries.
-const TRYING: Duration = Duration::from_secs(2 * 60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// How long a pod may wait for a node. An autoscaler may add one.
-const UNSCHEDULED: Duration = Duration::from_secs(5 * 60);
+const SCHEDULING_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// How long a pod may take to start without a sign of trouble, its images included.
-const STARTING: Duration = Duration::from_secs(15 * 60);
+const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// How often a container may start again, as in Sonobuoy.
-const RESTARTS: i32 = 2;
+const MAX_RESTARTS: i32 = 2;
 
-/// How far a pod is.
+/// How far the pod of a plugin has got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// It has not started. If it is `stuck`, the user should know why.
-    Waiting { why: String, patience: Duration, stuck: bool },
-    /// Its sidecar runs.
+    /// The pod has not started, and is given up after `timeout`. If it is `stuck`, the user should know why.
+    Waiting { why: String, timeout: Duration, stuck: bool },
+    /// The sidecar runs, so results can be fetched.
     Started {
         /// Whether a container of the plugin still runs.
         is_running: bool,
-        /// How one of them has failed.
+        /// How a container of the plugin has failed.
         failure: Option<String>,
     },
-    /// It is gone, and not through the plugin's fault.
+    /// The pod is gone, and not through the plugin's fault.
     Lost(String),
-    /// It will have no results.
+    /// The pod will have no results.
     Failed(String),
 }
 
+/// Reads the stage from the status of a pod.
 pub(super) fn stage(pod: &Pod) -> Stage {
     let none = PodStatus::default();
     let status = pod.status.as_ref().unwrap_or(&none);
@@ -45,92 +46,83 @@ pub(super) fn stage(pod: &Pod) -> Stage {
         return Stage::Lost("its pod was deleted".to_owned());
     }
     let has_ended = status.phase.as_deref().is_some_and(has_ended);
-    if let Some(reason) = status.reason.as_ref().filter(|_| has_ended) {
-        return Stage::Lost(with(
-            format!("its pod has ended: {reason}"),
-            status.message.as_deref(),
-        ));
+    // The pod itself has a reason after an eviction or a deadline.
+    if has_ended && status.reason.is_some() {
+        let details = [status.reason.as_deref(), status.message.as_deref()];
+        return Stage::Lost(with_details("its pod has ended", details));
     }
-    let restarts =
-        pod.spec.as_ref().is_some_and(|it| it.restart_policy.as_deref() == Some("OnFailure"));
-    let failure = |container: &ContainerStatus| failure(container, restarts);
-    let first = status.init_container_statuses.as_deref().unwrap_or_default();
-    let all = status.container_statuses.as_deref().unwrap_or_default();
-    if let Some(why) = first.iter().find_map(failure) {
+    let policy = pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref());
+    let failure = |container| final_failure(container, policy == Some("OnFailure"));
+    let init = status.init_container_statuses.as_deref().unwrap_or_default();
+    let main = status.container_statuses.as_deref().unwrap_or_default();
+    if let Some(why) = init.iter().find_map(failure) {
         return Stage::Failed(why);
     }
-    if let Some(stage) = first.iter().chain(all).find_map(stuck) {
+    if let Some(stage) = init.iter().chain(main).find_map(cannot_start) {
         return stage;
     }
-    let (sidecars, own): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.name == sidecar::NAME);
-    if has_ended || sidecars.iter().any(|it| exit_code(it).is_some()) {
-        let why = sidecars.into_iter().find_map(failure);
+    let sidecar = main.iter().find(|container| container.name == sidecar::NAME);
+    if has_ended || sidecar.and_then(terminated).is_some() {
+        let why = sidecar.and_then(failure);
         return Stage::Lost(why.unwrap_or_else(|| "its pod has ended".to_owned()));
     }
-    let is_starting = |it: &ContainerStatus| waiting(it).is_some() && it.restart_count == 0;
-    if !all.is_empty() && !all.iter().any(is_starting) {
-        let is_running = own.iter().any(|it| exit_code(it) != Some(0) && failure(it).is_none());
-        return Stage::Started { is_running, failure: own.into_iter().find_map(failure) };
+    if main.is_empty() || main.iter().any(has_never_run) {
+        return not_started(status, init, main);
     }
-    let mut conditions = status.conditions.iter().flatten();
-    match conditions.find(|it| it.type_ == "PodScheduled" && it.status == "False") {
-        Some(condition) => {
-            let why = with("no node takes its pod".to_owned(), condition.message.as_deref());
-            Stage::Waiting { why, patience: UNSCHEDULED, stuck: true }
-        }
-        None => {
-            let reason = first.iter().chain(all).find_map(waiting).map(|(reason, _)| reason);
-            let why = with("its pod has not started".to_owned(), reason);
-            // An init container may do the plugin's work.
-            let is_working =
-                first.iter().any(|it| waiting(it).is_none() && exit_code(it).is_none());
-            Stage::Waiting {
-                why,
-                patience: if is_working { Duration::MAX } else { STARTING },
-                stuck: false,
-            }
-        }
+    let plugin = || main.iter().filter(|container| container.name != sidecar::NAME);
+    let is_running =
+        plugin().any(|container| !has_succeeded(container) && failure(container).is_none());
+    Stage::Started { is_running, failure: plugin().find_map(failure) }
+}
+
+/// The stage of a pod that waits for a node, or for containers that show no trouble.
+fn not_started(status: &PodStatus, init: &[ContainerStatus], main: &[ContainerStatus]) -> Stage {
+    if let Some(condition) = unscheduled(status) {
+        let why = with_details("no node takes its pod", [condition.message.as_deref()]);
+        return Stage::Waiting { why, timeout: SCHEDULING_TIMEOUT, stuck: true };
     }
+    let reason = init.iter().chain(main).find_map(waiting).map(|(reason, _)| reason);
+    // An init container may do the plugin's work.
+    let is_working = |container| waiting(container).is_none() && terminated(container).is_none();
+    let timeout = if init.iter().any(is_working) { Duration::MAX } else { START_TIMEOUT };
+    Stage::Waiting { why: with_details("its pod has not started", [reason]), timeout, stuck: false }
 }
 
-/// The reason and the message of a container that waits.
-fn waiting(container: &ContainerStatus) -> Option<(&str, Option<&str>)> {
-    let waiting = container.state.as_ref()?.waiting.as_ref()?;
-    Some((waiting.reason.as_deref().unwrap_or_default(), waiting.message.as_deref()))
+fn has_never_run(container: &ContainerStatus) -> bool {
+    waiting(container).is_some() && container.restart_count == 0
 }
 
-fn exit_code(container: &ContainerStatus) -> Option<i32> {
-    Some(container.state.as_ref()?.terminated.as_ref()?.exit_code)
+fn has_succeeded(container: &ContainerStatus) -> bool {
+    terminated(container).is_some_and(|ended| ended.exit_code == 0)
 }
 
-/// The stage of a pod in which this container cannot start.
-fn stuck(container: &ContainerStatus) -> Option<Stage> {
+/// The stage of the pod, if the kubelet cannot pull the image of this container or cannot create it.
+fn cannot_start(container: &ContainerStatus) -> Option<Stage> {
+    let ContainerStatus { name, image, .. } = container;
     let (reason, message) = waiting(container)?;
     let wait = Wait::from_reason(reason);
     let what = match wait {
-        Wait::BadConfig | Wait::RuntimeFailed => {
-            format!("the container {} cannot start: {reason}", container.name)
-        }
-        Wait::PullFailed | Wait::ImageUnusable => {
-            format!("the image {} cannot be pulled: {reason}", container.image)
-        }
+        Wait::BadConfig | Wait::RuntimeFailed => format!("the container {name} cannot start"),
+        Wait::PullFailed | Wait::ImageUnusable => format!("the image {image} cannot be pulled"),
         Wait::Starting | Wait::Crashing | Wait::Other => return None,
     };
-    let why = with(what, message);
+    let why = with_details(&what, [Some(reason), message]);
     if wait == Wait::ImageUnusable {
         return Some(Stage::Failed(why));
     }
-    Some(Stage::Waiting { why, patience: TRYING, stuck: true })
+    Some(Stage::Waiting { why, timeout: RETRY_TIMEOUT, stuck: true })
 }
 
-/// How a container has failed for good, in a pod that `restarts` them or not.
-fn failure(container: &ContainerStatus, restarts: bool) -> Option<String> {
-    let is_final = !restarts || container.restart_count > RESTARTS;
+/// How a container has failed, unless it gets another try.
+fn final_failure(container: &ContainerStatus, pod_restarts_it: bool) -> Option<String> {
+    if pod_restarts_it && container.restart_count <= MAX_RESTARTS {
+        return None;
+    }
     let state = if waiting(container).is_some() { &container.last_state } else { &container.state };
-    let ended = state.as_ref()?.terminated.as_ref().filter(|it| it.exit_code != 0 && is_final)?;
+    let ended = state.as_ref()?.terminated.as_ref().filter(|ended| ended.exit_code != 0)?;
     let what = format!("the container {} ended with status {}", container.name, ended.exit_code);
     let reason = ended.reason.as_deref().filter(|reason| *reason != "Error");
-    Some(with(with(what, reason), ended.message.as_deref()))
+    Some(with_details(&what, [reason, ended.message.as_deref()]))
 }
 
 #[cfg(test)]
@@ -139,7 +131,7 @@ mod tests {
 
     use super::*;
 
-    fn of(policy: &str, status: &Value) -> Stage {
+    fn stage_of(policy: &str, status: &Value) -> Stage {
         let pod = json!({"metadata": {}, "spec": {"restartPolicy": policy}, "status": status});
         stage(&serde_json::from_value(pod).unwrap())
     }
@@ -158,7 +150,7 @@ mod tests {
         };
         let waits = |reason: &str| json!({"waiting": {"reason": reason}});
         let waiting =
-            |why: &str, patience, stuck| Stage::Waiting { why: why.to_owned(), patience, stuck };
+            |why: &str, timeout, stuck| Stage::Waiting { why: why.to_owned(), timeout, stuck };
         for (state, expected) in [
             (json!({"running": {}}), started(true, None)),
             (json!({"terminated": {"exitCode": 0}}), started(false, None)),
@@ -168,30 +160,33 @@ mod tests {
             ),
             (
                 waits("ContainerCreating"),
-                waiting("its pod has not started: ContainerCreating", STARTING, false),
+                waiting("its pod has not started: ContainerCreating", START_TIMEOUT, false),
             ),
             (
                 waits("ErrImagePull"),
-                waiting("the image i cannot be pulled: ErrImagePull", TRYING, true),
+                waiting("the image i cannot be pulled: ErrImagePull", RETRY_TIMEOUT, true),
             ),
             (
                 waits("InvalidImageName"),
                 Stage::Failed("the image i cannot be pulled: InvalidImageName".to_owned()),
             ),
         ] {
-            assert_eq!(of("Never", &beside_sidecar(&state, 0)), expected, "{state}");
+            assert_eq!(stage_of("Never", &beside_sidecar(&state, 0)), expected, "{state}");
         }
         let again =
-            |restarts| of("OnFailure", &beside_sidecar(&waits("CrashLoopBackOff"), restarts));
+            |restarts| stage_of("OnFailure", &beside_sidecar(&waits("CrashLoopBackOff"), restarts));
         assert_eq!(again(2), started(true, None));
         assert_eq!(again(3), started(false, Some("the container p ended with status 3")));
-        let evicted = of("Never", &json!({"phase": "Failed", "reason": "Evicted"}));
+        let evicted = stage_of("Never", &json!({"phase": "Failed", "reason": "Evicted"}));
         assert_eq!(evicted, Stage::Lost("its pod has ended: Evicted".to_owned()));
         let first = json!([{"name": "first", "state": {"terminated": {"exitCode": 1}}}]);
-        let failed = of("Never", &json!({"phase": "Failed", "initContainerStatuses": first}));
+        let failed = stage_of("Never", &json!({"phase": "Failed", "initContainerStatuses": first}));
         assert_eq!(failed, Stage::Failed("the container first ended with status 1".to_owned()));
         let full =
             json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/2"}]});
-        assert_eq!(of("Never", &full), waiting("no node takes its pod: 0/2", UNSCHEDULED, true));
+        assert_eq!(
+            stage_of("Never", &full),
+            waiting("no node takes its pod: 0/2", SCHEDULING_TIMEOUT, true)
+        );
     }
 }

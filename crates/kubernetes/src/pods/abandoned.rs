@@ -7,9 +7,7 @@ use serde_json::{Value, json};
 
 use super::objects::MANAGED_BY;
 use super::state::{Progress, progress};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
-use crate::repeat::Patience;
+use crate::client::{Cluster, ClusterError, Patience};
 
 /// The annotation of pods whose workers nobody needs.
 const ABANDONED: &str = "multibeam.dev/abandoned";
@@ -38,14 +36,15 @@ impl OwnPod {
         self.annotate(json!("true")).await?;
         let (key, value) = MANAGED_BY;
         let workers = ListParams::default().labels(&format!("{key}={value}"));
-        let workers = self.ask("list the workers", self.pods().list(&workers)).await?;
+        let connection = &self.cluster.connection;
+        let workers = connection.explained("list the workers", self.pods().list(&workers)).await?;
         if workers.iter().any(is_needed) {
             return Ok(false);
         }
-        let namespaces: Api<Namespace> = Api::all(self.cluster.connection.client(Patience::Full));
+        let namespaces: Api<Namespace> = Api::all(connection.client(Patience::Full));
         let params = DeleteParams::default();
         let deleted = namespaces.delete(&self.namespace, &params);
-        self.ask("delete the namespace of this run", deleted).await.map(|_| true)
+        connection.explained("delete the namespace of this run", deleted).await.map(|_| true)
     }
 
     /// Takes back what [`OwnPod::leave`] has noted.
@@ -59,19 +58,12 @@ impl OwnPod {
     async fn annotate(&self, value: Value) -> Result<(), ClusterError> {
         let note = Patch::Merge(json!({"metadata": {"annotations": {ABANDONED: value}}}));
         let (pods, params) = (self.pods(), PatchParams::default());
-        self.ask("annotate this pod", pods.patch(&self.name, &params, &note)).await.map(drop)
+        let patched = pods.patch(&self.name, &params, &note);
+        self.cluster.connection.explained("annotate this pod", patched).await.map(drop)
     }
 
     fn pods(&self) -> Api<Pod> {
         Api::namespaced(self.cluster.connection.client(Patience::Full), &self.namespace)
-    }
-
-    async fn ask<T>(
-        &self,
-        operation: &str,
-        request: impl Future<Output = kube::Result<T>>,
-    ) -> Result<T, ClusterError> {
-        self.cluster.connection.explained(operation, request).await
     }
 }
 

@@ -49,8 +49,9 @@ pub fn write_kubeconfig(
     directory: &Path,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<PathBuf, AccountError> {
-    let wanted =
-        |name| variable(name).filter(|it| !it.is_empty()).ok_or(AccountError::NotInPod { name });
+    let wanted = |name| {
+        variable(name).filter(|value| !value.is_empty()).ok_or(AccountError::NotInPod { name })
+    };
     let (host, port) = (wanted("KUBERNETES_SERVICE_HOST")?, wanted("KUBERNETES_SERVICE_PORT")?);
     let token = credentials.join("token");
     std::fs::File::open(&token)

@@ -14,7 +14,7 @@ use super::objects::CONTAINER;
 const INPUT_BYTES: usize = 256 << 10;
 
 /// How much of what a command says is kept.
-const SAID_BYTES: u64 = 4 << 10;
+const MAX_STDERR_BYTES: u64 = 4 << 10;
 
 /// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub(super) async fn run(
         // Closing it could close the whole connection.
         std::future::pending::<()>().await;
     };
-    let listen = beginning(stderr, SAID_BYTES);
+    let listen = beginning(stderr, MAX_STDERR_BYTES);
     let (write, end) = (std::pin::pin!(write), std::pin::pin!(join(status, listen)));
     match select(end, write).await {
         Either::Left(((status, said), _)) => Ok(ended(status.as_ref(), &said)),
@@ -74,7 +74,7 @@ pub(crate) async fn output(
         return Ok((Ended::Unknown, Vec::new()));
     };
     let (status, printed, said) =
-        join3(status, beginning(stdout, most), beginning(stderr, SAID_BYTES)).await;
+        join3(status, beginning(stdout, most), beginning(stderr, MAX_STDERR_BYTES)).await;
     Ok((ended(status.as_ref(), &said), printed))
 }
 

@@ -9,13 +9,13 @@ use tokio::time::timeout;
 use super::exec::{self, Ended};
 use super::place::{PodError, RunPods};
 use super::program::{Packed, Program, ProgramError, pack};
-use crate::error::ClusterError;
+use crate::client::ClusterError;
 
 /// A file that the suite needs has its absolute path on the user's host below this directory of a pod.
 pub const INPUTS: &str = "/run/multibeam/inputs";
 
 /// How long it may take to copy a file into a pod.
-const COPY: Duration = Duration::from_secs(10 * 60);
+const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Says that the program is there already.
 const IS_THERE: &str = "test -x multibeam";
@@ -31,7 +31,7 @@ chmod 755 "$3""#;
 const ACTIVATE: &str = "./new --version > /dev/null\nmv new multibeam";
 
 /// Moves the program to where its libraries will be.
-const MAKE_ROOM: &str = "mkdir -p multibeam.lib\nmv new multibeam.lib/multibeam";
+const MOVE_TO_LIBRARIES: &str = "mkdir -p multibeam.lib\nmv new multibeam.lib/multibeam";
 
 /// A script, and the file that it gets.
 type Step<'a> = (&'static str, Option<&'a Packed>);
@@ -87,7 +87,7 @@ impl RunPods {
         if !matches!(alone, Ended::Badly(_)) || program.libraries().await?.is_empty() {
             return Ok(alone);
         }
-        let mut steps = vec![(MAKE_ROOM, None)];
+        let mut steps = vec![(MOVE_TO_LIBRARIES, None)];
         steps.extend(program.libraries().await?.iter().map(|file| (UNPACK, Some(file))));
         steps.push((ACTIVATE, None));
         Ok(self.run(pod, &steps).await?)
@@ -102,7 +102,7 @@ impl RunPods {
             let size = input.len().to_string();
             let mut command = vec!["/bin/sh", "-c", &script, "install"];
             command.extend(file.iter().flat_map(|file| [size.as_str(), &file.sha256, &file.name]));
-            let ended = timeout(COPY, exec::run(&pods, pod, &command, input)).await;
+            let ended = timeout(COPY_TIMEOUT, exec::run(&pods, pod, &command, input)).await;
             let ended = async { ended.unwrap_or(Ok(Ended::Unknown)) };
             match self.ask("run a command in a worker pod", ended).await? {
                 Ended::Well => {}

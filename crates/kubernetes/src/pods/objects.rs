@@ -6,7 +6,8 @@ use std::time::Duration;
 use multibeam_model::run::PodSpec;
 use serde_json::{Value, json};
 
-use crate::pull_secret::{KEY, PullSecret};
+use super::namespace::{manifest, name_for_run};
+use crate::pods::pull_secret::{KEY, PullSecret};
 
 /// The service account of the workers.
 pub const ACCOUNT: &str = "multibeam-worker";
@@ -45,10 +46,10 @@ const NOBODY: u32 = 65532;
 const DEADLINE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// How long a node may be unreachable before its worker gets another pod.
-const LOST_NODE: Duration = Duration::from_secs(120);
+const LOST_NODE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How much longer than its specs a worker may take to end.
-const FAREWELL: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for an hour until the program has been copied into the pod, and becomes it. Without the trap, a pod that is
 /// deleted before that would take its whole grace period to end.
@@ -115,8 +116,7 @@ impl Site {
     /// The place for a run: a namespace of its own, or an existing one.
     #[must_use]
     pub fn new(run: &str, existing: Option<&str>) -> Self {
-        let namespace =
-            existing.map_or_else(|| format!("multibeam-{run}").to_lowercase(), str::to_owned);
+        let namespace = existing.map_or_else(|| name_for_run(run), str::to_owned);
         Self { run: run.to_owned(), namespace, own: existing.is_none() }
     }
 
@@ -136,11 +136,7 @@ impl Site {
     /// The namespace.
     #[must_use]
     pub fn namespace(&self) -> Value {
-        json!({
-            "apiVersion": "v1",
-            "kind": "Namespace",
-            "metadata": {"name": self.namespace, "labels": self.labels()},
-        })
+        manifest(&self.namespace, &self.labels())
     }
 
     /// The service account.
@@ -234,7 +230,7 @@ impl Site {
             "spec": {
                 "restartPolicy": "Never",
                 "activeDeadlineSeconds": DEADLINE.as_secs(),
-                "terminationGracePeriodSeconds": (*grace + FAREWELL).as_secs(),
+                "terminationGracePeriodSeconds": (*grace + SHUTDOWN_TIMEOUT).as_secs(),
                 "serviceAccountName": ACCOUNT,
                 "enableServiceLinks": false,
                 // The cluster's own DNS may be down while the suite tests it.
@@ -244,7 +240,7 @@ impl Site {
                 // Specs taint nodes, and evict what does not tolerate that. Only a lost node gives its pod back.
                 "tolerations": [
                     {"key": "node.kubernetes.io/unreachable", "operator": "Exists",
-                     "effect": "NoExecute", "tolerationSeconds": LOST_NODE.as_secs()},
+                     "effect": "NoExecute", "tolerationSeconds": LOST_NODE_TIMEOUT.as_secs()},
                     {"operator": "Exists"},
                 ],
                 "topologySpreadConstraints": [{
@@ -350,7 +346,8 @@ mod tests {
             metadata.retain(|key, _| ["name", "namespace"].contains(&key.as_str()));
             object
         };
-        let ours = [site.namespace(), site.account(), site.binding("")].map(|it| parts(&it));
+        let ours =
+            [site.namespace(), site.account(), site.binding("")].map(|object| parts(&object));
         let texts = super::super::PREPARED.split("\n---\n");
         let prepared = texts.map(|text| parts(&serde_saphyr::from_str::<Value>(text).unwrap()));
         assert_eq!(prepared.collect::<Vec<_>>(), ours);

@@ -5,36 +5,35 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
-use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::api::{ListParams, PostParams};
 use kube::{Api, Client, ResourceExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::io::DuplexStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
+use super::namespace;
 use super::nodes::to_avoid;
 use super::objects::{ACCOUNT, PORT, RUN, Site, WorkerPod};
 use super::program::ProgramError;
 use super::state::{Found, Progress, progress};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
-use crate::repeat::Patience;
+use crate::client::{Cluster, ClusterError, Obstacle, Patience};
 
 /// How long a pod may take to start, its image included.
-const START: Duration = Duration::from_secs(15 * 60);
+const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// How long a node may try to get the image. A busy registry may need several tries.
-const UNPULLED: Duration = Duration::from_secs(120);
+const PULL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a connection to a pod may take.
-const CONNECT: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How much longer than their grace period pods may take to end.
-const END: Duration = Duration::from_secs(30);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How often pods are looked at while something is expected of them.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(500);
 
 /// Worker pods cannot be had.
 #[derive(Debug, thiserror::Error)]
@@ -132,7 +131,7 @@ impl RunPods {
         name: &str,
     ) -> Result<(), ClusterError> {
         let (client, site) = (self.client(), &self.site);
-        let end = Instant::now() + START;
+        let end = Instant::now() + START_TIMEOUT;
         let namespace = loop {
             let namespaces = Api::<Namespace>::all(client.clone());
             let namespace = self.make(namespaces, namespace.clone(), "namespace").await?;
@@ -140,7 +139,7 @@ impl RunPods {
             if namespace.metadata.deletion_timestamp.is_none() || Instant::now() >= end {
                 break namespace;
             }
-            sleep(LOOK).await;
+            sleep(POLL).await;
         };
         let (mut account, mut binding) =
             (site.account(), site.binding(&namespace.uid().unwrap_or_default()));
@@ -158,7 +157,7 @@ impl RunPods {
     pub async fn pods(&self) -> Result<Vec<Found>, ClusterError> {
         let of_run = ListParams::default().labels(&format!("{RUN}={}", self.site.run));
         let listed = self.ask("list the worker pods", self.api().list(&of_run)).await?;
-        Ok(listed.iter().map(Found::of).collect())
+        Ok(listed.iter().map(Found::from_pod).collect())
     }
 
     /// Creates the pod of a worker, unless it exists, and returns its name.
@@ -192,7 +191,7 @@ impl RunPods {
     /// # Errors
     /// If the cluster refuses it.
     pub async fn withdraw(&self, pod: &str) -> Result<(), ClusterError> {
-        self.delete(&self.api(), pod).await
+        self.cluster.connection.delete(&self.api(), pod).await
     }
 
     /// Waits until a pod runs, and returns the name of its node. `tell` gets what it waits for, whenever that
@@ -201,7 +200,7 @@ impl RunPods {
     /// # Errors
     /// If it has ended, or does not start in time.
     pub async fn started(&self, pod: &str, mut tell: impl FnMut(&str)) -> Result<String, PodError> {
-        let (end, mut shown) = (Instant::now() + START, String::new());
+        let (end, mut shown) = (Instant::now() + START_TIMEOUT, String::new());
         let mut unpulled: Option<Instant> = None;
         let failed = |why| PodError::NotStarted {
             cluster: self.cluster.name().to_owned(),
@@ -213,20 +212,20 @@ impl RunPods {
                 Progress::Running(node) => return Ok(node),
                 Progress::Over(why) => return Err(failed(why)),
                 Progress::Unpulled(why)
-                    if unpulled.get_or_insert_with(Instant::now).elapsed() >= UNPULLED =>
+                    if unpulled.get_or_insert_with(Instant::now).elapsed() >= PULL_TIMEOUT =>
                 {
                     return Err(failed(why));
                 }
                 Progress::Waiting(why) | Progress::Unpulled(why) => why,
             };
             if Instant::now() >= end {
-                return Err(failed(format!("{why}, for {} minutes", START.as_secs() / 60)));
+                return Err(failed(format!("{why}, for {} minutes", START_TIMEOUT.as_secs() / 60)));
             }
             if why != shown {
                 tell(&why);
                 shown = why;
             }
-            sleep(LOOK).await;
+            sleep(POLL).await;
         }
     }
 
@@ -247,18 +246,10 @@ impl RunPods {
         // The caller tries again.
         let client = self.cluster.connection.client(Patience::None);
         let pods: Api<Pod> = Api::namespaced(client, &self.site.namespace);
-        let forward = async {
-            match timeout(CONNECT, pods.portforward(pod, &[PORT])).await {
-                Ok(forwarded) => forwarded.map(Some),
-                Err(_) => Ok(None),
-            }
-        };
-        let forwarded = self.ask("connect to a worker pod", forward).await?;
-        let stream = forwarded.and_then(|mut forwarded| forwarded.take_stream(PORT));
-        stream.ok_or_else(|| {
-            let late = crate::error::Obstacle::Timeout(CONNECT);
-            self.cluster.connection.facts.unreachable(late)
-        })
+        let facts = &self.cluster.connection.facts;
+        let forward = self.ask("connect to a worker pod", pods.portforward(pod, &[PORT]));
+        let stream = facts.within(CONNECT_TIMEOUT, forward).await?.take_stream(PORT);
+        stream.ok_or_else(|| facts.unreachable(Obstacle::Timeout(CONNECT_TIMEOUT)))
     }
 
     /// Removes the pods, waits until they have ended, and then removes everything else. Specs that still run
@@ -267,20 +258,18 @@ impl RunPods {
     /// # Errors
     /// If something stays.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
-        let end = Instant::now() + grace + END;
-        let api = self.api();
+        let end = Instant::now() + grace + DELETION_TIMEOUT;
         // The service account has to stay until they are gone: they release the cluster with it.
         for pod in self.pods().await? {
-            self.delete(&api, &pod.name).await?;
+            self.withdraw(&pod.name).await?;
         }
         while !self.pods().await?.is_empty() && Instant::now() < end {
-            sleep(LOOK).await;
+            sleep(POLL).await;
         }
         if self.site.own {
-            let client = self.client();
-            let name = &self.site.namespace;
-            self.delete(&Api::<ClusterRoleBinding>::all(client.clone()), name).await?;
-            self.delete(&Api::<Namespace>::all(client), name).await?;
+            let bindings = Api::<ClusterRoleBinding>::all(self.client());
+            self.cluster.connection.delete(&bindings, &self.site.namespace).await?;
+            namespace::delete(&self.cluster, &self.site.namespace, Patience::Full).await?;
         }
         Ok(())
     }
@@ -304,18 +293,6 @@ impl RunPods {
                 self.ask(&format!("read the {what} {name}"), api.get(&name)).await
             }
             created => created,
-        }
-    }
-
-    pub(crate) async fn delete<K>(&self, api: &Api<K>, name: &str) -> Result<(), ClusterError>
-    where
-        K: Clone + Debug + DeserializeOwned,
-    {
-        let params = DeleteParams::default();
-        let deleted = api.delete(name, &params);
-        match self.ask(&format!("delete {name}"), deleted).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
         }
     }
 

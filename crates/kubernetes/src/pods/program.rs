@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -67,7 +67,7 @@ impl Program {
     /// # Errors
     /// If it cannot be read, or cannot run in a pod.
     pub fn at(path: &Path) -> Result<Self, ProgramError> {
-        Self::of(Executable::at(path))
+        Self::new(Executable::at(path))
     }
 
     /// The running program.
@@ -75,14 +75,14 @@ impl Program {
     /// # Errors
     /// As [`Program::at`].
     pub fn running() -> Result<Self, ProgramError> {
-        Self::of(Executable::running())
+        Self::new(Executable::running())
     }
 
-    fn of(executable: Executable) -> Result<Self, ProgramError> {
+    fn new(executable: Executable) -> Result<Self, ProgramError> {
         let path = executable.file();
-        let mut head = Vec::new();
-        let read = File::open(path).and_then(|file| file.take(64).read_to_end(&mut head));
-        read.map_err(|source| ProgramError::Unreadable { path: path.to_owned(), source })?;
+        let head = File::open(path).and_then(|file| multibeam_files::read_head(file, 64));
+        let head =
+            head.map_err(|source| ProgramError::Unreadable { path: path.to_owned(), source })?;
         let architecture =
             architecture(&head).ok_or_else(|| ProgramError::Foreign { path: path.to_owned() })?;
         Ok(Self { executable, architecture, packed: OnceCell::new(), libraries: OnceCell::new() })

@@ -1,6 +1,8 @@
 //! What a pod says about itself.
 
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
+use k8s_openapi::api::core::v1::{
+    ContainerStateTerminated, ContainerStatus, Pod, PodCondition, PodStatus,
+};
 use kube::ResourceExt as _;
 use multibeam_probe::state::{Wait, has_ended};
 
@@ -20,8 +22,9 @@ pub struct Found {
 }
 
 impl Found {
-    pub(super) fn of(pod: &Pod) -> Self {
-        let number = |label| pod.labels().get(label).and_then(|it| it.parse().ok()).unwrap_or(0);
+    pub(super) fn from_pod(pod: &Pod) -> Self {
+        let number =
+            |label| pod.labels().get(label).and_then(|text| text.parse().ok()).unwrap_or(0);
         Self {
             name: pod.name_any(),
             worker: number(WORKER),
@@ -59,7 +62,7 @@ pub fn progress(pod: &Pod) -> Progress {
         return Progress::Over("it was deleted".to_owned());
     }
     let containers = status.container_statuses.as_deref().unwrap_or_default();
-    let container = containers.iter().find(|it| it.name == CONTAINER);
+    let container = containers.iter().find(|container| container.name == CONTAINER);
     match status.phase.as_deref() {
         Some(phase) if has_ended(phase) => return Progress::Over(end(status, container)),
         Some("Running") => {
@@ -68,44 +71,48 @@ pub fn progress(pod: &Pod) -> Progress {
         }
         _ => {}
     }
-    let state = container.and_then(|it| it.state.as_ref()).and_then(|state| state.waiting.as_ref());
-    if let Some(waiting) = state {
-        let reason = waiting.reason.clone().unwrap_or_default();
-        let state = match Wait::from_reason(&reason) {
+    if let Some((reason, message)) = container.and_then(waiting) {
+        let state = match Wait::from_reason(reason) {
             Wait::ImageUnusable | Wait::BadConfig | Wait::RuntimeFailed => Progress::Over,
             Wait::PullFailed => Progress::Unpulled,
             _ => Progress::Waiting,
         };
-        return state(with(reason, waiting.message.as_deref()));
+        return state(with_details(reason, [message]));
     }
-    let conditions = status.conditions.iter().flatten();
-    let mut unscheduled =
-        conditions.filter(|it| it.type_ == "PodScheduled" && it.status == "False");
-    let why = unscheduled.next().and_then(|condition| condition.message.clone());
+    let why = unscheduled(status).and_then(|condition| condition.message.clone());
     Progress::Waiting(why.unwrap_or_else(|| "it was just created".to_owned()))
 }
 
 /// Why a pod has ended: eviction and deadlines are reasons of the pod, everything else is one of its container.
 fn end(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
     if let Some(reason) = &status.reason {
-        return with(reason.clone(), status.message.as_deref());
+        return with_details(reason, [status.message.as_deref()]);
     }
-    let ended = container.and_then(|it| it.state.as_ref()?.terminated.as_ref());
-    match ended {
-        Some(ended) => with(
-            format!("its program ended with status {}", ended.exit_code),
-            ended.reason.as_deref().filter(|reason| !["Error", "Completed"].contains(reason)),
-        ),
-        None => "it has ended".to_owned(),
-    }
+    let Some(ended) = container.and_then(terminated) else { return "it has ended".to_owned() };
+    let reason = ended.reason.as_deref().filter(|reason| !["Error", "Completed"].contains(reason));
+    with_details(&format!("its program ended with status {}", ended.exit_code), [reason])
 }
 
-pub(crate) fn with(text: String, more: Option<&str>) -> String {
-    match more {
-        Some(more) if text.is_empty() => more.to_owned(),
-        Some(more) => format!("{text}: {more}"),
-        None => text,
-    }
+/// The reason and the message of a container that waits.
+pub(crate) fn waiting(container: &ContainerStatus) -> Option<(&str, Option<&str>)> {
+    let waiting = container.state.as_ref()?.waiting.as_ref()?;
+    Some((waiting.reason.as_deref().unwrap_or_default(), waiting.message.as_deref()))
+}
+
+pub(crate) fn terminated(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    container.state.as_ref()?.terminated.as_ref()
+}
+
+/// The condition in which the scheduler says that it has found no node.
+pub(crate) fn unscheduled(status: &PodStatus) -> Option<&PodCondition> {
+    let mut conditions = status.conditions.iter().flatten();
+    conditions.find(|condition| condition.type_ == "PodScheduled" && condition.status == "False")
+}
+
+/// Joins a text and those details that are there: `text: reason: message`.
+pub(crate) fn with_details<const N: usize>(text: &str, details: [Option<&str>; N]) -> String {
+    let text = (!text.is_empty()).then_some(text);
+    Vec::from_iter(text.into_iter().chain(details.into_iter().flatten())).join(": ")
 }
 
 #[cfg(test)]
@@ -114,7 +121,7 @@ mod tests {
 
     use super::*;
 
-    fn of(status: Value) -> Progress {
+    fn progress_of(status: Value) -> Progress {
         let pod =
             json!({"metadata": {}, "spec": {"nodeName": "n", "containers": []}, "status": status});
         progress(&serde_json::from_value(pod).unwrap())
@@ -129,29 +136,34 @@ mod tests {
     #[test]
     fn a_pod_says_how_far_it_is() {
         let text = str::to_owned;
-        assert_eq!(of(json!({"phase": "Running"})), Progress::Running(text("n")));
-        assert_eq!(of(json!({})), Progress::Waiting(text("it was just created")));
+        assert_eq!(progress_of(json!({"phase": "Running"})), Progress::Running(text("n")));
+        assert_eq!(progress_of(json!({})), Progress::Waiting(text("it was just created")));
         assert_eq!(
-            of(waiting("ContainerCreating")),
+            progress_of(waiting("ContainerCreating")),
             Progress::Waiting(text("ContainerCreating: m"))
         );
         let unpulled = Progress::Unpulled(text("ImagePullBackOff: m"));
-        assert_eq!(of(waiting("ImagePullBackOff")), unpulled);
-        assert_eq!(of(waiting("InvalidImageName")), Progress::Over(text("InvalidImageName: m")));
+        assert_eq!(progress_of(waiting("ImagePullBackOff")), unpulled);
+        assert_eq!(
+            progress_of(waiting("InvalidImageName")),
+            Progress::Over(text("InvalidImageName: m"))
+        );
         let no_node = json!([{"type": "PodScheduled", "status": "False", "message": "0/2 nodes"}]);
-        let unscheduled = of(json!({"phase": "Pending", "conditions": no_node}));
+        let unscheduled = progress_of(json!({"phase": "Pending", "conditions": no_node}));
         assert_eq!(unscheduled, Progress::Waiting(text("0/2 nodes")));
-        let evicted =
-            of(json!({"phase": "Failed", "reason": "Evicted", "message": "low on memory"}));
+        let evicted = progress_of(
+            json!({"phase": "Failed", "reason": "Evicted", "message": "low on memory"}),
+        );
         assert_eq!(evicted, Progress::Over(text("Evicted: low on memory")));
     }
 
     #[test]
     fn a_program_that_ended_has_a_status() {
         let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
-        let ended =
-            of(json!({"phase": "Failed", "containerStatuses": [{"name": "worker", "image": "",
-            "imageID": "", "ready": false, "restartCount": 0, "state": state}]}));
+        let ended = progress_of(
+            json!({"phase": "Failed", "containerStatuses": [{"name": "worker", "image": "",
+            "imageID": "", "ready": false, "restartCount": 0, "state": state}]}),
+        );
         let text = "its program ended with status 137: OOMKilled".to_owned();
         assert_eq!(ended, Progress::Over(text));
     }

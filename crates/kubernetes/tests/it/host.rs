@@ -35,10 +35,12 @@ fn programs_are_looked_for_as_the_suite_does() {
             Needs { binary: Path::new("x"), directory: Path::new("/bin"), args: &args, env };
         assert_eq!(needs.missing_programs(|_| false), []);
         let found = needs.missing_programs(|_| true);
-        found.iter().map(|it| it.what.split('`').nth(1).unwrap().to_owned()).collect()
+        found.iter().map(|finding| finding.what.split('`').nth(1).unwrap().to_owned()).collect()
     };
     assert_eq!(missing(&[], &env), ["kubectl", "diff"]);
-    assert!(missing_for_official_suite(&env).iter().any(|it| it.todo.contains("diffutils")));
+    assert!(
+        missing_for_official_suite(&env).iter().any(|finding| finding.todo.contains("diffutils"))
+    );
     assert_eq!(missing(&["--kubectl-path=./sh"], &env), ["diff"]);
     env.insert("KUBECTL_EXTERNAL_DIFF".to_owned(), "/bin/sh -e".to_owned());
     assert_eq!(missing(&["--kubectl-path=./sh", "-kubectl-path", "./gone"], &env), ["./gone"]);

@@ -45,9 +45,10 @@ async fn only_a_node_that_offers_its_log_is_asked_for_it() {
     server.on(|asked, _| {
         let settings =
             json!({"kubeletconfig": {"enableSystemLogQuery": asked.path.contains("/on/")}});
-        Some(match asked.path.ends_with("configz") {
-            true => Reply::json(200, &settings),
-            false => Reply::text(200, "a line\n"),
+        Some(if asked.path.ends_with("configz") {
+            Reply::json(200, &settings)
+        } else {
+            Reply::text(200, "a line\n")
         })
     });
     assert_eq!(node_log(&cluster, "off", "kubelet", OPTIONS).await.unwrap(), None);
@@ -63,7 +64,7 @@ async fn a_watch_lists_again_after_it_has_missed_changes_and_ends_without_rights
     let mut version = "";
     server.on(move |asked, _| {
         let line = |kind, object| format!("{}\n", json!({"type": kind, "object": object}));
-        Some(match asked.query.split_once("resourceVersion=").map(|(_, it)| it) {
+        Some(match asked.query.split_once("resourceVersion=").map(|(_, version)| version) {
             Some("1") => Reply::text(200, &(line("ADDED", pod("2")) + &line("DELETED", pod("3")))),
             Some("3") => Reply::text(200, &line("ERROR", json!({"code": 410, "metadata": {}}))),
             Some(_) => Reply::failure(403, "Forbidden", "no"),

@@ -121,7 +121,7 @@ async fn what_runs_have_left_goes_and_the_rest_stays() {
     assert!(server.log()[before..].iter().all(|asked| asked.method == Method::GET));
     assert_eq!(found.busy, [""; 0]);
     assert_eq!(names(&found.kept), ["operator", "widgets.vendor.io", "prepared", "tools"]);
-    let pods = found.leftovers.iter().find(|it| it.name() == "pods-1").unwrap();
+    let pods = found.leftovers.iter().find(|leftover| leftover.name() == "pods-1").unwrap();
     assert_eq!(pods.made, Some(OLD.parse().unwrap()));
 
     let report = remove(&cluster, &found.leftovers, "here", LONG, false).await.unwrap();
@@ -178,16 +178,19 @@ async fn a_name_alone_is_no_proof() {
         managed.as_array_mut().unwrap().push(later);
     });
     let found = survey(&cluster, false).await.unwrap();
-    let gone: Vec<String> = found.leftovers.iter().map(|it| it.name()).collect();
+    let gone: Vec<String> = found.leftovers.iter().map(|leftover| leftover.name()).collect();
     for name in ["deny", "noxus.mygroup.example.com", "n1 color", "n1"] {
-        assert!(!gone.iter().any(|it| it == name), "{name} in {gone:?}");
+        assert!(!gone.iter().any(|gone| gone == name), "{name} in {gone:?}");
     }
     for name in ["PriorityClass p1", "pods-1", "sonobuoy"] {
-        assert!(gone.iter().any(|it| it == name), "{name} not in {gone:?}");
+        assert!(gone.iter().any(|gone| gone == name), "{name} not in {gone:?}");
     }
     assert!(names(&found.kept).contains(&"deny"), "{found:?}");
     let found = look(&cluster).await;
-    assert!(!found.leftovers.iter().any(|it| it.name().contains("standard")), "only changed");
+    assert!(
+        !found.leftovers.iter().any(|leftover| leftover.name().contains("standard")),
+        "only changed"
+    );
 }
 
 #[tokio::test]
@@ -324,6 +327,7 @@ async fn what_could_be_somebodys_own_is_listed_and_stays() {
             json!({"e2e-run": ID}),
         );
     });
-    let gone: Vec<String> = look(&cluster).await.leftovers.iter().map(|it| it.name()).collect();
+    let gone: Vec<String> =
+        look(&cluster).await.leftovers.iter().map(|leftover| leftover.name()).collect();
     assert_eq!(gone, ["pods-42", "secret-namespace-7", "multibeam-r1"]);
 }

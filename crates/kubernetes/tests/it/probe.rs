@@ -49,7 +49,9 @@ async fn cluster() -> StandIn {
 
 fn sent(server: &StandIn, method: Method, end: &str) -> Vec<Value> {
     let all = server.log().into_iter();
-    all.filter(|it| it.method == method && it.path.ends_with(end)).map(|it| it.body).collect()
+    all.filter(|asked| asked.method == method && asked.path.ends_with(end))
+        .map(|asked| asked.body)
+        .collect()
 }
 
 #[tokio::test]
@@ -57,7 +59,7 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
     let server = cluster().await;
     let settings = settings(Duration::from_millis(20));
     let probed = probe(&server.connect().await, &settings, std::future::pending()).await;
-    let found: Vec<String> = probed.findings().into_iter().map(|it| it.what).collect();
+    let found: Vec<String> = probed.findings().into_iter().map(|finding| finding.what).collect();
     let expected = [
         "the scheduler gives pods no node",
         "controllers do not act on DaemonSets, Deployments, Jobs, StatefulSets, and kube-root-ca.crt",
@@ -85,7 +87,9 @@ async fn a_probe_that_is_stopped_claims_nothing_and_leaves_nothing() {
         }
     };
     let probed = probe(&server.connect().await, &settings(LONG), has_pods).await;
-    assert!(probed.is_stopped && probed.findings().iter().all(|it| it.check == "unprobed"));
+    assert!(
+        probed.is_stopped && probed.findings().iter().all(|finding| finding.check == "unprobed")
+    );
     assert_eq!(sent(&server, Method::DELETE, "/pods").len(), 1);
     assert_eq!(probed.left_after(LONG).await, None);
 }

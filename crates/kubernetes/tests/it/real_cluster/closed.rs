@@ -54,7 +54,7 @@ async fn clean_tells_namespaces_of_runs_from_those_of_people() {
     namespace(&server.client("e2e.test").await, "pods-1", ID).await;
     RunPods::new(cluster.clone(), Site::new("R1", None)).prepare().await.unwrap();
     let found = survey(&cluster, false).await.unwrap();
-    let gone: Vec<String> = found.leftovers.iter().map(|it| it.name()).collect();
+    let gone: Vec<String> = found.leftovers.iter().map(|leftover| leftover.name()).collect();
     assert_eq!(gone, ["ClusterRoleBinding multibeam-r1", "pods-1", "multibeam-r1"]);
     assert!(remove(&cluster, &found.leftovers, "here", LIMIT, false).await.unwrap().is_clean());
     assert_eq!(found.kept.len(), 2, "{:?}", found.kept);

@@ -1,0 +1,241 @@
+//! A cluster under test: its identity, and whether it can be used.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{Api, ResourceExt};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::connection::Connection;
+use super::error::ClusterError;
+use super::kubeconfig::Access;
+use super::repeat::Patience;
+use super::session::Timeouts;
+
+/// How often a new cluster is checked for its namespaces.
+const POLL: Duration = Duration::from_millis(200);
+
+/// A connection to a cluster under test. Cheap to clone.
+#[derive(Clone)]
+pub struct Cluster {
+    pub(crate) connection: Arc<Connection>,
+}
+
+/// What identifies a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    /// UID of the namespace kube-system. It never changes, whatever the cluster's address. Two names with the
+    /// same UID are one cluster.
+    pub uid: String,
+    /// What `/version` says, such as `v1.36.2`.
+    pub git_version: String,
+    /// Operating system and architecture of the API server, such as `linux/amd64`.
+    pub platform: String,
+}
+
+impl Identity {
+    /// Major and minor number of the version; `None` if it has none.
+    pub fn minor(&self) -> Option<(u32, u32)> {
+        let (major, minor) = minor(&self.git_version)?;
+        Some((major.parse().ok()?, minor.parse().ok()?))
+    }
+}
+
+/// The major and minor number in a version: `1` and `36` of `v1.36.2-gke.100`.
+pub(crate) fn minor(version: &str) -> Option<(&str, &str)> {
+    let (major, rest) = version.strip_prefix('v').unwrap_or(version).split_once('.')?;
+    let minor = rest.split(|c: char| !c.is_ascii_digit()).next()?;
+    (!minor.is_empty()).then_some((major, minor))
+}
+
+/// Whether an API server can serve a suite now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Readiness {
+    /// It says that it is ready.
+    Ready,
+    /// It answers, and says that it is not ready.
+    NotReady {
+        /// HTTP status of `/readyz`.
+        status: u16,
+        /// The checks that fail, such as `etcd`; empty if it named none.
+        failing: Vec<String>,
+    },
+    /// It answers, but does not accept the credentials. Retrying does not help.
+    Denied {
+        /// The reason and what to do, for people.
+        reason: String,
+    },
+    /// It does not answer.
+    Unreachable {
+        /// The reason, for people.
+        reason: String,
+    },
+}
+
+impl Cluster {
+    /// Reads the kubeconfig, connects, and checks that an API server answers and accepts the credentials.
+    ///
+    /// # Errors
+    /// All errors about kubeconfigs, credentials, and unreachable servers. [`ClusterError::is_transient`]
+    /// tells whether to try again.
+    pub async fn connect(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
+        let cluster = Self::open(access, timeouts).await?;
+        cluster.identify().await?;
+        Ok(cluster)
+    }
+
+    /// Like [`Cluster::connect`], but does not contact the API server yet: for a cluster that may still be
+    /// starting. It does run the exec plugin, if there is one.
+    ///
+    /// # Errors
+    /// If the kubeconfig or its credentials cannot be used.
+    pub async fn open(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
+        let connection = Connection::open(access, timeouts).await?;
+        Ok(Self { connection: Arc::new(connection) })
+    }
+
+    /// The cluster's name in the run file.
+    pub fn name(&self) -> &str {
+        &self.connection.facts.cluster
+    }
+
+    /// The API server's URL.
+    pub fn server(&self) -> &str {
+        &self.connection.facts.server
+    }
+
+    /// Reads the identity of the cluster.
+    ///
+    /// # Errors
+    /// If the cluster cannot be reached, refuses the request, or is not a Kubernetes cluster.
+    pub async fn identify(&self) -> Result<Identity, ClusterError> {
+        let client = self.connection.client(Patience::Full);
+        let namespaces: Api<Namespace> = Api::all(client.clone());
+        let odd = |detail: &str| self.connection.facts.not_kubernetes(detail);
+        let version =
+            self.connection.explained("read /version", client.apiserver_version()).await?;
+        if version.git_version.is_empty() {
+            return Err(odd("/version has no gitVersion"));
+        }
+        let end = Instant::now() + self.connection.timeouts.request;
+        let system = loop {
+            let asked = namespaces.get("kube-system");
+            match self.connection.explained("read the namespace kube-system", asked).await {
+                // The server of a new cluster answers a moment before it has created its namespaces.
+                Err(error) if error.is_not_found() && Instant::now() < end => sleep(POLL).await,
+                Err(error) if error.is_not_found() => {
+                    return Err(odd("it has no namespace kube-system"));
+                }
+                other => break other?,
+            }
+        };
+        let uid = system
+            .uid()
+            .filter(|uid| !uid.is_empty())
+            .ok_or_else(|| odd("kube-system has no UID"))?;
+        Ok(Identity { uid, git_version: version.git_version, platform: version.platform })
+    }
+
+    /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, like
+    /// [`write_private`](crate::kubeconfig::write_private). It is updated whenever the credentials are
+    /// renewed.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub async fn share(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
+        self.connection.sessions.share(dir).await
+    }
+
+    /// The tokens, passwords, and keys of its kubeconfig, with those that were renewed lately.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn secrets(&self) -> Vec<String> {
+        self.connection.sessions.secrets()
+    }
+
+    /// Asks `/readyz`, and waits at most `deadline` for the answer. Renewing the credentials first may take
+    /// longer: a plugin that is stopped halfway never returns any.
+    pub async fn ready(&self, deadline: Duration) -> Readiness {
+        match self.probe("/readyz", deadline).await {
+            // Some clusters do not let everybody read `/readyz`. Then any answer is good enough.
+            Ok(Readiness::NotReady { status: 403 | 404, .. }) => {
+                self.probe("/version", deadline).await.unwrap_or_else(unanswered)
+            }
+            Ok(readiness) => readiness,
+            Err(error) => unanswered(error),
+        }
+    }
+
+    async fn probe(&self, path: &str, deadline: Duration) -> Result<Readiness, ClusterError> {
+        let answer = self.connection.get_within(path, Patience::None, deadline).await?;
+        Ok(match answer.status {
+            200..300 => Readiness::Ready,
+            401 => Readiness::Denied {
+                reason: self.connection.facts.refused("get /readyz", 401, "").to_string(),
+            },
+            status => Readiness::NotReady {
+                status,
+                failing: failing_checks(&String::from_utf8_lossy(&answer.body)),
+            },
+        })
+    }
+}
+
+fn unanswered(error: ClusterError) -> Readiness {
+    match error {
+        ClusterError::Unreachable { .. } | ClusterError::Api { .. } => {
+            Readiness::Unreachable { reason: error.to_string() }
+        }
+        other => Readiness::Denied { reason: other.to_string() },
+    }
+}
+
+/// `/readyz` lists its checks, one per line: `[+]ping ok`, `[-]etcd failed: reason withheld`.
+fn failing_checks(body: &str) -> Vec<String> {
+    body.lines()
+        .filter_map(|line| line.trim().strip_prefix("[-]"))
+        .map(|rest| rest.split_whitespace().next().unwrap_or_default().to_owned())
+        .filter(|name| !name.is_empty())
+        .collect()
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cluster")
+            .field("name", &self.name())
+            .field("server", &self.server())
+            .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_minor_version_is_read() {
+        let minor = |git_version: &str| {
+            Identity {
+                uid: String::new(),
+                git_version: git_version.into(),
+                platform: String::new(),
+            }
+            .minor()
+        };
+        assert_eq!(minor("v1.36.2"), Some((1, 36)));
+        assert_eq!(minor("v1.33.1-eks-1a2b"), Some((1, 33)));
+        assert_eq!(minor("v1.34+"), Some((1, 34)));
+        assert_eq!(minor("unknown"), None);
+    }
+
+    #[test]
+    fn failing_checks_are_named() {
+        let body = "[+]ping ok\n[-]etcd failed: reason withheld\n[-]poststarthook/x failed\nreadyz check failed";
+        assert_eq!(failing_checks(body), ["etcd", "poststarthook/x"]);
+        assert!(failing_checks("bad gateway").is_empty());
+    }
+}

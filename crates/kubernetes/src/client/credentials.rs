@@ -1,0 +1,211 @@
+//! The credentials that a kubeconfig provides, chosen as kubectl does, and how long they are valid.
+
+mod exec;
+mod oidc;
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::HeaderValue;
+use jiff::{SignedDuration, Timestamp};
+use kube::config::{AuthInfo, Cluster};
+use multibeam_model::secrets::is_secret;
+use secrecy::ExposeSecret;
+
+pub(crate) use oidc::Renewed;
+
+use super::error::ClusterError;
+use super::input;
+use super::kubeconfig::Selected;
+use super::tls::{Identity, Trust};
+use super::transport::basic;
+
+/// How often token files are read again. A kubelet renews them long before they expire.
+const TOKEN_FILE_INTERVAL: SignedDuration = SignedDuration::from_secs(50);
+
+/// What is sent to the API server.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Credentials {
+    pub(crate) authorization: Option<HeaderValue>,
+    pub(crate) identity: Option<Identity>,
+    /// When to get new ones.
+    pub(crate) due: Option<Timestamp>,
+    /// Whether these may still be used if there are no new ones by then.
+    pub(crate) lasting: bool,
+}
+
+impl Credentials {
+    /// Whether the server would see a difference.
+    pub(crate) fn differ(&self, other: &Self) -> bool {
+        (&self.authorization, &self.identity) != (&other.authorization, &other.identity)
+    }
+
+    /// What is secret in them, and in the kubeconfig that they are from.
+    pub(crate) fn secrets(&self, selected: &Selected) -> Vec<String> {
+        let (user, cluster) = (selected.user(), selected.cluster());
+        let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
+        let sent = header.filter_map(|header| Some(header.split_once(' ')?.1));
+        let key = self.identity.iter().filter_map(|identity| str::from_utf8(&identity.key).ok());
+        let written = [&user.token, &user.password].into_iter().flatten();
+        let written = written.map(|secret| secret.expose_secret());
+
+        let provider = user.auth_provider.iter().flat_map(|provider| &provider.config);
+        let variables = user.exec.iter().flat_map(|exec| exec.env.iter().flatten());
+        let variables =
+            variables.filter_map(|variable| variable.get("name").zip(variable.get("value")));
+        let named = provider.chain(variables).map(|(name, value)| (name.as_str(), value));
+        let urls = [&cluster.server, &cluster.proxy_url].into_iter().flatten();
+        let others = named.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
+        let others = others.filter(|(name, value)| is_secret(name, value));
+        let others = others.map(|(_, value)| value.as_str());
+        sent.chain(key).chain(written).chain(others).map(str::to_owned).collect()
+    }
+}
+
+/// Gets credentials: reads files, runs an exec plugin, or has an identity provider renew a token.
+pub(crate) struct Source<'a> {
+    pub(crate) cluster: &'a str,
+    pub(crate) selected: &'a Selected,
+    pub(crate) connect_timeout: Duration,
+    /// For an exec plugin or an identity provider.
+    pub(crate) timeout: Duration,
+    pub(crate) renewed: &'a Renewed,
+}
+
+impl Source<'_> {
+    /// If the kubeconfig has several kinds of credentials, the first one in kubectl's order is used.
+    pub(crate) async fn ask(&self) -> Result<Credentials, ClusterError> {
+        let auth = self.selected.user();
+        let identity = self.identity(&auth)?;
+        if let Some(credentials) = self.written(&auth, identity.clone())? {
+            return Ok(credentials);
+        }
+        match (&auth.auth_provider, &auth.exec) {
+            (Some(provider), _) => {
+                let credentials = oidc::ask(self, provider).await?;
+                Ok(Credentials { identity, ..credentials })
+            }
+            // A plugin is used only if there is no client certificate.
+            (None, Some(exec)) if identity.is_none() => exec::ask(self, exec).await,
+            _ => Ok(Credentials { identity, ..Credentials::default() }),
+        }
+    }
+
+    /// A token or a password from the kubeconfig, or from a file that it names.
+    fn written(
+        &self,
+        auth: &AuthInfo,
+        identity: Option<Identity>,
+    ) -> Result<Option<Credentials>, ClusterError> {
+        let token = auth.token.as_ref().map(|token| token.expose_secret().trim());
+        let token = token.filter(|token| !token.is_empty());
+        let file = auth.token_file.as_deref().filter(|file| !file.is_empty());
+        let mut credentials = Credentials { identity, ..Credentials::default() };
+        if let Some(file) = file {
+            // The file is newer than a token in the kubeconfig.
+            let read = match input::read_text(file) {
+                Ok(text) if text.trim().is_empty() => Err(std::io::Error::other("it is empty")),
+                read => read.map(|text| text.trim().to_owned()),
+            };
+            let text = match (read, token) {
+                (Ok(text), _) => text,
+                (Err(_), Some(token)) => token.to_owned(),
+                (Err(why), None) => {
+                    return Err(self.unusable(format!("cannot read the token file {file} ({why})")));
+                }
+            };
+            credentials.authorization = Some(self.bearer(&text)?);
+            credentials.due = Some(Timestamp::now() + TOKEN_FILE_INTERVAL);
+            credentials.lasting = true;
+            return Ok(Some(credentials));
+        }
+        if let Some(token) = token {
+            credentials.authorization = Some(self.bearer(token)?);
+            return Ok(Some(credentials));
+        }
+        let user = auth.username.as_deref().filter(|user| !user.is_empty());
+        let Some(user) = user else { return Ok(None) };
+        let password = auth.password.as_ref().map(|secret| secret.expose_secret());
+        let header = basic(user, password.unwrap_or_default());
+        credentials.authorization =
+            Some(header.ok_or_else(|| self.unusable("the password cannot be sent"))?);
+        Ok(Some(credentials))
+    }
+
+    fn identity(&self, auth: &AuthInfo) -> Result<Option<Identity>, ClusterError> {
+        let certificate = self.data_or_file(
+            "client-certificate",
+            auth.client_certificate_data.as_deref(),
+            auth.client_certificate.as_deref(),
+        )?;
+        let key = auth.client_key_data.as_ref().map(|key| key.expose_secret());
+        let key = self.data_or_file("client-key", key, auth.client_key.as_deref())?;
+        match (certificate, key) {
+            (Some(certificate), Some(key)) => Ok(Some(Identity { certificate, key })),
+            (Some(_), None) => Err(self.unusable(
+                "there is a `client-certificate` but no `client-key` (hint: kubectl needs both)",
+            )),
+            // kubectl ignores a key without a certificate.
+            (None, _) => Ok(None),
+        }
+    }
+
+    /// Which certificates to accept from the API server.
+    pub(crate) fn trust(&self) -> Result<Trust, ClusterError> {
+        let cluster = self.selected.cluster();
+        let authorities = self.authorities(&cluster)?;
+        match (authorities, cluster.insecure_skip_tls_verify.unwrap_or(false)) {
+            (Some(_), true) => Err(self.unusable(
+                "`insecure-skip-tls-verify` and a certificate authority exclude each other (hint: remove one of them; kubectl and the suite refuse this as well)"
+            )),
+            (Some(pem), false) => Ok(Trust::Authorities(pem)),
+            (None, true) => Ok(Trust::Everybody),
+            (None, false) => Ok(Trust::System),
+        }
+    }
+
+    fn authorities(&self, cluster: &Cluster) -> Result<Option<Vec<u8>>, ClusterError> {
+        self.data_or_file(
+            "certificate-authority",
+            cluster.certificate_authority_data.as_deref(),
+            cluster.certificate_authority.as_deref(),
+        )
+    }
+
+    /// The value of `NAME-data` in the kubeconfig, or else the content of the file that `NAME` names.
+    fn data_or_file(
+        &self,
+        name: &str,
+        data: Option<&str>,
+        file: Option<&str>,
+    ) -> Result<Option<Vec<u8>>, ClusterError> {
+        if let Some(data) = data.filter(|data| !data.trim_ascii().is_empty()) {
+            return decode(data).map(Some).ok_or_else(|| {
+                self.unusable(format!("`{name}-data` is not base64 (hint: `base64 -w0 FILE`)"))
+            });
+        }
+        let Some(file) = file.filter(|file| !file.is_empty()) else { return Ok(None) };
+        input::read(file)
+            .map(Some)
+            .map_err(|error| self.unusable(format!("cannot read `{name}` {file} ({error})")))
+    }
+
+    pub(super) fn bearer(&self, token: &str) -> Result<HeaderValue, ClusterError> {
+        let mut header = HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| {
+            self.unusable("the token has characters that HTTP headers do not allow")
+        })?;
+        header.set_sensitive(true);
+        Ok(header)
+    }
+
+    /// The error for credentials that cannot be used. `detail` must have none of their data.
+    pub(crate) fn unusable(&self, detail: impl ToString) -> ClusterError {
+        ClusterError::Credentials { cluster: self.cluster.to_owned(), detail: detail.to_string() }
+    }
+}
+
+/// Decodes a `-data` field of a kubeconfig. kubectl accepts line breaks in its base64.
+fn decode(data: &str) -> Option<Vec<u8>> {
+    STANDARD.decode(data.split_ascii_whitespace().collect::<String>()).ok()
+}

@@ -1,0 +1,62 @@
+//! Reads kubeconfigs and the files that they name, with limits.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// The size of a kubeconfig, or of a file that it names. A context with its certificates has about 6 KB.
+const FILE_BYTES: u64 = 16 << 20;
+
+/// The size of what an exec plugin prints, or an identity provider answers.
+pub(crate) const ANSWER_BYTES: usize = 1 << 20;
+
+/// How long a pipe or a device may take to deliver its content.
+const PIPE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The content of a file.
+///
+/// # Errors
+/// If it cannot be read, is too large, or is a pipe that does not end.
+pub(crate) fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    let path = path.as_ref().to_owned();
+    if fs::metadata(&path)?.is_file() {
+        return read_at_most(&path);
+    }
+    // Even opening a pipe can wait for ever. Then the thread stays until the program ends.
+    let (done, content) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || done.send(read_at_most(&path)))?;
+    content.recv_timeout(PIPE_TIMEOUT).unwrap_or_else(|_| {
+        let what = format!(
+            "it is not a regular file, and did not end within {} s",
+            PIPE_TIMEOUT.as_secs()
+        );
+        Err(io::Error::new(io::ErrorKind::TimedOut, what))
+    })
+}
+
+fn read_at_most(path: &Path) -> io::Result<Vec<u8>> {
+    multibeam_files::read_at_most(File::open(path)?, FILE_BYTES)?.ok_or_else(|| {
+        let what = format!("it is larger than the limit of {} MiB", FILE_BYTES >> 20);
+        io::Error::new(io::ErrorKind::FileTooLarge, what)
+    })
+}
+
+/// The content of a text file: UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
+///
+/// # Errors
+/// As [`read`], and if it is not text.
+pub(crate) fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = bytes.as_chunks();
+        let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+        String::from_utf16(&units).ok().filter(|_| rest.is_empty())
+    };
+    let text = match &read(path)?[..] {
+        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xEF, 0xBB, 0xBF, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
+    };
+    text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is not text"))
+}

@@ -1,0 +1,265 @@
+//! Finds a cluster's entry in the user's kubeconfig files and copies it for the suite processes.
+
+pub(crate) mod private;
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
+use multibeam_model::run::ClusterSpec;
+pub use private::write_private;
+
+use super::error::ClusterError;
+use super::input;
+
+/// Where the credentials of a cluster are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Access {
+    /// The cluster's name in the run file; every error names it.
+    pub cluster: String,
+    /// The kubeconfig. None: the files of `KUBECONFIG`, else `~/.kube/config`, as kubectl does.
+    pub kubeconfig: Option<PathBuf>,
+    /// The context in it. None: its current one.
+    pub context: Option<String>,
+}
+
+/// Where a context leads, as far as the kubeconfig shows. If two are equal, they are the same cluster.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Server {
+    url: String,
+    /// The same address may be another server behind a proxy.
+    proxy: Option<String>,
+    /// A gateway may distinguish clusters by the server name in the TLS handshake.
+    tls_name: Option<String>,
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.url)
+    }
+}
+
+/// What a kubeconfig says about a context.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The files that were read, with absolute paths. There may be several only if none was named.
+    pub files: Vec<PathBuf>,
+    /// The name of the context.
+    pub context: String,
+    /// The name of its cluster.
+    pub cluster: String,
+    /// The API server.
+    pub server: Server,
+}
+
+/// One context of a kubeconfig with the one cluster and user it names; all paths are absolute.
+///
+/// No `Debug`: some authentication providers keep tokens in plain fields.
+#[derive(Clone)]
+pub(crate) struct Selected {
+    pub(crate) kubeconfig: Kubeconfig,
+    pub(crate) context: String,
+    pub(crate) server: String,
+    /// Where it was read from.
+    pub(crate) files: Vec<PathBuf>,
+}
+
+impl Selected {
+    /// The user's credentials; empty for an anonymous user.
+    pub(crate) fn user(&self) -> AuthInfo {
+        let user = self.kubeconfig.auth_infos.first();
+        user.and_then(|named| named.auth_info.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn cluster(&self) -> Cluster {
+        let cluster = self.kubeconfig.clusters.first();
+        cluster.and_then(|named| named.cluster.clone()).unwrap_or_default()
+    }
+}
+
+impl From<&ClusterSpec> for Access {
+    fn from(cluster: &ClusterSpec) -> Self {
+        Self {
+            cluster: cluster.name.clone(),
+            kubeconfig: cluster.kubeconfig.as_ref().map(PathBuf::from),
+            context: cluster.context.clone(),
+        }
+    }
+}
+
+impl Access {
+    /// Reads the kubeconfig and reduces it to the wanted context.
+    pub(crate) fn select(&self) -> Result<Selected, ClusterError> {
+        let (kubeconfig, files) = self.read()?;
+        self.reduce(kubeconfig, files)
+    }
+
+    fn read(&self) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
+        match &self.kubeconfig {
+            Some(named) => self.merge(std::slice::from_ref(named), false),
+            None => self.merge(&usual_files(), true),
+        }
+    }
+
+    /// Like kubectl: a file that was not named by the user may be absent.
+    fn merge(
+        &self,
+        candidates: &[PathBuf],
+        may_be_absent: bool,
+    ) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
+        let mut merged: Option<Kubeconfig> = None;
+        let mut files = Vec::new();
+        for path in candidates {
+            // Relative entries are resolved against the file's folder, which must not be relative
+            // itself: the suite processes run elsewhere.
+            let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+            let mut kubeconfig = match read_file(&path) {
+                Ok(kubeconfig) => kubeconfig,
+                Err(KubeconfigError::ReadConfig(error, _))
+                    if may_be_absent && error.kind() == io::ErrorKind::NotFound =>
+                {
+                    continue;
+                }
+                Err(error) => return Err(self.unreadable(path, error)),
+            };
+            files.push(path.clone());
+            // `kubectl config unset current-context` leaves an empty one. Then that of the next file counts.
+            kubeconfig.current_context.take_if(|name| name.is_empty());
+            merged = Some(match merged {
+                None => kubeconfig,
+                Some(first) => {
+                    first.merge(kubeconfig).map_err(|error| self.unreadable(path, error))?
+                }
+            });
+        }
+        match merged {
+            Some(kubeconfig) => Ok((kubeconfig, files)),
+            None => Err(ClusterError::NoKubeconfig {
+                cluster: self.cluster.clone(),
+                looked_at: candidates.to_vec(),
+            }),
+        }
+    }
+
+    fn unreadable(&self, path: PathBuf, error: KubeconfigError) -> ClusterError {
+        let cluster = self.cluster.clone();
+        match error {
+            KubeconfigError::ReadConfig(source, _) => {
+                ClusterError::UnreadableKubeconfig { cluster, path, source }
+            }
+            KubeconfigError::Parse(error) => {
+                let (line, column) =
+                    error.location().map(|place| (place.line(), place.column())).unzip();
+                ClusterError::InvalidKubeconfig { cluster, path, line, column }
+            }
+            _ => ClusterError::InvalidKubeconfig { cluster, path, line: None, column: None },
+        }
+    }
+
+    fn reduce(&self, mut all: Kubeconfig, files: Vec<PathBuf>) -> Result<Selected, ClusterError> {
+        let known = Vec::from_iter(all.contexts.iter().map(|context| context.name.clone()));
+        let cluster = self.cluster.clone();
+        let current = all.current_context.clone();
+        let Some(name) = self.context.clone().or(current) else {
+            return Err(ClusterError::NoCurrentContext { cluster, files, known });
+        };
+        if !known.contains(&name) {
+            return Err(ClusterError::UnknownContext { cluster, files, context: name, known });
+        }
+        all.contexts.retain(|c| c.name == name);
+        all.contexts.truncate(1);
+        let incomplete = |missing: String| ClusterError::IncompleteContext {
+            cluster: self.cluster.clone(),
+            context: name.clone(),
+            missing,
+        };
+        let context = all.contexts[0]
+            .context
+            .clone()
+            .ok_or_else(|| incomplete("it names no cluster".to_owned()))?;
+        all.clusters.retain(|c| c.name == context.cluster);
+        all.clusters.truncate(1);
+        let server = all
+            .clusters
+            .first()
+            .ok_or_else(|| incomplete(format!("there is no cluster `{}`", context.cluster)))?
+            .cluster
+            .as_ref()
+            .and_then(|c| c.server.clone())
+            .filter(|server| !server.is_empty())
+            .ok_or_else(|| incomplete(format!("cluster `{}` has no `server`", context.cluster)))?;
+        // A context without a user is anonymous.
+        let user = context.user.clone().filter(|user| !user.is_empty());
+        all.auth_infos.retain(|a| Some(&a.name) == user.as_ref());
+        all.auth_infos.truncate(1);
+        if let Some(user) = user.filter(|_| all.auth_infos.is_empty()) {
+            return Err(incomplete(format!("there is no user `{user}`")));
+        }
+        all.current_context = Some(name.clone());
+        all.kind = Some("Config".to_owned());
+        all.api_version = Some("v1".to_owned());
+        Ok(Selected { kubeconfig: all, context: name, server, files })
+    }
+}
+
+/// Finds the wanted context, or else the current one, and checks that it is complete. This connects to nothing,
+/// and does not check the files that the kubeconfig names, such as certificates.
+///
+/// # Errors
+/// If the user's kubeconfig cannot be read, or lacks the context or a part of it.
+pub fn look_up(access: &Access) -> Result<Entry, ClusterError> {
+    let selected = access.select()?;
+    let Cluster { proxy_url: proxy, tls_server_name: tls_name, .. } = selected.cluster();
+    let url = selected.server.trim_end_matches('/').to_owned();
+    let cluster = selected.kubeconfig.clusters.first().map(|named| named.name.clone());
+    Ok(Entry {
+        files: selected.files,
+        context: selected.context,
+        cluster: cluster.unwrap_or_default(),
+        server: Server { url, proxy, tls_name },
+    })
+}
+
+/// Like [`look_up`], but only for the API server.
+///
+/// # Errors
+/// As [`look_up`].
+pub fn check(access: &Access) -> Result<Server, ClusterError> {
+    look_up(access).map(|entry| entry.server)
+}
+
+/// Reads one kubeconfig, and makes the paths in it absolute. The YAML parser has limits for nesting and aliases.
+fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
+    let text = input::read_text(path);
+    let text = text.map_err(|error| KubeconfigError::ReadConfig(error, path.to_owned()))?;
+    let mut kubeconfig = Kubeconfig::from_yaml(&text)?;
+    let clusters = kubeconfig.clusters.iter_mut().filter_map(|named| named.cluster.as_mut());
+    let mut files: Vec<_> =
+        clusters.map(|cluster| cluster.certificate_authority.as_mut()).collect();
+    for user in kubeconfig.auth_infos.iter_mut().filter_map(|named| named.auth_info.as_mut()) {
+        // A command without a slash is looked for in PATH.
+        let command = user.exec.as_mut().and_then(|exec| exec.command.as_mut());
+        files.push(command.filter(|command| command.contains('/')));
+        let named = [&mut user.client_certificate, &mut user.client_key, &mut user.token_file];
+        files.extend(named.map(Option::as_mut));
+    }
+    for file in files.into_iter().flatten().filter(|file| !file.is_empty()) {
+        if let Some(absolute) = path.parent().unwrap_or(path).join(&*file).to_str() {
+            absolute.clone_into(file);
+        }
+    }
+    Ok(kubeconfig)
+}
+
+fn usual_files() -> Vec<PathBuf> {
+    let listed: Vec<PathBuf> = std::env::var_os("KUBECONFIG")
+        .map(|list| std::env::split_paths(&list).filter(|p| !p.as_os_str().is_empty()).collect())
+        .unwrap_or_default();
+    if !listed.is_empty() {
+        return listed;
+    }
+    std::env::home_dir().map(|home| home.join(".kube").join("config")).into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests;

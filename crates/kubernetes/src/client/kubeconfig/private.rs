@@ -1,0 +1,77 @@
+//! Writes files with credentials: only their owner can read them, and they are never half written.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use kube::config::Kubeconfig;
+use multibeam_files::AtomicFile;
+
+use super::Access;
+use crate::client::error::ClusterError;
+
+/// Writes a kubeconfig for the suite processes of this cluster that contains nothing but the chosen context,
+/// as the current one. Only its owner can read it (mode 0600), and relative paths are resolved. Returns its
+/// path, `kubeconfig` in `dir`, which must exist.
+///
+/// # Errors
+/// If the user's kubeconfig cannot be read, lacks the context, or the copy cannot be written.
+pub fn write_private(access: &Access, dir: &Path) -> Result<PathBuf, ClusterError> {
+    write(&access.cluster, &access.select()?.kubeconfig, dir)
+}
+
+pub(crate) fn write(
+    cluster: &str,
+    kubeconfig: &Kubeconfig,
+    dir: &Path,
+) -> Result<PathBuf, ClusterError> {
+    // JSON is valid YAML, so no YAML writer is needed.
+    let json = serde_json::to_vec_pretty(kubeconfig).map_err(io::Error::other);
+    let (cluster, path) = (cluster.to_owned(), dir.join("kubeconfig"));
+    match json.and_then(|json| replace_file(&path, &json, 0o600)) {
+        Ok(()) => Ok(path),
+        Err(source) => Err(ClusterError::WriteKubeconfig { cluster, path, source }),
+    }
+}
+
+/// Writes a file next to `path` first, so that readers find either the old or the new content.
+pub(crate) fn replace_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    AtomicFile::new(path, path.with_added_extension("partial")).mode(mode).synced().write(content)
+}
+
+/// Why renewed tokens cannot be written to the user's kubeconfig.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReplaceError {
+    #[error("{} ({source})", .file.display())]
+    Io { file: PathBuf, source: io::Error },
+    #[error("the old ones cannot be found in it")]
+    NotFound,
+}
+
+/// Replaces texts in the user's kubeconfig files and leaves everything else as it is, including comments. It
+/// uses kubectl's lock file.
+pub(crate) fn replace_texts(files: &[PathBuf], texts: &[(&str, &str)]) -> Result<(), ReplaceError> {
+    let changes = texts.iter().filter(|(old, new)| !old.is_empty() && old != new);
+    let changes: Vec<_> = changes.collect();
+    let mut found = changes.is_empty();
+    for file in files {
+        let failed = |source| ReplaceError::Io { file: file.clone(), source };
+        let old = String::from_utf8(crate::client::input::read(file).map_err(failed)?);
+        let old = old.map_err(|error| failed(io::Error::other(error)))?;
+        let new = changes.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
+        if new == old {
+            continue;
+        }
+        found = true;
+        // A symbolic link stays: the file that it leads to is replaced.
+        let target = fs::canonicalize(file).map_err(failed)?;
+        let mode = fs::metadata(&target).map_err(failed)?.permissions().mode();
+        let lock = target.with_added_extension("lock");
+        OpenOptions::new().write(true).create_new(true).open(&lock).map_err(failed)?;
+        let written = replace_file(&target, new.as_bytes(), mode & 0o777);
+        let unlocked = fs::remove_file(&lock);
+        written.and(unlocked).map_err(failed)?;
+    }
+    if found { Ok(()) } else { Err(ReplaceError::NotFound) }
+}

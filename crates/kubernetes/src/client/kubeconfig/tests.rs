@@ -1,0 +1,170 @@
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use super::private::replace_texts;
+use super::*;
+
+const TWO: &str = "
+apiVersion: v1
+kind: Config
+current-context: one
+contexts:
+- {name: one, context: {cluster: c1, user: u1, namespace: here}}
+- {name: two, context: {cluster: c2, user: u2}}
+- {name: lost-cluster, context: {cluster: nowhere, user: u1}}
+- {name: lost-user, context: {cluster: c1, user: nobody}}
+- {name: anonymous, context: {cluster: c1, user: ''}}
+- {name: no-server, context: {cluster: c3, user: u1}}
+clusters:
+- {name: c1, cluster: {server: 'https://one:6443', certificate-authority: pki/ca.crt}}
+- {name: c2, cluster: {server: 'https://two:6443'}}
+- {name: c3, cluster: {}}
+users:
+- name: u1
+  user: {client-certificate: pki/me.crt, client-key: /abs/me.key}
+- name: u2
+  user: {token: top-secret-token, exec: {command: ./bin/login, args: [a], env: [{name: K, value: v}]}}
+";
+
+fn access(dir: &Path, context: Option<&str>) -> Access {
+    let file = dir.join("config");
+    fs::write(&file, TWO).unwrap();
+    Access { cluster: "lab".into(), kubeconfig: Some(file), context: context.map(Into::into) }
+}
+
+fn refused(dir: &Path, context: &str) -> String {
+    match access(dir, Some(context)).select() {
+        Ok(_) => panic!("{context} was accepted"),
+        Err(error) => error.to_string(),
+    }
+}
+
+#[test]
+fn the_private_copy_has_one_context_absolute_paths_and_mode_600() {
+    let dir = tempfile::tempdir().unwrap();
+    let out = tempfile::tempdir().unwrap();
+    let path = write_private(&access(dir.path(), None), out.path()).unwrap();
+    assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+
+    let copy = Kubeconfig::read_from(&path).unwrap();
+    assert_eq!(copy.current_context.as_deref(), Some("one"));
+    assert_eq!((copy.contexts.len(), copy.clusters.len(), copy.auth_infos.len()), (1, 1, 1));
+    let ca = copy.clusters[0].cluster.as_ref().unwrap().certificate_authority.clone().unwrap();
+    assert_eq!(Path::new(&ca), dir.path().join("pki/ca.crt"));
+    let user = copy.auth_infos[0].auth_info.as_ref().unwrap();
+    assert_eq!(Path::new(user.client_certificate.as_ref().unwrap()), dir.path().join("pki/me.crt"));
+    assert_eq!(user.client_key.as_deref(), Some("/abs/me.key"));
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(!text.contains("top-secret-token") && !text.contains("two"), "{text}");
+    assert!(text.contains("\"namespace\": \"here\""), "{text}");
+}
+
+#[test]
+fn the_private_copy_keeps_tokens_and_exec_plugins_and_is_written_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let out = tempfile::tempdir().unwrap();
+    fs::write(out.path().join("kubeconfig.partial"), "left by a killed worker").unwrap();
+    for _ in 0..2 {
+        let path = write_private(&access(dir.path(), Some("two")), out.path()).unwrap();
+        let text = fs::read_to_string(path).unwrap();
+        assert!(text.contains("top-secret-token"), "{text}");
+        assert!(text.contains(&format!("{}/./bin/login", dir.path().display())), "{text}");
+    }
+    assert!(!out.path().join("kubeconfig.partial").exists());
+}
+
+#[test]
+fn a_missing_context_is_answered_with_the_known_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = refused(dir.path(), "three");
+    assert!(text.contains("cluster `lab`") && text.contains("no context `three`"), "{text}");
+    assert!(text.contains("`one`, `two`"), "{text}");
+}
+
+#[test]
+fn contexts_lead_to_servers_and_the_way_there_counts() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = |context| check(&access(dir.path(), Some(context))).unwrap();
+    assert_eq!(server("one"), server("anonymous"), "who asks makes no difference");
+    assert_ne!(server("one"), server("two"));
+    assert_eq!(server("one").to_string(), "https://one:6443");
+    let file = dir.path().join("config");
+    let through = TWO.replace("'https://two:6443'", "'https://one:6443/', proxy-url: 'http://p'");
+    fs::write(&file, through).unwrap();
+    let two = Some("two".into());
+    let two = Access { cluster: "lab".into(), kubeconfig: Some(file), context: two };
+    let through = check(&two).unwrap();
+    assert_eq!(through.to_string(), "https://one:6443");
+    assert_ne!(through, server("one"), "another network");
+}
+
+#[test]
+fn incomplete_contexts_say_what_is_missing() {
+    let dir = tempfile::tempdir().unwrap();
+    assert!(refused(dir.path(), "lost-cluster").contains("there is no cluster `nowhere`"));
+    assert!(refused(dir.path(), "lost-user").contains("there is no user `nobody`"));
+    assert!(refused(dir.path(), "no-server").contains("has no `server`"));
+    assert!(access(dir.path(), Some("anonymous")).select().is_ok());
+}
+
+#[test]
+fn unreadable_and_invalid_files_are_named_without_their_content() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("nothing-here");
+    let access = Access { cluster: "lab".into(), kubeconfig: Some(file.clone()), context: None };
+    let error = access.select().err().unwrap();
+    assert!(matches!(error, ClusterError::UnreadableKubeconfig { .. }), "{error}");
+    assert!(error.to_string().contains(file.to_str().unwrap()));
+
+    fs::write(&file, "users:\n- name: u\n  user: {token: [top-secret-token}\n").unwrap();
+    let error = access.select().err().unwrap();
+    assert!(matches!(error, ClusterError::InvalidKubeconfig { line: Some(3), .. }), "{error:?}");
+    assert!(!format!("{error} {error:?}").contains("top-secret"), "{error:?}");
+
+    fs::write(&file, "").unwrap();
+    let error = access.select().err().unwrap();
+    assert!(matches!(error, ClusterError::NoCurrentContext { .. }), "{error}");
+}
+
+#[test]
+fn the_first_of_several_files_to_say_something_counts() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = ["gone", "first", "second"].map(|name| dir.path().join(name));
+    // `kubectl config unset current-context` leaves an empty one.
+    let first = "{current-context: '', users: [{name: me, user: {tokenFile: t}}]}";
+    fs::write(&files[1], first).unwrap();
+    let second = "{current-context: two, users: [{name: me, user: {token: other}}, {name: you}]}";
+    fs::write(&files[2], second).unwrap();
+    let access = Access { cluster: "lab".into(), kubeconfig: None, context: None };
+    let (merged, read) = access.merge(&files, true).unwrap();
+    assert_eq!(merged.current_context.as_deref(), Some("two"));
+    let users: Vec<_> = merged.auth_infos.iter().map(|user| user.name.as_str()).collect();
+    assert_eq!(users, ["me", "you"]);
+    let file = merged.auth_infos[0].auth_info.as_ref().unwrap().token_file.clone();
+    assert_eq!(file.as_deref(), dir.path().join("t").to_str());
+    assert_eq!(read, files[1..]);
+    assert!(access.merge(&files, false).is_err());
+}
+
+#[test]
+fn renewed_tokens_replace_old_ones_and_nothing_else() {
+    let dir = tempfile::tempdir().unwrap();
+    let (file, link) = (dir.path().join("config"), dir.path().join("link"));
+    fs::write(&file, "# mine\nid: old-1\nrefresh: old-2\n").unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+    std::os::unix::fs::symlink(&file, &link).unwrap();
+    let files = [link.clone()];
+    replace_texts(&files, &[("old-1", "new-1"), ("old-2", "old-2")]).unwrap();
+    assert_eq!(fs::read_to_string(&file).unwrap(), "# mine\nid: new-1\nrefresh: old-2\n");
+    assert!(link.is_symlink(), "the link itself was replaced");
+    assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o640);
+    assert!(!dir.path().join("config.lock").exists());
+
+    // kubectl is writing to it.
+    fs::write(dir.path().join("config.lock"), "").unwrap();
+    assert!(
+        replace_texts(&files, &[("new-1", "new-3")]).unwrap_err().to_string().contains("exists")
+    );
+    assert!(replace_texts(&files, &[("elsewhere", "x")]).is_err());
+}

@@ -1,0 +1,153 @@
+//! TLS to an API server with the rules of kubectl and the suites: whom to trust, and what to present.
+
+use std::sync::Arc;
+
+use multibeam_trust::Listed;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, SignatureScheme};
+use rustls_native_certs::load_native_certs;
+
+/// Which server certificates are accepted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// Those signed by one of these, or one of these themselves; PEM.
+    Authorities(Vec<u8>),
+    /// Those that this host trusts.
+    System,
+    /// Any (`insecure-skip-tls-verify`).
+    Everybody,
+}
+
+/// A client certificate with its key, PEM.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) certificate: Vec<u8>,
+    pub(crate) key: Vec<u8>,
+}
+
+/// Why the TLS settings of a kubeconfig cannot be used. No message has the data of a certificate or key.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TlsError {
+    #[error(
+        "the certificate authority holds no certificate, expected PEM (hint: compare `certificate-authority` or `certificate-authority-data` with the cluster's ca.crt)"
+    )]
+    NoAuthority,
+    #[error(
+        "the kubeconfig names no `certificate-authority`, and this host has no list of trusted authorities (hint: add one to the kubeconfig, or set SSL_CERT_FILE)"
+    )]
+    NoSystemAuthorities,
+    #[error("the client certificate holds no certificate, expected PEM")]
+    NoCertificate,
+    #[error("the client key holds no private key, expected PEM")]
+    NoKey,
+    #[error("{} (hint: it is encrypted; decrypt it with `openssl pkey`)", Self::NoKey)]
+    EncryptedKey,
+    #[error(
+        "the client key has an unsupported type, expected RSA with 2048 bits or more, ECDSA with P-256, P-384, or P-521, or Ed25519"
+    )]
+    KeyType(#[source] Error),
+    #[error("the client certificate and the client key do not match")]
+    KeyMismatch,
+    #[error("`tls-server-name: {0}` is not a valid host name")]
+    ServerName(String),
+    #[error(transparent)]
+    Setup(tower::BoxError),
+}
+
+/// The TLS configuration that accepts the servers of `trust`, and presents `identity`.
+pub(crate) fn config(trust: &Trust, identity: Option<&Identity>) -> Result<ClientConfig, TlsError> {
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    let listed = |authorities: Vec<_>, if_empty| {
+        if authorities.is_empty() {
+            return Err(if_empty);
+        }
+        Listed::new(authorities, &provider).map_err(|error| TlsError::Setup(error.into()))
+    };
+    let verifier: Arc<dyn ServerCertVerifier> = match trust {
+        Trust::Authorities(pem) => Arc::new(listed(certificates(pem), TlsError::NoAuthority)?),
+        Trust::System => {
+            Arc::new(listed(load_native_certs().certs, TlsError::NoSystemAuthorities)?)
+        }
+        Trust::Everybody => {
+            Arc::new(Anybody(provider.signature_verification_algorithms.supported_schemes()))
+        }
+    };
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| TlsError::Setup(error.into()))?
+        .dangerous()
+        .with_custom_certificate_verifier(verifier);
+    Ok(match identity {
+        Some(identity) => {
+            let certified = certified(identity, &provider)?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
+        }
+        None => builder.with_no_client_auth(),
+    })
+}
+
+/// The certificates in a PEM text. Anything else in it is ignored, as in Go programs.
+fn certificates(pem: &[u8]) -> Vec<CertificateDer<'static>> {
+    CertificateDer::pem_slice_iter(pem).flatten().collect()
+}
+
+fn certified(identity: &Identity, provider: &CryptoProvider) -> Result<CertifiedKey, TlsError> {
+    let chain = certificates(&identity.certificate);
+    if chain.is_empty() {
+        return Err(TlsError::NoCertificate);
+    }
+    let key = PrivateKeyDer::from_pem_slice(&identity.key).map_err(|_| {
+        let encrypted = String::from_utf8_lossy(&identity.key).contains("ENCRYPTED");
+        if encrypted { TlsError::EncryptedKey } else { TlsError::NoKey }
+    })?;
+    let key = provider.key_provider.load_private_key(key).map_err(TlsError::KeyType)?;
+    let certified = CertifiedKey::new(chain, key);
+    match certified.keys_match() {
+        Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => Err(TlsError::KeyMismatch),
+        // Certificates of version 1, as `openssl x509 -req` makes them, cannot be compared.
+        _ => Ok(certified),
+    }
+}
+
+/// Trusts every server, because the kubeconfig says so.
+#[derive(Debug)]
+struct Anybody(Vec<SignatureScheme>);
+
+impl ServerCertVerifier for Anybody {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.clone()
+    }
+}

@@ -1,0 +1,92 @@
+//! Turns what was seen into findings. No clock, no I/O.
+
+mod nodes;
+mod pods;
+mod servers;
+
+use multibeam_text::count;
+
+use super::look::Seen;
+use super::{Diagnosis, Facts, Finding, Severity, Wanted};
+pub(super) use nodes::suite_flags;
+
+/// How many names a finding has.
+const MAX_NAMES: usize = 5;
+
+/// What was seen, what it is for, and what was found so far.
+struct Report<'a> {
+    seen: &'a Seen,
+    wanted: &'a Wanted,
+    findings: Vec<Finding>,
+}
+
+/// The texts of a finding: what, why it matters, and what to do.
+type Texts = (String, &'static str, String);
+
+/// Says what is wrong.
+pub(super) fn examine(seen: &Seen, wanted: &Wanted) -> Diagnosis {
+    let mut report = Report { seen, wanted, findings: Vec::new() };
+    report.rights();
+    report.release();
+    report.clock();
+    report.earlier_runs();
+    report.apis();
+    report.hooks();
+    report.dns();
+    report.nodes();
+    report.pods();
+    report.unseen();
+    let mut findings = report.findings;
+    findings.sort_by_key(|finding| finding.severity);
+    let nodes = seen.nodes.as_deref().unwrap_or_default();
+    let pods = seen.pods.as_deref().unwrap_or_default();
+    let usable = nodes.iter().filter(|node| node.is_usable());
+    let facts = Facts {
+        git_version: seen.git_version.clone(),
+        nodes: seen.nodes.as_ref().map(Vec::len),
+        usable_nodes: usable.map(|node| node.name.clone()).collect(),
+        platforms: nodes
+            .iter()
+            .filter(|node| !node.os.is_empty())
+            .map(|node| format!("{}/{}", node.os, node.arch))
+            .collect(),
+        ip_families: seen.ip_families.clone(),
+        clock_ahead: seen.clock_ahead,
+        in_use_by: seen.busy.first().cloned(),
+    };
+    Diagnosis { findings, facts, suite_flags: suite_flags(nodes, pods) }
+}
+
+impl Report<'_> {
+    fn add(&mut self, check: &'static str, severity: Severity, (what, why, todo): Texts) {
+        self.findings.push(Finding { check, severity, what, why: why.to_owned(), todo });
+    }
+
+    /// How bad something is that makes conformance specs fail.
+    fn fatal(&self) -> Severity {
+        if self.wanted.certified { Severity::Error } else { Severity::Warning }
+    }
+
+    fn unseen(&mut self) {
+        let Some((_, first)) = self.seen.unseen.first() else { return };
+        let mut missing: Vec<String> =
+            self.seen.unseen.iter().map(|(what, _)| (*what).to_owned()).collect();
+        missing.dedup();
+        let what =
+            format!("some checks were left out, because these cannot be read: {}", some(&missing));
+        let todo = format!("use a user who may read them; the first error is: {first}");
+        self.add("unseen", Severity::Warning, (what, "they may hide another problem", todo));
+    }
+}
+
+/// A list of names, of which only the first ones are shown.
+pub(crate) fn some(names: &[String]) -> String {
+    let shown = names.iter().take(MAX_NAMES).cloned().collect::<Vec<_>>().join(", ");
+    match names.len().saturating_sub(MAX_NAMES) {
+        0 => shown,
+        more => format!("{shown}, and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,158 @@
+//! Admission webhooks that decide about the pods of specs.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, RuleWithOperations, ValidatingWebhookConfiguration,
+    WebhookClientConfig,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::core::{Selector, SelectorExt as _};
+
+/// A Service: namespace and name.
+pub(super) type Backend = (String, String);
+
+/// A webhook without which no spec can create its namespace or pods.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Hook {
+    /// The name of its configuration.
+    pub(super) configuration: String,
+    /// The Service that answers; `None` if it is outside of the cluster.
+    pub(super) backend: Option<Backend>,
+}
+
+/// The part that both kinds of webhooks have.
+struct Parts {
+    failure_policy: Option<String>,
+    rules: Option<Vec<RuleWithOperations>>,
+    namespaces: Option<LabelSelector>,
+    objects: Option<LabelSelector>,
+    /// Whether it has conditions, which only the API server can evaluate.
+    conditional: bool,
+    client: WebhookClientConfig,
+}
+
+/// The parts of a webhook of either kind: the types differ, but not their fields.
+macro_rules! parts {
+    ($hook:expr) => {
+        Parts {
+            failure_policy: $hook.failure_policy,
+            rules: $hook.rules,
+            namespaces: $hook.namespace_selector,
+            objects: $hook.object_selector,
+            conditional: $hook.match_conditions.is_some_and(|all| !all.is_empty()),
+            client: $hook.client_config,
+        }
+    };
+}
+
+impl Hook {
+    /// The webhooks in a configuration that decide about the pods of specs.
+    pub(super) fn from_validating(configuration: ValidatingWebhookConfiguration) -> Vec<Self> {
+        let name = configuration.metadata.name.unwrap_or_default();
+        let all = configuration.webhooks.unwrap_or_default();
+        Self::from_parts(&name, all.into_iter().map(|hook| parts!(hook)))
+    }
+
+    /// The same for a configuration of the other kind.
+    pub(super) fn from_mutating(configuration: MutatingWebhookConfiguration) -> Vec<Self> {
+        let name = configuration.metadata.name.unwrap_or_default();
+        let all = configuration.webhooks.unwrap_or_default();
+        Self::from_parts(&name, all.into_iter().map(|hook| parts!(hook)))
+    }
+
+    fn from_parts(configuration: &str, all: impl Iterator<Item = Parts>) -> Vec<Self> {
+        let decisive = all.filter(Parts::is_decisive).map(|parts| Self {
+            configuration: configuration.to_owned(),
+            backend: parts.client.service.map(|service| (service.namespace, service.name)),
+        });
+        decisive.collect()
+    }
+}
+
+impl Parts {
+    fn is_decisive(&self) -> bool {
+        let ignored = self.failure_policy.as_deref() == Some("Ignore");
+        let catches = self.rules.iter().flatten().any(catches_pods);
+        let labels = labels_of_a_spec();
+        let selected = |selector: &Option<LabelSelector>, labels| {
+            selector.as_ref().is_none_or(|selector| selects(selector, labels))
+        };
+        !ignored
+            && !self.conditional
+            && catches
+            && selected(&self.namespaces, &labels)
+            && selected(&self.objects, &BTreeMap::new())
+    }
+}
+
+/// The labels of a namespace that the e2e framework creates.
+pub(crate) fn labels_of_a_spec() -> BTreeMap<String, String> {
+    let labels = [
+        ("e2e-framework", "pods"),
+        ("e2e-run", "00000000-0000-0000-0000-000000000000"),
+        ("kubernetes.io/metadata.name", "pods-1234"),
+        ("pod-security.kubernetes.io/enforce", "privileged"),
+    ];
+    labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
+fn catches_pods(rule: &RuleWithOperations) -> bool {
+    let has = |list: &Option<Vec<String>>, wanted: &[&str]| {
+        list.iter().flatten().any(|item| wanted.contains(&item.as_str()))
+    };
+    has(&rule.operations, &["*", "CREATE"])
+        && has(&rule.api_groups, &["*", ""])
+        && has(&rule.resources, &["*", "*/*", "pods", "namespaces"])
+}
+
+/// Whether a selector selects something with these labels.
+pub(crate) fn selects(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> bool {
+    Selector::try_from(selector.clone()).is_ok_and(|selector| selector.matches(labels))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn decides(change: Value) -> bool {
+        let mut hook = json!({
+            "name": "x.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
+            "clientConfig": {"service": {"namespace": "policy", "name": "hook"}},
+            "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}]});
+        for (key, value) in change.as_object().unwrap() {
+            hook[key] = value.clone();
+        }
+        let configuration = json!({"metadata": {"name": "policy"}, "webhooks": [hook]});
+        let found = Hook::from_validating(serde_json::from_value(configuration.clone()).unwrap());
+        let other = Hook::from_mutating(serde_json::from_value(configuration).unwrap());
+        assert_eq!(found, other);
+        !found.is_empty()
+    }
+
+    #[test]
+    fn only_webhooks_that_must_agree_to_the_pods_of_specs_count() {
+        let expression = |key: &str, operator: &str, values: &[&str]| json!({"namespaceSelector": {"matchExpressions": [{"key": key, "operator": operator, "values": values}]}});
+        let rule = |group: &str, resource: &str, operation: &str| json!({"rules": [{"apiGroups": [group], "apiVersions": ["*"], "resources": [resource], "operations": [operation]}]});
+        for (change, expected) in [
+            (json!({}), true),
+            (json!({"failurePolicy": "Fail"}), true),
+            (json!({"failurePolicy": "Ignore"}), false),
+            (json!({"matchConditions": [{"name": "x", "expression": "false"}]}), false),
+            (expression("kubernetes.io/metadata.name", "NotIn", &["kube-system"]), true),
+            (expression("kubernetes.io/metadata.name", "In", &["prod"]), false),
+            (expression("e2e-framework", "DoesNotExist", &[]), false),
+            (expression("e2e-framework", "Exists", &[]), true),
+            (json!({"namespaceSelector": {"matchLabels": {"istio-injection": "enabled"}}}), false),
+            (json!({"objectSelector": {"matchLabels": {"inject": "yes"}}}), false),
+            (rule("*", "*", "*"), true),
+            (rule("", "namespaces", "CREATE"), true),
+            (rule("apps", "deployments", "CREATE"), false),
+            (rule("", "pods", "DELETE"), false),
+        ] {
+            assert_eq!(decides(change.clone()), expected, "{change}");
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! What a cluster has free for specs, and how long its pods take to start. Nothing is changed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::List;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::Api;
+use kube::api::ListParams;
+use multibeam_model::load::Capacity;
+
+use super::node::NodeView;
+use super::pod::PodView;
+use crate::client::{Cluster, ClusterError, Patience, each, server_now};
+
+/// The pods that have not started, from the API server's cache.
+const PENDING: &str = "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
+
+/// Some specs keep a pod from starting on purpose. So it takes this many to say anything, and none counts for longer
+/// than [`STUCK`].
+const FEWEST: usize = 3;
+const STUCK: Duration = Duration::from_secs(120);
+
+/// What pods have requested of each node.
+#[derive(Clone, Debug, Default)]
+pub struct Requested(BTreeMap<String, Amounts>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Amounts {
+    cpu: f64,
+    memory: f64,
+    pods: f64,
+}
+
+impl Requested {
+    /// Reads what is requested now. Before a run, that is not there for its specs.
+    ///
+    /// # Errors
+    /// If the pods cannot be read.
+    pub async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
+        let api = Api::<Pod>::all(cluster.connection.client(Patience::None));
+        Ok(Self::from_pods(each(cluster, "pods", &api, ListParams::default(), PodView::new).await?))
+    }
+
+    fn from_pods(pods: Vec<PodView>) -> Self {
+        let mut nodes: BTreeMap<String, Amounts> = BTreeMap::new();
+        for pod in pods.into_iter().filter(|pod| !pod.is_over()) {
+            let Some(node) = pod.node else { continue };
+            let sum = nodes.entry(node).or_default();
+            sum.cpu += pod.cpu;
+            sum.memory += pod.memory;
+            sum.pods += 1.0;
+        }
+        Self(nodes)
+    }
+
+    /// What is left of the nodes that can run specs now, and are short of nothing. `None` if there is no such node:
+    /// then the specs that can pass need none.
+    ///
+    /// # Errors
+    /// If the nodes cannot be read.
+    pub async fn room(&self, cluster: &Cluster) -> Result<Option<Capacity>, ClusterError> {
+        let api = Api::<Node>::all(cluster.connection.client(Patience::None));
+        Ok(self.left_of(&each(cluster, "nodes", &api, ListParams::default(), NodeView::of).await?))
+    }
+
+    fn left_of(&self, nodes: &[NodeView]) -> Option<Capacity> {
+        let (mut left, mut count) = (Amounts::default(), 0);
+        for node in nodes.iter().filter(|node| node.is_usable() && node.pressure.is_empty()) {
+            let taken = self.0.get(&node.name).copied().unwrap_or_default();
+            left.cpu += (node.cpu - taken.cpu).max(0.0);
+            left.memory += (node.memory - taken.memory).max(0.0);
+            left.pods += (node.pods - taken.pods).max(0.0);
+            count += 1;
+        }
+        // The casts saturate.
+        (count > 0).then(|| Capacity {
+            nodes: count,
+            millicores: (left.cpu * 1000.0).round() as u32,
+            memory: left.memory as u64,
+            pods: left.pods as u32,
+        })
+    }
+}
+
+/// The median age of the pods that wait for the scheduler or for their node. `None` if they cannot be read in time.
+pub async fn pod_wait(cluster: &Cluster, deadline: Duration) -> Option<Duration> {
+    let answer = cluster.connection.get_within(PENDING, Patience::None, deadline).await.ok()?;
+    let pods: List<Pod> = serde_json::from_slice(&answer.body).ok()?;
+    Some(median_wait(&pods.items, server_now(&answer.headers)))
+}
+
+fn median_wait(pods: &[Pod], now: Timestamp) -> Duration {
+    let age =
+        |pod: &Pod| now.duration_since(pod.metadata.creation_timestamp.as_ref()?.0).try_into().ok();
+    let ages = pods.iter().filter(|pod| is_starting(pod)).filter_map(age);
+    let mut ages: Vec<Duration> = ages.filter(|age| *age < STUCK).collect();
+    ages.sort_unstable();
+    if ages.len() < FEWEST { Duration::ZERO } else { ages[(ages.len() - 1) / 2] }
+}
+
+/// Whether a pod only waits for its turn, and not for an init container, a missing image, or a node that fits.
+fn is_starting(pod: &Pod) -> bool {
+    let Some(status) = pod.status.as_ref() else { return true };
+    let mut conditions = status.conditions.iter().flatten();
+    let containers = status.container_statuses.iter().flatten();
+    let mut reasons = containers
+        .filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
+    status.phase.as_deref() == Some("Pending")
+        && pod.metadata.deletion_timestamp.is_none()
+        && !conditions
+            .any(|condition| condition.type_ == "PodScheduled" && condition.status == "False")
+        && reasons.all(|reason| reason == "ContainerCreating")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_what_is_free_on_healthy_nodes_counts() {
+        let node = |name: &str| NodeView {
+            name: name.to_owned(),
+            ready: true,
+            pods: 110.0,
+            cpu: 4.0,
+            memory: 8e9,
+            ..NodeView::default()
+        };
+        let pod = |phase: &str| PodView {
+            node: Some("a".to_owned()),
+            phase: phase.to_owned(),
+            cpu: 0.5,
+            memory: 1e9,
+            ..PodView::default()
+        };
+        let requested = Requested::from_pods(vec![pod("Running"), pod("Succeeded")]);
+        let pressed = NodeView { pressure: vec!["MemoryPressure".to_owned()], ..node("c") };
+        let nodes = [node("a"), node("b"), pressed, NodeView { cordoned: true, ..node("d") }];
+        let room = Capacity { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
+        assert_eq!(requested.left_of(&nodes), Some(room));
+        assert_eq!(requested.left_of(&nodes[2..]), None);
+    }
+
+    #[test]
+    fn pods_that_a_spec_keeps_from_starting_are_no_sign_of_overload() {
+        let now = Timestamp::from_second(1_700_000_000).unwrap();
+        let pod = |age: u64, mut status: Value| -> Pod {
+            status["phase"] = "Pending".into();
+            let created = (now - Duration::from_secs(age)).to_string();
+            let pod = json!({"metadata": {"creationTimestamp": created}, "status": status});
+            serde_json::from_value(pod).unwrap()
+        };
+        let waiting = |age, reason: &str| {
+            let state = json!({"waiting": {"reason": reason}});
+            pod(age, json!({"containerStatuses": [{"name": "c", "state": state}]}))
+        };
+        let mut pods = vec![
+            waiting(50, "ErrImagePull"),
+            waiting(50, "PodInitializing"),
+            waiting(900, "ContainerCreating"),
+            pod(50, json!({"conditions": [{"type": "PodScheduled", "status": "False"}]})),
+            waiting(50, "ContainerCreating"),
+            waiting(9, "ContainerCreating"),
+        ];
+        assert_eq!(median_wait(&pods, now), Duration::ZERO, "two say nothing");
+        pods.push(pod(1, json!({})));
+        assert_eq!(median_wait(&pods, now), Duration::from_secs(9));
+    }
+}

@@ -1,0 +1,73 @@
+//! A pod as the suite sees it.
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
+
+use super::quantity::number;
+
+/// What the checks need to know of a pod.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct PodView {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    /// The node that it was assigned to.
+    pub(super) node: Option<String>,
+    /// Such as `Running`.
+    pub(super) phase: String,
+    pub(super) ready: bool,
+    /// Since when it is as it is.
+    pub(super) since: Option<Timestamp>,
+    /// Whether a controller looks after it, and replaces it when it fails.
+    pub(super) controlled: bool,
+    /// Why it was not assigned to a node, if the scheduler has said so.
+    pub(super) unscheduled: Option<String>,
+    /// CPUs that it requests.
+    pub(super) cpu: f64,
+    /// Bytes that it requests.
+    pub(super) memory: f64,
+}
+
+impl PodView {
+    pub(super) fn new(pod: Pod) -> Self {
+        let metadata = pod.metadata;
+        let spec = pod.spec.unwrap_or_default();
+        let status = pod.status.unwrap_or_default();
+        let conditions = status.conditions.unwrap_or_default();
+        let find = |kind: &str| conditions.iter().find(|condition| condition.type_ == kind);
+        let changed = |condition: &PodCondition| Some(condition.last_transition_time.as_ref()?.0);
+        let unscheduled = find("PodScheduled").filter(|condition| condition.status == "False");
+        let owners = metadata.owner_references.unwrap_or_default();
+        Self {
+            ready: find("Ready").is_some_and(|condition| condition.status == "True"),
+            since: find("Ready")
+                .and_then(changed)
+                .or(metadata.creation_timestamp.as_ref().map(|time| time.0)),
+            unscheduled: unscheduled.and_then(|condition| condition.message.clone()),
+            controlled: owners.iter().any(|owner| owner.controller == Some(true)),
+            cpu: requested(&spec, "cpu"),
+            memory: requested(&spec, "memory"),
+            node: spec.node_name.filter(|name| !name.is_empty()),
+            phase: status.phase.unwrap_or_default(),
+            namespace: metadata.namespace.unwrap_or_default(),
+            name: metadata.name.unwrap_or_default(),
+        }
+    }
+
+    /// Whether it has ended, so that it needs nothing any more.
+    pub(super) fn is_over(&self) -> bool {
+        multibeam_probe::state::has_ended(&self.phase)
+    }
+
+    /// Its name with its namespace.
+    pub(super) fn full_name(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+}
+
+fn requested(spec: &PodSpec, what: &str) -> f64 {
+    let of_containers = spec.containers.iter().filter_map(|container| {
+        let requests = container.resources.as_ref()?.requests.as_ref()?;
+        number(&requests.get(what)?.0)
+    });
+    of_containers.sum()
+}

@@ -1,0 +1,54 @@
+//! A program in a directory of its own, with its loader and libraries if it needs them.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use multibeam_files::AtomicFile;
+
+use super::Executable;
+
+/// The name of the program, or of the script that starts it.
+const PROGRAM: &str = "multibeam";
+
+/// The directory beside that script with the program itself, the loader, and the libraries.
+pub(crate) const LIBRARIES: &str = "multibeam.lib";
+
+/// The script. The paths are absolute, because the program starts itself again in other directories.
+pub(crate) const LAUNCHER: &str = r#"#!/bin/sh
+lib=${0%/*}/multibeam.lib
+case $lib in /*) ;; *) lib=$PWD/$lib ;; esac
+exec "$lib/ld.so" --library-path "$lib" "$lib/multibeam" "$@"
+"#;
+
+impl Executable {
+    /// Copies it into a directory, as `multibeam`. If it runs with a loader and libraries of its own, they are copied
+    /// too, and `multibeam` is a script.
+    ///
+    /// # Errors
+    /// If a file cannot be read or written.
+    pub fn install(&self, directory: &Path) -> io::Result<()> {
+        let copy = |from: &Path, to: &Path| {
+            let from = File::open(from)?;
+            replace(to, &from, from.metadata()?.permissions())
+        };
+        if !self.has_own_loader() {
+            return copy(self.file(), &directory.join(PROGRAM));
+        }
+        let lib = directory.join(LIBRARIES);
+        fs::create_dir_all(&lib)?;
+        for (name, file) in self.libraries(&BTreeMap::new()).map_err(io::Error::other)? {
+            copy(&file, &lib.join(name))?;
+        }
+        copy(self.file(), &lib.join(PROGRAM))?;
+        replace(&directory.join(PROGRAM), LAUNCHER.as_bytes(), Permissions::from_mode(0o755))
+    }
+}
+
+/// Puts a new file in the place of `path`, because a running program cannot be overwritten.
+fn replace(path: &Path, mut content: impl io::Read, mode: Permissions) -> io::Result<()> {
+    AtomicFile::new(path, path.with_file_name(".multibeam.new"))
+        .write_with(|new| io::copy(&mut content, new).and_then(|_| new.set_permissions(mode)))
+}

@@ -1,0 +1,148 @@
+//! What Kubernetes' suite finds in the official image, and this host may lack.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::{Executable, LoadError};
+use crate::doctor::{Finding, Severity};
+
+/// The way out that works on every host.
+const IN_CLUSTER: &str = "or run the suite in pods with --in-cluster";
+
+/// How long kubectl may take to print its version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A suite, and how it is started.
+#[derive(Clone, Copy, Debug)]
+pub struct Needs<'a> {
+    /// Its binary.
+    pub binary: &'a Path,
+    /// Its working directory.
+    pub directory: &'a Path,
+    /// Its arguments.
+    pub args: &'a [String],
+    /// What is added to its environment.
+    pub env: &'a BTreeMap<String, String>,
+}
+
+impl<'a> Needs<'a> {
+    /// A suite without any settings.
+    #[must_use]
+    pub fn of(binary: &'a Path) -> Self {
+        static NOTHING: BTreeMap<String, String> = BTreeMap::new();
+        Self { binary, directory: Path::new("."), args: &[], env: &NOTHING }
+    }
+
+    /// Why this host cannot start the binary, if its loader or libraries are the reason.
+    #[must_use]
+    pub fn unloadable(&self) -> Option<Finding> {
+        let error = Executable::at(self.binary).libraries(self.env).err()?;
+        Some(unloadable(&self.binary.display().to_string(), &error, Severity::Error))
+    }
+
+    /// The programs that specs of Kubernetes' suite start, and that are missing. `is_selected` says whether the text
+    /// of a spec that will run contains some words.
+    pub fn missing_programs(&self, is_selected: impl Fn(&str) -> bool) -> Vec<Finding> {
+        let mut found = Vec::new();
+        let kubectl = self.kubectl();
+        if is_selected("Kubectl ") && self.find(kubectl).is_none() {
+            let todo = "install the kubectl of the suite's release, name it with --kubectl-path in suite.args";
+            found.push(missing(kubectl, "the specs that use kubectl fail", todo));
+        }
+        found.extend(self.missing_diff().filter(|_| is_selected("Kubectl diff")));
+        found
+    }
+
+    fn missing_diff(&self) -> Option<Finding> {
+        let own = self.env.get("KUBECTL_EXTERNAL_DIFF").and_then(|line| line.split(' ').next());
+        let diff = own.filter(|name| !name.is_empty()).unwrap_or("diff");
+        let why = "the conformance spec of `kubectl diff` fails";
+        self.find(diff).is_none().then(|| missing(diff, why, "install the package diffutils"))
+    }
+
+    /// The last value of `--kubectl-path`, in any of Go's spellings.
+    fn kubectl(&self) -> &str {
+        let mut values = self.args.iter().enumerate().filter_map(|(index, arg)| {
+            match arg.trim_start_matches('-').strip_prefix("kubectl-path")? {
+                "" => self.args.get(index + 1).map(String::as_str),
+                rest => rest.strip_prefix('='),
+            }
+        });
+        values.next_back().unwrap_or("kubectl")
+    }
+
+    /// Whether the user has a kuberc that the suite's kubectl reads even if `KUBERC` names another, as v1.34 does.
+    pub async fn reads_personal_kuberc(&self) -> bool {
+        let home = self.variable("HOME").map(PathBuf::from);
+        let has_kuberc = home.is_some_and(|home| home.join(".kube/kuberc").exists());
+        let Some(kubectl) = self.find(self.kubectl()).filter(|_| has_kuberc) else { return false };
+        let mut ask = Command::new(kubectl);
+        ask.args(["version", "--client"]).envs(self.env).env("KUBERC", "off");
+        let said =
+            timeout(VERSION_TIMEOUT, ask.stdin(Stdio::null()).kill_on_drop(true).output()).await;
+        matches!(said, Ok(Ok(said)) if String::from_utf8_lossy(&said.stdout).contains(" v1.34."))
+    }
+
+    /// Where the suite finds a program.
+    fn find(&self, program: &str) -> Option<PathBuf> {
+        let folders = if program.contains('/') {
+            vec![PathBuf::new()]
+        } else {
+            std::env::split_paths(&self.variable("PATH")?).collect()
+        };
+        folders.iter().map(|folder| self.directory.join(folder).join(program)).find(|file| {
+            file.metadata()
+                .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+        })
+    }
+
+    fn variable(&self, name: &str) -> Option<OsString> {
+        self.env.get(name).map(OsString::from).or_else(|| std::env::var_os(name))
+    }
+}
+
+/// What this host lacks for the suite of a release, before that is downloaded. Its kubectl comes with it. `env` is
+/// added to its environment.
+#[must_use]
+pub fn missing_for_official_suite(env: &BTreeMap<String, String>) -> Vec<Finding> {
+    let loader = match std::env::consts::ARCH {
+        "x86_64" => Some(Path::new("/lib64/ld-linux-x86-64.so.2")),
+        "aarch64" => Some(Path::new("/lib/ld-linux-aarch64.so.1")),
+        _ => None,
+    };
+    let loader = loader.filter(|loader| !loader.exists()).map(|loader| {
+        let error = LoadError::NoLoader(loader.to_owned());
+        unloadable("the official e2e.test", &error, Severity::Warning)
+    });
+    let diff = Needs { env, ..Needs::of(Path::new("e2e.test")) }.missing_diff();
+    loader.into_iter().chain(diff).collect()
+}
+
+fn unloadable(suite: &str, error: &LoadError, severity: Severity) -> Finding {
+    Finding {
+        check: "host",
+        severity,
+        what: format!("cannot start {suite}: {error}"),
+        why: "no spec can run on this host".to_owned(),
+        todo: format!(
+            "use a host or container that has the suite's glibc, such as debian:stable, build the suite with CGO_ENABLED=0, {IN_CLUSTER}"
+        ),
+    }
+}
+
+fn missing(program: &str, why: &str, todo: &str) -> Finding {
+    Finding {
+        check: "host",
+        severity: Severity::Warning,
+        what: format!("this host has no program `{program}`"),
+        why: why.to_owned(),
+        todo: format!("{todo}, {IN_CLUSTER}"),
+    }
+}

@@ -1,0 +1,109 @@
+//! The objects of a probe.
+
+use multibeam_probe::{Role, Service};
+use serde_json::{Value, json};
+
+use super::ProbeSettings;
+use crate::pods::namespace::Scratch;
+
+/// The service account of the pods. The default one is missing if its controller does not act.
+pub(super) const ACCOUNT: &str = "probe";
+
+/// The only container of each pod.
+pub(super) const CONTAINER: &str = "agnhost";
+
+/// The pod that is left to the scheduler, and the workloads.
+pub(super) const IDLE: &str = "idle";
+
+/// The label by which a Service finds the pods of its node.
+const SERVICE: &str = "multibeam.dev/service";
+
+/// A controller, and how to see that it acts.
+pub(super) struct Controller {
+    /// What it takes care of.
+    pub(super) of: &'static str,
+    /// The version, plural, and name of an object.
+    pub(super) object: [&'static str; 3],
+    /// A JSON pointer to something that the controller writes into it.
+    pub(super) sign: &'static str,
+}
+
+const OBSERVED: &str = "/status/observedGeneration";
+
+pub(super) const CONTROLLERS: [Controller; 6] = [
+    Controller { of: "ServiceAccounts", object: ["v1", "serviceaccounts", "default"], sign: "" },
+    Controller {
+        of: "kube-root-ca.crt",
+        object: ["v1", "configmaps", "kube-root-ca.crt"],
+        sign: "",
+    },
+    Controller { of: "Deployments", object: ["apps/v1", "deployments", IDLE], sign: OBSERVED },
+    Controller { of: "StatefulSets", object: ["apps/v1", "statefulsets", IDLE], sign: OBSERVED },
+    Controller { of: "DaemonSets", object: ["apps/v1", "daemonsets", IDLE], sign: OBSERVED },
+    Controller { of: "Jobs", object: ["batch/v1", "jobs", IDLE], sign: "/status/conditions/0" },
+];
+
+/// A pod that answers every request with its name.
+pub(super) fn pod(
+    scratch: &Scratch,
+    settings: &ProbeSettings,
+    index: usize,
+    node: &str,
+    role: Role,
+) -> Value {
+    let (name, port) = (role.name(), role.port());
+    let container = json!({
+        "name": CONTAINER,
+        "image": settings.image,
+        // Without the override, netexec runs commands for anybody who reaches it.
+        "args": ["netexec", "--http-override=/hostname", format!("--http-port={port}"), format!("--udp-port={port}")],
+        "ports": [
+            {"name": name, "containerPort": port},
+            {"name": format!("{name}-udp"), "containerPort": port, "protocol": "UDP"}],
+        "readinessProbe": {"httpGet": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 3}});
+    let mut pod = scratch.pod(&role.pod(index), Some(node), container, settings.deadline);
+    pod["metadata"]["labels"][SERVICE] = Service::name(index).into();
+    pod["spec"]["serviceAccountName"] = ACCOUNT.into();
+    pod
+}
+
+/// The pod for the scheduler.
+pub(super) fn idle_pod(scratch: &Scratch, settings: &ProbeSettings) -> Value {
+    let container = json!({"name": CONTAINER, "image": settings.image, "args": ["pause"]});
+    let mut pod = scratch.pod(IDLE, None, container, settings.deadline);
+    pod["spec"]["serviceAccountName"] = ACCOUNT.into();
+    pod
+}
+
+/// The Service of a node. Its ports are found by their names, so each leads to one pod.
+pub(super) fn service(scratch: &Scratch, index: usize) -> Value {
+    let port = |name: &str, role: Role, protocol| json!({"name": name, "port": role.port(), "targetPort": name, "protocol": protocol});
+    let name = Service::name(index);
+    json!({"metadata": scratch.metadata(&name), "spec": {
+        "type": "NodePort",
+        "ipFamilyPolicy": "PreferDualStack",
+        // Readiness is a check of its own.
+        "publishNotReadyAddresses": true,
+        "selector": {SERVICE: name},
+        "ports": [
+            port("server", Role::Server, "TCP"),
+            port("server-udp", Role::Server, "UDP"),
+            port("client", Role::Client, "TCP")]}})
+}
+
+/// A workload that makes no pods.
+pub(super) fn workload(scratch: &Scratch, settings: &ProbeSettings, plural: &str) -> Value {
+    let labels = json!({"multibeam.dev/workload": plural});
+    let mut pod = idle_pod(scratch, settings)["spec"].take();
+    pod["activeDeadlineSeconds"] = Value::Null;
+    pod["restartPolicy"] = if plural == "jobs" { "Never" } else { "Always" }.into();
+    // No node has it.
+    pod["nodeSelector"] = labels.clone();
+    let mut spec = match plural {
+        "jobs" => json!({"suspend": true}),
+        "daemonsets" => json!({"selector": {"matchLabels": labels}}),
+        _ => json!({"selector": {"matchLabels": labels}, "replicas": 0}),
+    };
+    spec["template"] = json!({"metadata": {"labels": labels}, "spec": pod});
+    json!({"metadata": scratch.metadata(IDLE), "spec": spec})
+}

@@ -1,0 +1,194 @@
+//! What a clean-up does, and why.
+
+use std::fmt;
+
+use kube::api::{ApiResource, DynamicObject};
+use kube::{Api, Client};
+use serde::{Deserialize, Serialize};
+
+use super::state::Taint;
+use crate::SuiteMark;
+
+/// What kind of thing an action is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// A namespace.
+    Namespace,
+    /// A ValidatingWebhookConfiguration.
+    ValidatingWebhook,
+    /// A MutatingWebhookConfiguration.
+    MutatingWebhook,
+    /// An APIService.
+    ApiService,
+    /// A CustomResourceDefinition.
+    CustomResource,
+    /// A label of a node.
+    NodeLabel,
+    /// A taint of a node.
+    NodeTaint,
+    /// The cordon of a node.
+    NodeCordon,
+    /// An extended resource that a spec gave to a node.
+    NodeResource,
+    /// Anything else outside of the suite's namespaces; its name says what it is.
+    Other,
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Namespace => "namespace",
+            Self::ValidatingWebhook => "validating webhook configuration",
+            Self::MutatingWebhook => "mutating webhook configuration",
+            Self::ApiService => "API service",
+            Self::CustomResource => "custom resource definition",
+            Self::NodeLabel => "node label",
+            Self::NodeTaint => "node taint",
+            Self::NodeCordon => "node cordon",
+            Self::NodeResource => "extended resource",
+            Self::Other => "object",
+        })
+    }
+}
+
+/// Why something is removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Why {
+    /// A dead process created it.
+    MadeBy(SuiteMark),
+    /// It carries the `e2e-run` id of a dead process.
+    E2eRun(String),
+    /// It was not there when the run began, and no suite process is running.
+    NewAndAlone,
+    /// An earlier run has left it. The text says what shows that.
+    Leftover(String),
+}
+
+impl fmt::Display for Why {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MadeBy(mark) => write!(f, "made by the killed process {mark}"),
+            Self::E2eRun(id) => write!(f, "labelled e2e-run={id}, the id of a killed process"),
+            Self::NewAndAlone => {
+                f.write_str("new since the run began, and no suite process is running")
+            }
+            Self::Leftover(proof) => f.write_str(proof),
+        }
+    }
+}
+
+/// One thing to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Delete an object, if it still has this UID.
+    Delete {
+        /// A namespace, webhook configuration, APIService, or CustomResourceDefinition.
+        kind: Kind,
+        /// Its name.
+        name: String,
+        /// Its UID.
+        uid: String,
+    },
+    /// Give a node's label its old value, or remove it.
+    RestoreLabel {
+        /// The node.
+        node: String,
+        /// The label.
+        key: String,
+        /// Its value when the run began; None if it had none.
+        value: Option<String>,
+    },
+    /// Remove a taint from a node.
+    RemoveTaint {
+        /// The node.
+        node: String,
+        /// The taint.
+        taint: Taint,
+    },
+    /// Delete an object of any other kind, if it still has this UID.
+    DeleteOther {
+        /// Where it is.
+        place: Collection,
+        /// Its name.
+        name: String,
+        /// Its UID.
+        uid: String,
+    },
+    /// Remove an extended resource from a node.
+    RemoveResource {
+        /// The node.
+        node: String,
+        /// The resource, such as `example.com/fakecpu`.
+        key: String,
+    },
+    /// Make a node schedulable again.
+    Uncordon {
+        /// The node.
+        node: String,
+    },
+}
+
+impl Action {
+    /// The kind of thing it is about.
+    pub fn kind(&self) -> Kind {
+        match self {
+            Self::Delete { kind, .. } => *kind,
+            Self::RestoreLabel { .. } => Kind::NodeLabel,
+            Self::RemoveTaint { .. } => Kind::NodeTaint,
+            Self::Uncordon { .. } => Kind::NodeCordon,
+            Self::DeleteOther { .. } => Kind::Other,
+            Self::RemoveResource { .. } => Kind::NodeResource,
+        }
+    }
+
+    /// The name of the thing: an object's name, or node and key.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Delete { name, .. } => name.clone(),
+            Self::RestoreLabel { node, key, .. } | Self::RemoveResource { node, key } => {
+                format!("{node} {key}")
+            }
+            Self::DeleteOther { place, name, .. } => place.name(name),
+            Self::RemoveTaint { node, taint } => {
+                format!("{node} {}={}:{}", taint.key, taint.value, taint.effect)
+            }
+            Self::Uncordon { node } => node.clone(),
+        }
+    }
+}
+
+/// An action and its reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    /// What to do.
+    pub action: Action,
+    /// Why.
+    pub why: Why,
+}
+
+/// A kind and, if it is namespaced, the namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Collection {
+    /// The kind.
+    pub kind: ApiResource,
+    /// The namespace.
+    pub namespace: Option<&'static str>,
+}
+
+impl Collection {
+    pub(super) fn api(&self, client: Client) -> Api<DynamicObject> {
+        match self.namespace {
+            Some(namespace) => Api::namespaced_with(client, namespace, &self.kind),
+            None => Api::all_with(client, &self.kind),
+        }
+    }
+
+    /// The name of an object there, for people.
+    pub(crate) fn name(&self, name: &str) -> String {
+        match self.namespace {
+            Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),
+            None => format!("{} {name}", self.kind.kind),
+        }
+    }
+}

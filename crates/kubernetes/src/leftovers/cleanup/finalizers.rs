@@ -1,0 +1,89 @@
+//! Finalizers that no controller handles. Some specs add their own, such as `example.com/test-finalizer`, and
+//! remove them at the end. After a kill they would keep their namespaces forever. All other finalizers are left to
+//! their controllers.
+//!
+//! The job controller may never release a pod by itself: for some jobs it first wants to create the next pod, which a
+//! namespace that is being deleted refuses, and the namespace deletes its jobs only after its pods. So the jobs are
+//! deleted here.
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
+use kube::api::{DeleteParams, ListParams, Patch, PostParams};
+use kube::{Api, ResourceExt};
+use serde_json::json;
+
+use super::perform::by_us;
+use super::upstream::is_spec_finalizer;
+use crate::client::{Cluster, ClusterError, Patience};
+
+/// The finalizer of the job controller.
+const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
+
+/// The finalizers to keep; `None` if none has to be removed.
+fn others(finalizers: &[String]) -> Option<Vec<&String>> {
+    let others: Vec<&String> = finalizers.iter().filter(|name| !is_spec_finalizer(name)).collect();
+    (others.len() < finalizers.len()).then_some(others)
+}
+
+/// Removes these finalizers from a namespace and the pods in it, and deletes its jobs if they hold pods. Does
+/// nothing if the namespace has another UID: somebody has made a new one with that name.
+///
+/// # Errors
+/// If the server cannot be reached or refuses. The namespace may stay then.
+pub(super) async fn free(cluster: &Cluster, name: &str, uid: &str) -> Result<(), ClusterError> {
+    let connection = &cluster.connection;
+    let client = connection.client(Patience::Full);
+    let namespaces: Api<Namespace> = Api::all(client.clone());
+    let read = || connection.explained("read a namespace", namespaces.get(name));
+    if read().await?.uid().as_deref() != Some(uid) {
+        return Ok(());
+    }
+    let pods: Api<Pod> = Api::namespaced(client, name);
+    let all = ListParams::default();
+    let found = connection.explained("list pods", pods.list_metadata(&all)).await?.items;
+    let has_jobs = found.iter().flat_map(ResourceExt::finalizers).any(|name| name == JOB_TRACKING);
+    let deleted = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
+    for pod in found {
+        let Some(others) = others(pod.finalizers()) else { continue };
+        let version = pod.resource_version();
+        let patch = json!({"metadata": {"finalizers": others, "resourceVersion": version}});
+        let (name, params, patch) = (pod.name_any(), by_us(), Patch::Merge(patch));
+        let patched = pods.patch_metadata(&name, &params, &patch);
+        connection.explained("patch a pod", patched).await?;
+    }
+    let mut namespace = read().await?;
+    let own = namespace.spec.as_ref().and_then(|spec| spec.finalizers.clone()).unwrap_or_default();
+    if let (Some(others), Some(spec)) = (others(&own), &mut namespace.spec) {
+        spec.finalizers = Some(others.into_iter().cloned().collect());
+        let params = PostParams::default();
+        let finalized = namespaces.replace_subresource("finalize", name, &params, &namespace);
+        connection.explained("finalize a namespace", finalized).await?;
+    }
+    deleted
+}
+
+/// Deletes all jobs of a namespace, also if one of them fails or has just gone.
+async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
+    let connection = &cluster.connection;
+    let jobs: Api<Job> = Api::namespaced(connection.client(Patience::Full), namespace);
+    let (all, params) = (ListParams::default(), DeleteParams::background());
+    let mut deleted = Ok(());
+    for job in connection.explained("list jobs", jobs.list_metadata(&all)).await?.items {
+        let name = job.name_any();
+        let one = connection.explained("delete a job", jobs.delete(&name, &params)).await;
+        deleted = deleted.and(one.map(drop));
+    }
+    deleted
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_finalizers_of_specs_are_removed() {
+        let own = ["kubernetes".to_owned(), "e2e.example.com/fakeFinalizer".to_owned()];
+        assert_eq!(others(&own), Some(vec![&own[0]]));
+        assert_eq!(others(&own[..1]), None);
+    }
+}

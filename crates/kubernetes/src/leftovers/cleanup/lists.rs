@@ -1,0 +1,83 @@
+//! Reads what clean-up looks at.
+
+use std::collections::BTreeMap;
+use std::convert::identity;
+
+use jiff::Timestamp;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
+use k8s_openapi::api::core::v1::{Namespace, Node};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
+use kube::Api;
+use kube::api::ListParams;
+
+use super::owner::other_writer;
+use crate::client::read::all;
+use crate::client::{Cluster, ClusterError, Patience, server_now};
+
+/// Objects as the server returns them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Lists {
+    pub(crate) namespaces: Vec<Namespace>,
+    pub(crate) validating_webhooks: Vec<ValidatingWebhookConfiguration>,
+    pub(crate) mutating_webhooks: Vec<MutatingWebhookConfiguration>,
+    pub(crate) api_services: Vec<APIService>,
+    /// Only the metadata, because the schemas are large.
+    pub(crate) custom_resources: Vec<ObjectMeta>,
+    pub(crate) nodes: Vec<Node>,
+    /// When they were read, by the server's clock.
+    pub(crate) taken: Option<Time>,
+}
+
+impl Lists {
+    /// Reads all of them.
+    ///
+    /// # Errors
+    /// If one cannot be read.
+    pub(crate) async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
+        use Patience::Full;
+        let answer = cluster.connection.get("/version", Full).await?;
+        Ok(Self {
+            taken: Some(Time(server_now(&answer.headers))),
+            namespaces: all(cluster, "namespaces", Full, identity).await?,
+            validating_webhooks: all(cluster, "validating webhooks", Full, identity).await?,
+            mutating_webhooks: all(cluster, "mutating webhooks", Full, identity).await?,
+            api_services: all(cluster, "API services", Full, identity).await?,
+            custom_resources: custom_resources(cluster).await?,
+            nodes: all(cluster, "nodes", Full, identity).await?,
+        })
+    }
+
+    /// When each object was made, by UID.
+    pub(crate) fn ages(&self) -> BTreeMap<String, Timestamp> {
+        self.metadata()
+            .filter_map(|meta| Some((meta.uid.clone()?, meta.creation_timestamp.as_ref()?.0)))
+            .collect()
+    }
+
+    /// For each object to which not only suites and controllers have written, by UID: who else has.
+    pub(crate) fn other_writers(&self) -> BTreeMap<String, String> {
+        self.metadata().filter_map(|meta| Some((meta.uid.clone()?, other_writer(meta)?))).collect()
+    }
+
+    /// All of them but nodes.
+    fn metadata(&self) -> impl Iterator<Item = &ObjectMeta> {
+        let namespaces = self.namespaces.iter().map(|namespace| &namespace.metadata);
+        let validating = self.validating_webhooks.iter().map(|hook| &hook.metadata);
+        let mutating = self.mutating_webhooks.iter().map(|hook| &hook.metadata);
+        let services = self.api_services.iter().map(|service| &service.metadata);
+        let all = namespaces.chain(validating).chain(mutating).chain(services);
+        all.chain(&self.custom_resources)
+    }
+}
+
+/// The metadata of all CustomResourceDefinitions.
+pub(super) async fn custom_resources(cluster: &Cluster) -> Result<Vec<ObjectMeta>, ClusterError> {
+    let api: Api<CustomResourceDefinition> = Api::all(cluster.connection.client(Patience::Full));
+    let all = ListParams::default();
+    let listed = cluster.connection.explained("list custom resources", api.list_metadata(&all));
+    Ok(listed.await?.items.into_iter().map(|definition| definition.metadata).collect())
+}

@@ -1,0 +1,118 @@
+//! Makes the requests for one action of a clean-up.
+
+use std::fmt::Debug;
+
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
+use k8s_openapi::api::core::v1::{Namespace, Node};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::{Api, Resource, ResourceExt};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::action::{Action, Kind};
+use super::state::Taint;
+use crate::client::{Cluster, ClusterError, Patience};
+
+/// How often a patch of a node is retried after a conflict.
+const MAX_CONFLICTS: u32 = 5;
+
+/// This program's name as a field manager.
+const MANAGER: &str = "multibeam";
+
+pub(super) async fn perform(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
+    let done = match action {
+        Action::Delete { kind, name, uid } => match kind {
+            Kind::ValidatingWebhook => {
+                delete::<ValidatingWebhookConfiguration>(cluster, name, uid).await
+            }
+            Kind::MutatingWebhook => {
+                delete::<MutatingWebhookConfiguration>(cluster, name, uid).await
+            }
+            Kind::ApiService => delete::<APIService>(cluster, name, uid).await,
+            Kind::CustomResource => delete::<CustomResourceDefinition>(cluster, name, uid).await,
+            _ => delete::<Namespace>(cluster, name, uid).await,
+        },
+        Action::DeleteOther { place, name, uid } => {
+            let api = place.api(cluster.connection.client(Patience::Full));
+            let operation = format!("delete {}", place.name(name));
+            cluster
+                .connection
+                .explained(&operation, api.delete(name, &only_this(uid)))
+                .await
+                .map(drop)
+        }
+        Action::RemoveResource { node, key } => {
+            let none = json!({ key: null });
+            let patch = json!({"status": {"capacity": none, "allocatable": none}});
+            let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
+            let (params, patch) = (by_us(), Patch::Merge(patch));
+            let patched = api.patch_status(node, &params, &patch);
+            let operation = format!("patch the status of node {node}");
+            cluster.connection.explained(&operation, patched).await.map(drop)
+        }
+        Action::RestoreLabel { node, key, value } => {
+            patch_node(cluster, node, json!({"metadata": {"labels": {key: value}}})).await
+        }
+        Action::Uncordon { node } => {
+            patch_node(cluster, node, json!({"spec": {"unschedulable": null}})).await
+        }
+        Action::RemoveTaint { node, taint } => remove_taint(cluster, node, taint).await,
+    };
+    let is_deletion = matches!(action, Action::Delete { .. } | Action::DeleteOther { .. });
+    match done {
+        // Already gone, or replaced by another one with the same name.
+        Err(error) if error.is_not_found() || (is_deletion && error.is_conflict()) => Ok(()),
+        other => other,
+    }
+}
+
+async fn delete<K>(cluster: &Cluster, name: &str, uid: &str) -> Result<(), ClusterError>
+where
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
+{
+    let api: Api<K> = Api::all(cluster.connection.client(Patience::Full));
+    let operation = format!("delete {} {name}", K::kind(&()));
+    cluster.connection.explained(&operation, api.delete(name, &only_this(uid))).await?;
+    Ok(())
+}
+
+fn only_this(uid: &str) -> DeleteParams {
+    let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
+    DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() }
+}
+
+pub(super) fn by_us() -> PatchParams {
+    PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() }
+}
+
+async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<(), ClusterError> {
+    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
+    let mut tries = 0;
+    loop {
+        let current = cluster.connection.explained("read a node", api.get(node)).await?;
+        let version = current.resource_version();
+        let taints = current.spec.and_then(|spec| spec.taints).unwrap_or_default();
+        let rest: Vec<_> = taints.iter().filter(|other| Taint::from_api(other) != *taint).collect();
+        if rest.len() == taints.len() {
+            return Ok(());
+        }
+        // With the version, the server refuses the list if somebody has changed it in the meantime.
+        let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"taints": rest}});
+        tries += 1;
+        match patch_node(cluster, node, patch).await {
+            Err(error) if error.is_conflict() && tries < MAX_CONFLICTS => {}
+            other => return other,
+        }
+    }
+}
+
+async fn patch_node(cluster: &Cluster, node: &str, patch: Value) -> Result<(), ClusterError> {
+    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
+    let operation = format!("patch the node {node}");
+    let (params, patch) = (by_us(), Patch::Merge(patch));
+    cluster.connection.explained(&operation, api.patch(node, &params, &patch)).await.map(drop)
+}

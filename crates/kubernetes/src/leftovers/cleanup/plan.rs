@@ -1,0 +1,265 @@
+//! Decides what to remove. No clock, no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::action::{Action, Kind, Step, Why};
+use super::owner::is_test_program;
+use super::state::{Baseline, NodeState, Object, Snapshot};
+use super::upstream::{is_spec_key, is_test_key, is_uuid};
+use crate::SuiteMark;
+
+/// Whose leftovers to remove.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scope {
+    /// Marks of the processes that are known to be dead.
+    pub dead: BTreeSet<SuiteMark>,
+    /// `e2e-run` ids that are known to belong to dead processes, for example from a report.
+    pub dead_e2e_runs: BTreeSet<String>,
+    /// Those of the dead processes whose suite has other processes running in this cluster. What they created
+    /// before their last namespace may be for all of them.
+    pub shared: BTreeSet<SuiteMark>,
+    /// Whether no suite process of any worker is running in this cluster, so that everything that a suite
+    /// left behind can go.
+    pub alone: bool,
+}
+
+/// Something new that is left alone, for the report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Kept {
+    /// What kind of thing.
+    pub kind: Kind,
+    /// Its name.
+    pub name: String,
+    /// Why it is left alone.
+    pub why: String,
+}
+
+/// What to do, in order, and what is left alone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The steps, in order: webhooks and APIServices of dead backends come first, because they can block the
+    /// deletion of namespaces.
+    pub steps: Vec<Step>,
+    /// New, but perhaps not the suite's.
+    pub kept: Vec<Kept>,
+}
+
+/// Plans how to get from the state `now` back to `baseline`, within `scope`.
+///
+/// A baseline can include leftovers: a worker that replaces a lost one reads it when the run has long begun.
+/// Marks contain the id of the run, so what a dead process has surely made goes all the same.
+pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
+    let before = baseline.state();
+    let mut plan = Plan::default();
+    let kinds = [
+        (Kind::ValidatingWebhook, &before.validating_webhooks, &now.validating_webhooks),
+        (Kind::MutatingWebhook, &before.mutating_webhooks, &now.mutating_webhooks),
+        (Kind::ApiService, &before.api_services, &now.api_services),
+        (Kind::CustomResource, &before.custom_resources, &now.custom_resources),
+    ];
+    for (kind, before, now) in kinds {
+        plan.objects(kind, before, now, scope);
+    }
+    for (name, node) in &now.nodes {
+        // A node that joined later has no state to go back to.
+        if let Some(before) = before.nodes.get(name).filter(|before| before.uid == node.uid) {
+            plan.node(name, before, node, scope);
+        }
+    }
+    plan.namespaces(before, now, scope);
+    plan
+}
+
+/// What to do with something new.
+enum Verdict {
+    Remove(Why),
+    /// It may belong to a running process.
+    Leave,
+    /// Nobody knows who created it.
+    Unknown,
+}
+
+/// Decides by the marks on an object or field. `of_spec`: whether only specs use its name.
+fn judge<'a>(
+    marks: impl IntoIterator<Item = &'a SuiteMark>,
+    of_spec: bool,
+    scope: &Scope,
+) -> Verdict {
+    let marks: Vec<&SuiteMark> = marks.into_iter().collect();
+    let all_dead = marks.iter().all(|mark| scope.dead.contains(*mark));
+    match marks.first() {
+        // A running process that also wrote to it may be using it.
+        Some(mark) if all_dead => Verdict::Remove(Why::MadeBy((*mark).clone())),
+        Some(_) if !scope.alone => Verdict::Leave,
+        None if !scope.alone || !of_spec => Verdict::Unknown,
+        _ => Verdict::Remove(Why::NewAndAlone),
+    }
+}
+
+impl Plan {
+    fn act(&mut self, action: Action, why: Why) {
+        self.steps.push(Step { action, why });
+    }
+
+    fn keep(&mut self, kind: Kind, name: &str, owner: Option<&str>) {
+        let owner = owner.unwrap_or("an unknown client");
+        let why = format!("new since the run began, but made by {owner}");
+        self.kept.push(Kept { kind, name: name.to_owned(), why });
+    }
+
+    fn objects(
+        &mut self,
+        kind: Kind,
+        before: &BTreeMap<String, Object>,
+        now: &BTreeMap<String, Object>,
+        scope: &Scope,
+    ) {
+        for (name, object) in now {
+            let is_old = before.get(name).is_some_and(|old| old.uid == object.uid);
+            if is_old && !object.is_left_by(scope) {
+                continue;
+            }
+            let marks = object.marks.iter().filter(|_| object.maker().is_some());
+            match judge(marks, false, scope) {
+                Verdict::Remove(why) => {
+                    let action =
+                        Action::Delete { kind, name: name.clone(), uid: object.uid.clone() };
+                    self.act(action, why);
+                }
+                Verdict::Leave => {}
+                Verdict::Unknown => self.keep(kind, name, object.creator.as_deref()),
+            }
+        }
+    }
+
+    fn namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &Scope) {
+        // Each process has one id, so a marked namespace identifies all others with the same id.
+        let mut dead: BTreeSet<&str> = scope.dead_e2e_runs.iter().map(String::as_str).collect();
+        let mut living: BTreeSet<&str> = BTreeSet::new();
+        for namespace in now.namespaces.values() {
+            for mark in &namespace.object.marks {
+                if !scope.dead.contains(mark) {
+                    living.insert(&namespace.e2e_run);
+                } else if namespace.object.maker().is_some() {
+                    dead.insert(&namespace.e2e_run);
+                }
+            }
+        }
+        for (name, namespace) in &now.namespaces {
+            let object = &namespace.object;
+            let id = namespace.e2e_run.as_str();
+            let old = before.namespaces.get(name);
+            // An id alone is no proof for what was there before: people copy labels.
+            if old.is_some_and(|old| old.object.uid == object.uid) && !object.is_left_by(scope) {
+                continue;
+            }
+            let by_tests = object.creator.as_deref().is_some_and(is_test_program);
+            let why = match object.maker() {
+                _ if living.contains(id) && !scope.alone => continue,
+                Some(mark) if scope.dead.contains(&mark) => Why::MadeBy(mark),
+                Some(_) if scope.alone => Why::NewAndAlone,
+                None if by_tests && is_uuid(id) && dead.contains(id) => Why::E2eRun(id.to_owned()),
+                _ => {
+                    self.keep(Kind::Namespace, name, object.creator.as_deref());
+                    continue;
+                }
+            };
+            let (name, uid) = (name.clone(), object.uid.clone());
+            self.act(Action::Delete { kind: Kind::Namespace, name, uid }, why);
+        }
+    }
+
+    fn node(&mut self, name: &str, before: &NodeState, now: &NodeState, scope: &Scope) {
+        for (key, value) in &now.labels {
+            let owner = now.label_owners.get(key).map(String::as_str);
+            let is_old = before.labels.get(key) == Some(value);
+            // A process may also have put back the value from before the run. Then its owner is new.
+            let was_left = is_of_dead(owner, scope)
+                && before.label_owners.get(key) == now.label_owners.get(key);
+            if is_old && !was_left {
+                continue;
+            }
+            let value = before.labels.get(key).filter(|_| !is_old).cloned();
+            let action = Action::RestoreLabel { node: name.to_owned(), key: key.clone(), value };
+            match judge_field(owner, is_spec_key(key, owner), scope) {
+                Verdict::Remove(why) => self.act(action, why),
+                // Components relabel nodes all the time; that is not worth a line in the report.
+                Verdict::Unknown if is_test_key(key) || owner.is_some_and(may_be_of_spec) => {
+                    self.keep(Kind::NodeLabel, &action.name(), owner);
+                }
+                Verdict::Unknown | Verdict::Leave => {}
+            }
+        }
+        let taints_owner = now.taints_owner.as_deref();
+        for taint in now.taints.iter().filter(|taint| !is_of_controllers(&taint.key)) {
+            // All taints of a node are one field, so its owner is only the last one that wrote the list.
+            // That is proof enough only for a suite's own keys. Those taints must go, because a tainted node
+            // keeps every suite from starting.
+            let of_spec = is_spec_key(&taint.key, taints_owner);
+            let is_old = before.taints.contains(taint);
+            if is_old && !(of_spec && is_of_dead(taints_owner, scope)) {
+                continue;
+            }
+            let action = Action::RemoveTaint { node: name.to_owned(), taint: taint.clone() };
+            match judge_field(taints_owner, true, scope) {
+                // It may be that of a running process.
+                _ if !of_spec && !scope.alone => {}
+                _ if !of_spec => self.keep(Kind::NodeTaint, &action.name(), None),
+                Verdict::Remove(why) => self.act(action, why),
+                Verdict::Leave => {}
+                Verdict::Unknown => self.keep(Kind::NodeTaint, &action.name(), taints_owner),
+            }
+        }
+        for (key, owner) in &now.resources {
+            // Those of other suites may have been there before.
+            let Some(mark) = SuiteMark::of_manager(owner) else { continue };
+            if let Verdict::Remove(why) = judge([&mark], false, scope) {
+                self.act(Action::RemoveResource { node: name.to_owned(), key: key.clone() }, why);
+            }
+        }
+        let owner = now.unschedulable_owner.as_deref();
+        let was_left =
+            is_of_dead(owner, scope) && before.unschedulable_owner == now.unschedulable_owner;
+        if now.unschedulable && (!before.unschedulable || was_left) {
+            match judge_field(owner, false, scope) {
+                Verdict::Remove(why) => self.act(Action::Uncordon { node: name.to_owned() }, why),
+                Verdict::Leave => {}
+                Verdict::Unknown => self.keep(Kind::NodeCordon, name, owner),
+            }
+        }
+    }
+}
+
+impl Object {
+    /// The marked process that created it.
+    fn maker(&self) -> Option<SuiteMark> {
+        self.creator.as_deref().and_then(SuiteMark::of_manager)
+    }
+
+    /// Whether dead processes alone have surely made it.
+    fn is_left_by(&self, scope: &Scope) -> bool {
+        self.made_by_marked && self.marks.iter().all(|mark| scope.dead.contains(mark))
+    }
+}
+
+/// Whether a dead process was the last to set a field.
+fn is_of_dead(owner: Option<&str>, scope: &Scope) -> bool {
+    owner.and_then(SuiteMark::of_manager).is_some_and(|mark| scope.dead.contains(&mark))
+}
+
+fn judge_field(owner: Option<&str>, of_spec: bool, scope: &Scope) -> Verdict {
+    judge(&owner.and_then(SuiteMark::of_manager), of_spec, scope)
+}
+
+/// Whether a client is a test program, or the kubectl of a person or a spec.
+fn may_be_of_spec(manager: &str) -> bool {
+    is_test_program(manager) || manager.starts_with("kubectl")
+}
+
+/// Taints that controllers add and remove. The one for cordoned nodes goes with the cordon.
+pub(crate) fn is_of_controllers(key: &str) -> bool {
+    key.starts_with("node.kubernetes.io/") || key.starts_with("node.cloudprovider.kubernetes.io/")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,109 @@
+//! The names that Kubernetes' e2e framework and its specs give to what they leave outside of their namespaces.
+//! A name that is only similar may be somebody's own.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+
+use super::owner::is_test_program;
+use super::state::{E2E_RUN, named};
+use crate::SuiteMark;
+
+/// The label of a spec's first namespace. Its value is the beginning of the namespace's name.
+const E2E_FRAMEWORK: &str = "e2e-framework";
+
+/// How the keys of most labels and taints begin that specs give to nodes.
+const KEY_PREFIX: &str = "kubernetes.io/e2e-";
+
+/// What follows it in the keys that have no random part.
+const FIXED_KEYS: [&str; 5] =
+    ["evict-taint-key", "node-topologyKey", "pts-filter", "pts-preemption", "pts-score"];
+
+/// What follows it in the keys that end with a UUID.
+const BEFORE_UUID: [&str; 5] = ["", "label-key-", "taint-key-", "taint-key-001-", "taint-key-002-"];
+
+/// The lengths of the parts of a UUID.
+const UUID: [usize; 5] = [8, 4, 4, 4, 12];
+
+/// Finalizers that specs add and remove themselves, besides those of the domain `e2e.example.com`.
+const FINALIZERS: [&str; 3] =
+    ["e2e-test/dont-delete-me", "example.com/test-finalizer", "test/finalizer"];
+
+/// Whether a text is a UUID as the framework writes them.
+pub(super) fn is_uuid(text: &str) -> bool {
+    is_hex(text, &UUID)
+}
+
+fn is_hex(text: &str, lengths: &[usize]) -> bool {
+    text.split('-').map(str::len).eq(lengths.iter().copied())
+        && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))
+}
+
+/// Whether a namespace was surely made for a spec. Anybody can use the label `e2e-run`, or copy it.
+pub(crate) fn is_spec_namespace(metadata: &ObjectMeta) -> bool {
+    let label = |key: &str| metadata.labels.as_ref()?.get(key).map(String::as_str);
+    let Some(id) = label(E2E_RUN) else { return false };
+    let (name, object) = named(metadata);
+    let creator = object.creator.unwrap_or_default();
+    let is_generated = name.rsplit_once('-').is_some_and(|(base, number)| {
+        label(E2E_FRAMEWORK) == Some(base) && number.parse::<u16>().is_ok()
+    });
+    SuiteMark::of_manager(&creator).is_some()
+        || (is_uuid(id) && (is_generated || is_test_program(&creator)))
+}
+
+/// Whether the key of a node's label or taint looks like those of specs.
+pub(crate) fn is_test_key(key: &str) -> bool {
+    key.starts_with(KEY_PREFIX)
+}
+
+/// Whether a spec has surely given this key to a node. Some do that with kubectl, so `owner`, the client that wrote
+/// it last, counts only for keys that are not known here.
+pub(crate) fn is_spec_key(key: &str, owner: Option<&str>) -> bool {
+    let Some(rest) = key.strip_prefix(KEY_PREFIX) else { return false };
+    let shortened = rest.strip_prefix("scheduling-priorities-");
+    FIXED_KEYS.contains(&rest)
+        || BEFORE_UUID.iter().any(|word| rest.strip_prefix(word).is_some_and(is_uuid))
+        || shortened.is_some_and(|id| is_hex(id, &UUID[..4]))
+        || owner.is_none_or(is_test_program)
+}
+
+/// Whether a finalizer is one that only its spec would have removed.
+pub(super) fn is_spec_finalizer(finalizer: &str) -> bool {
+    FINALIZERS.contains(&finalizer) || finalizer.starts_with("e2e.example.com/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
+
+    #[test]
+    fn keys_that_only_look_like_those_of_specs_are_not_theirs() {
+        let kubectl = Some("kubectl-taint");
+        for rest in [
+            ID.to_owned(),
+            format!("taint-key-001-{ID}"),
+            format!("scheduling-priorities-{}", &ID[..23]),
+            "evict-taint-key".to_owned(),
+        ] {
+            assert!(is_spec_key(&format!("kubernetes.io/e2e-{rest}"), kubectl), "{rest}");
+        }
+        for key in ["e2e-only", "example.com/e2e-pool", "kubernetes.io/e2e-pool"] {
+            assert!(!is_spec_key(key, kubectl), "{key}");
+        }
+        assert!(is_spec_key("kubernetes.io/e2e-of-a-later-release", Some("e2e.test")));
+    }
+
+    #[test]
+    fn finalizers_of_other_example_domains_may_have_a_controller() {
+        for (finalizer, of_spec) in [
+            ("example.com/test-finalizer", true),
+            ("e2e.example.com/finalizer", true),
+            ("cache.example.com/finalizer", false),
+            ("example.com/backup", false),
+            ("kubernetes", false),
+        ] {
+            assert_eq!(is_spec_finalizer(finalizer), of_spec, "{finalizer}");
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Reads objects and logs of a cluster for files that people pass on. Everything is limited in size, and has no
+//! secrets.
+
+use std::time::Duration;
+
+use http_body_util::BodyExt as _;
+use jiff::Timestamp;
+use multibeam_model::secrets::internal;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use crate::client::{Cluster, ClusterError, read};
+
+/// What cannot stand in one part of a path.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+
+/// Which part of a log to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogOptions {
+    /// Whether it is that of the container before its last restart. Nodes ignore this.
+    pub previous: bool,
+    /// How far back it goes.
+    pub since: Option<Duration>,
+    /// The most lines, counted from its end.
+    pub lines: u32,
+    /// The most bytes, counted from its end.
+    pub bytes: usize,
+}
+
+/// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
+/// name or its form. Also removes `managedFields`, which only adds noise.
+pub fn mask_object(object: &mut Value) {
+    internal::mask_object(object);
+}
+
+/// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
+#[must_use]
+pub fn mask_text(text: &str) -> String {
+    internal::mask_text(text)
+}
+
+/// The first `most` objects of a collection such as `/api/v1/namespaces/x/pods`, without secrets.
+///
+/// # Errors
+/// If they cannot be read.
+pub async fn list(cluster: &Cluster, path: &str, most: usize) -> Result<Vec<Value>, ClusterError> {
+    let mut objects = Vec::new();
+    let keep = |mut object| {
+        mask_object(&mut object);
+        objects.push(object);
+    };
+    read::untyped(cluster, path, most, keep).await?;
+    Ok(objects)
+}
+
+/// The end of a container's log, with the time of each line, and without secrets.
+///
+/// # Errors
+/// If it cannot be read, for example because the container has not started.
+pub async fn pod_log(
+    cluster: &Cluster,
+    namespace: &str,
+    pod: &str,
+    container: &str,
+    options: LogOptions,
+) -> Result<String, ClusterError> {
+    let [namespace, pod, container] =
+        [namespace, pod, container].map(|name| utf8_percent_encode(name, ESCAPED));
+    let LogOptions { previous, since, lines, bytes } = options;
+    let since = since.map(|since| format!("&sinceSeconds={}", since.as_secs().max(1)));
+    let path = format!(
+        "/api/v1/namespaces/{namespace}/pods/{pod}/log?container={container}&timestamps=true&previous={previous}&tailLines={lines}{}",
+        since.unwrap_or_default()
+    );
+    Ok(mask_text(&tail(cluster, &path, bytes).await?))
+}
+
+/// The end of the log of a node's service, such as `kubelet`, without secrets. `None` if the node does not offer it,
+/// which is the default: its kubelet needs `enableSystemLogQuery`.
+///
+/// # Errors
+/// If the node cannot be asked, for example without the right `nodes/proxy`.
+pub async fn node_log(
+    cluster: &Cluster,
+    node: &str,
+    service: &str,
+    options: LogOptions,
+) -> Result<Option<String>, ClusterError> {
+    let [node, service] = [node, service].map(|name| utf8_percent_encode(name, ESCAPED));
+    let since = options.since.and_then(|since| Timestamp::now().checked_sub(since).ok());
+    let since = since.map(|time| format!("&sinceTime={time:.0}")).unwrap_or_default();
+    // A kubelet ignores a query that it does not offer, and lists its directory of logs instead.
+    let settings = tail(cluster, &format!("/api/v1/nodes/{node}/proxy/configz"), 1 << 20).await?;
+    let settings: Value = serde_json::from_str(&settings).unwrap_or_default();
+    if settings["kubeletconfig"]["enableSystemLogQuery"] != true {
+        return Ok(None);
+    }
+    let lines = options.lines.min(100_000);
+    let path = format!("/api/v1/nodes/{node}/proxy/logs/?query={service}&tailLines={lines}{since}");
+    Ok(Some(mask_text(&tail(cluster, &path, options.bytes).await?)))
+}
+
+/// The last whole lines of an answer that fit into `bytes`.
+pub(crate) async fn tail(
+    cluster: &Cluster,
+    path: &str,
+    bytes: usize,
+) -> Result<String, ClusterError> {
+    let connection = &cluster.connection;
+    let read = async {
+        let mut body = connection.stream(path).await?;
+        let mut text = Vec::new();
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| connection.broken(path, error.into()))?;
+            text.extend_from_slice(&frame.into_data().unwrap_or_default());
+            // One more byte shows whether the first line is whole.
+            if text.len() / 2 > bytes {
+                text.drain(..text.len() - bytes - 1);
+            }
+        }
+        let mut kept = &text[text.len().saturating_sub(bytes.saturating_add(1))..];
+        if kept.len() > bytes {
+            // The rest of a line may be the rest of a secret.
+            kept = kept.splitn(2, |byte| *byte == b'\n').nth(1).unwrap_or_default();
+        }
+        Ok(String::from_utf8_lossy(kept).into_owned())
+    };
+    connection.facts.within(connection.timeouts.request, read).await
+}

@@ -1,0 +1,53 @@
+//! How many nodes and pods are healthy, as Sonobuoy's `meta/clusterhealth.json` says it.
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// How many healthy objects are named, and how many others.
+const MAX_DETAILS: usize = 500;
+
+/// The health of all nodes, or of all pods. The keys say "nodes" for both.
+#[derive(Default, Serialize)]
+pub(super) struct Health {
+    total_nodes: usize,
+    healthy_nodes: usize,
+    details: Vec<Value>,
+}
+
+impl Health {
+    pub(super) fn add_node(&mut self, node: &Value) {
+        let ready =
+            conditions(node).find(|condition| condition["type"] == "Ready").unwrap_or(&Value::Null);
+        self.add(node, ready["status"] == "True", ready);
+    }
+
+    pub(super) fn add_pod(&mut self, pod: &Value) {
+        if matches!(pod["status"]["phase"].as_str(), Some("Running" | "Succeeded")) {
+            return self.add(pod, true, &json!({"status": "Ready"}));
+        }
+        let unmet = conditions(pod).find(|condition| condition["status"] != "True");
+        self.add(pod, false, unmet.unwrap_or(&Value::Null));
+    }
+
+    fn add(&mut self, object: &Value, is_healthy: bool, condition: &Value) {
+        self.total_nodes += 1;
+        self.healthy_nodes += usize::from(is_healthy);
+        let alike =
+            if is_healthy { self.healthy_nodes } else { self.total_nodes - self.healthy_nodes };
+        if alike <= MAX_DETAILS {
+            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+            self.details.push(json!({
+                "name": text(&object["metadata"]["name"]),
+                "namespace": text(&object["metadata"]["namespace"]),
+                "healthy": is_healthy,
+                "ready": text(&condition["status"]),
+                "reason": text(&condition["reason"]),
+                "message": text(&condition["message"]),
+            }));
+        }
+    }
+}
+
+fn conditions(object: &Value) -> impl Iterator<Item = &Value> {
+    object["status"]["conditions"].as_array().into_iter().flatten()
+}

@@ -1,0 +1,134 @@
+//! Reads the journal of a node with a privileged pod.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use multibeam_probe::state::Wait;
+use serde_json::{Value, json};
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, sleep};
+
+use crate::client::{Cluster, ClusterError, Patience};
+use crate::inspect::{LogOptions, pod_log};
+use crate::pods::namespace::{Purpose, Scratch};
+
+/// The name of the container.
+const CONTAINER: &str = "journal";
+
+/// How long a pod may take, with the pull of its image.
+const POD_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How often it is looked at.
+const POLL: Duration = Duration::from_millis(500);
+
+/// Why a pod has not read a journal.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum JournalError {
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    #[error("its pod cannot start: {0}")]
+    Image(String),
+    #[error("its pod has failed: {0}")]
+    Failed(String),
+    #[error("its pod has not ended within {} s", POD_TIMEOUT.as_secs())]
+    Late,
+}
+
+/// The pods of one snapshot. Their namespace is made for the first one.
+pub(super) struct JournalPods<'a> {
+    cluster: &'a Cluster,
+    image: &'a str,
+    scratch: Scratch,
+    made: OnceCell<()>,
+    /// Whether the namespace may exist.
+    is_used: AtomicBool,
+}
+
+impl<'a> JournalPods<'a> {
+    pub(super) fn new(cluster: &'a Cluster, image: &'a str) -> Self {
+        let scratch = Scratch::new(cluster, Purpose::Journal, None);
+        Self { cluster, image, scratch, made: OnceCell::new(), is_used: AtomicBool::new(false) }
+    }
+
+    /// The journal of all services of a node.
+    pub(super) async fn read(
+        &self,
+        node: &str,
+        since: Timestamp,
+        options: LogOptions,
+    ) -> Result<String, JournalError> {
+        let (connection, namespace) = (&self.cluster.connection, &self.scratch.name);
+        let end = Instant::now() + POD_TIMEOUT;
+        self.is_used.store(true, Ordering::Relaxed);
+        self.made.get_or_try_init(|| self.scratch.create()).await?;
+        // A user who may not read the account may still create pods.
+        let account = self.scratch.wait_for_account(end, POLL).await;
+        account.or_else(|error| if error.is_transient() { Err(error) } else { Ok(()) })?;
+        self.scratch.add("v1", "pods", &self.pod(node, since, options.lines)).await?;
+        let pods: Api<Pod> = Api::namespaced(connection.client(Patience::Full), namespace);
+        let has_succeeded = loop {
+            if let Some(ended) = ended(&connection.explained("read a pod", pods.get(node)).await?) {
+                break ended?;
+            }
+            if Instant::now() >= end {
+                return Err(JournalError::Late);
+            }
+            sleep(POLL).await;
+        };
+        let log = pod_log(self.cluster, namespace, node, CONTAINER, options).await?;
+        // The kubelet has put the time of printing before each line.
+        let mut lines = log
+            .split_inclusive('\n')
+            .map(|line| line.split_once(' ').map_or(line, |(_, rest)| rest));
+        if !has_succeeded {
+            return Err(JournalError::Failed(lines.next_back().unwrap_or("").trim().to_owned()));
+        }
+        Ok(lines.collect())
+    }
+
+    /// Deletes the namespace, with all pods.
+    pub(super) async fn remove(&self) {
+        if self.is_used.load(Ordering::Relaxed) {
+            self.scratch.delete().await;
+        }
+    }
+
+    fn pod(&self, node: &str, since: Timestamp, lines: u32) -> Value {
+        let (since, lines) =
+            (format!("--since=@{}", since.as_second()), format!("--lines={lines}"));
+        let container = json!({
+            "name": CONTAINER,
+            "image": self.image,
+            "command": ["chroot", "/node", "journalctl", "--no-pager", "--output=short-iso-precise", since, lines],
+            "volumeMounts": [{"name": "node", "mountPath": "/node", "readOnly": true}]});
+        let mut pod = self.scratch.pod(node, Some(node), container, POD_TIMEOUT);
+        let spec = &mut pod["spec"];
+        spec["securityContext"] = json!({"runAsUser": 0});
+        spec["containers"][0]["securityContext"] = json!({"privileged": true});
+        spec["volumes"] = json!([{"name": "node", "hostPath": {"path": "/"}}]);
+        // The journal is needed most when the network of pods is broken.
+        spec["hostNetwork"] = json!(true);
+        pod
+    }
+}
+
+/// Whether a pod has succeeded, once that is known.
+fn ended(pod: &Pod) -> Option<Result<bool, JournalError>> {
+    let status = pod.status.as_ref()?;
+    let state =
+        status.container_statuses.iter().flatten().find_map(|container| container.state.as_ref());
+    let said = state.and_then(|state| state.terminated.as_ref()?.message.clone());
+    match (status.phase.as_deref(), said.or_else(|| status.message.clone())) {
+        (Some("Succeeded"), _) => return Some(Ok(true)),
+        (Some("Failed"), Some(said)) => return Some(Err(JournalError::Failed(said))),
+        (Some("Failed"), None) => return Some(Ok(false)),
+        _ => {}
+    }
+    let waiting = state?.waiting.as_ref()?;
+    let reason = waiting.reason.as_deref()?;
+    let said = waiting.message.as_deref().unwrap_or(reason).to_owned();
+    Wait::from_reason(reason).lacks_image().then_some(Err(JournalError::Image(said)))
+}

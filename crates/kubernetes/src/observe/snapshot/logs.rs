@@ -1,0 +1,205 @@
+//! What kubelets have: the logs of containers, and the settings, health, and journals of nodes.
+
+use std::io;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::folder::Folder;
+use super::journal_pod::JournalPods;
+use crate::client::{Cluster, ClusterError, Patience};
+use crate::inspect::{LogOptions, mask_object, node_log, pod_log, tail};
+
+/// The file with the journal of a node, in `hosts/NODE`.
+pub const JOURNAL: &str = "journal.txt";
+
+/// How many logs are read at the same time.
+const AT_ONCE: usize = 4;
+
+/// How much is kept of the end of a container's log.
+const CONTAINER_LOG: LogOptions =
+    LogOptions { previous: false, since: None, lines: 50_000, bytes: 4 << 20 };
+
+/// The same for a journal.
+const JOURNAL_LOG: LogOptions = LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG };
+
+/// The size of a kubelet's settings.
+const SETTINGS_BYTES: usize = 1 << 20;
+
+/// What a kubelet says in place of the journal of a service that the node does not have.
+const NO_SERVICE: &str = "options present and query resolved to log files";
+
+pub(super) struct Node {
+    name: String,
+    /// The service of its container runtime.
+    runtime: String,
+}
+
+/// One log of a container.
+pub(super) struct Container {
+    namespace: String,
+    pod: String,
+    name: String,
+    /// Whether it is the log from before the last restart.
+    previous: bool,
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+impl Node {
+    pub(super) fn from_object(node: &Value) -> Self {
+        // Such as `cri-o://1.36.0`.
+        let runtime = text(&node["status"]["nodeInfo"]["containerRuntimeVersion"]);
+        let runtime = runtime.split(':').next().unwrap_or_default().replace('-', "");
+        Self { name: text(&node["metadata"]["name"]), runtime }
+    }
+}
+
+impl Container {
+    /// The logs that a pod has, if it is in a namespace such as kube-system, openshift-dns, or calico-system.
+    pub(super) fn from_system_pod(pod: &Value) -> Vec<Self> {
+        let namespace = text(&pod["metadata"]["namespace"]);
+        let has_prefix = ["kube-", "openshift-"].iter().any(|start| namespace.starts_with(start));
+        if !has_prefix && !namespace.ends_with("-system") {
+            return Vec::new();
+        }
+        let lists = ["initContainerStatuses", "containerStatuses"].map(|key| &pod["status"][key]);
+        let statuses = lists.into_iter().filter_map(Value::as_array).flatten();
+        let both =
+            statuses.flat_map(|status| [(status, "state", false), (status, "lastState", true)]);
+        let has_run = |state: &Value| state.get("running").or(state.get("terminated")).is_some();
+        let log = |(status, _, previous): (&Value, &str, bool)| Self {
+            namespace: namespace.clone(),
+            pod: text(&pod["metadata"]["name"]),
+            name: text(&status["name"]),
+            previous,
+        };
+        both.filter(|(status, key, _)| has_run(&status[key])).map(log).collect()
+    }
+
+    async fn save(&self, cluster: &Cluster, folder: &Folder) -> io::Result<()> {
+        let Self { namespace, pod, name, previous } = self;
+        let end = if *previous { ".previous" } else { "" };
+        let path = format!("podlogs/{namespace}/{pod}/logs/{name}{end}.txt");
+        let options = LogOptions { previous: *previous, ..CONTAINER_LOG };
+        match pod_log(cluster, namespace, pod, name, options).await {
+            Ok(log) => return folder.write(&path, &log),
+            Err(error) => folder.lacks(path, error),
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn save_pod_logs(
+    cluster: &Cluster,
+    folder: &Folder,
+    containers: &[Container],
+) -> io::Result<()> {
+    let all = Vec::from_iter(containers.iter().map(|container| container.save(cluster, folder)));
+    stream::iter(all).buffer_unordered(AT_ONCE).try_collect().await
+}
+
+/// Gives the nodes whose journals would need a pod.
+pub(super) async fn save_nodes(
+    cluster: &Cluster,
+    folder: &Folder,
+    nodes: &[Node],
+    since: Timestamp,
+    pods: Option<&JournalPods<'_>>,
+) -> io::Result<Vec<String>> {
+    let all =
+        Vec::from_iter(nodes.iter().map(|node| save_node(cluster, folder, node, since, pods)));
+    let lacking: Vec<Option<String>> = stream::iter(all).buffered(AT_ONCE).try_collect().await?;
+    Ok(lacking.into_iter().flatten().collect())
+}
+
+async fn save_node(
+    cluster: &Cluster,
+    folder: &Folder,
+    node: &Node,
+    since: Timestamp,
+    pods: Option<&JournalPods<'_>>,
+) -> io::Result<Option<String>> {
+    let (name, here) = (&node.name, format!("hosts/{}", node.name));
+    let offered = match save_settings(cluster, folder, name).await? {
+        Ok(()) => journal(cluster, node, since).await,
+        Err(error) => Err(error),
+    };
+    let offered = offered.inspect_err(|error| folder.lacks(&here, error));
+    let path = format!("{here}/{JOURNAL}");
+    match (offered, pods) {
+        (Ok(Some(journal)), _) => save_journal(folder, &path, &journal)?,
+        (Ok(None), None) => return Ok(Some(name.clone())),
+        (Err(_), None) => {}
+        (_, Some(pods)) => match pods.read(name, since, JOURNAL_LOG).await {
+            Ok(journal) => save_journal(folder, &path, &journal)?,
+            Err(error) => folder.lacks(path, error),
+        },
+    }
+    Ok(None)
+}
+
+fn save_journal(folder: &Folder, path: &str, journal: &str) -> io::Result<()> {
+    // It has lost some bytes since it was cut: secrets, and the kubelet's times.
+    if journal.len() > JOURNAL_LOG.bytes / 3 * 2
+        || journal.lines().count() >= JOURNAL_LOG.lines as usize
+    {
+        folder.lacks(
+            format!("the beginning of {path}"),
+            "it may be longer than the end that is kept",
+        );
+    }
+    folder.write(path, journal)
+}
+
+/// Saves `configz` and `healthz`.
+async fn save_settings(
+    cluster: &Cluster,
+    folder: &Folder,
+    node: &str,
+) -> io::Result<Result<(), ClusterError>> {
+    let proxy = format!("/api/v1/nodes/{node}/proxy");
+    match cluster.connection.get(&format!("{proxy}/healthz"), Patience::None).await {
+        // That is about the user, not about the node.
+        Ok(answer) if matches!(answer.status, 401 | 403) => {}
+        Ok(answer) => {
+            folder
+                .json(&format!("hosts/{node}/healthz.json"), &json!({"status": answer.status}))?;
+        }
+        Err(error) => return Ok(Err(error)),
+    }
+    let settings = match tail(cluster, &format!("{proxy}/configz"), SETTINGS_BYTES).await {
+        Ok(settings) => settings,
+        Err(error) => return Ok(Err(error)),
+    };
+    let path = format!("hosts/{node}/configz.json");
+    match serde_json::from_str(&settings) {
+        Ok(mut settings) => {
+            mask_object(&mut settings);
+            folder.json(&path, &settings)?;
+        }
+        Err(error) => folder.lacks(path, error),
+    }
+    Ok(Ok(()))
+}
+
+/// The journals of the kubelet and of the container runtime, if the kubelet offers them.
+async fn journal(
+    cluster: &Cluster,
+    node: &Node,
+    since: Timestamp,
+) -> Result<Option<String>, ClusterError> {
+    let since = Some(Timestamp::now().duration_since(since).unsigned_abs());
+    let mut whole: Option<String> = None;
+    for service in ["kubelet", node.runtime.as_str()].into_iter().filter(|name| !name.is_empty()) {
+        let options = LogOptions { since, ..JOURNAL_LOG };
+        let Some(log) = node_log(cluster, &node.name, service, options).await? else { break };
+        if !log.trim_start().starts_with(NO_SERVICE) {
+            whole.get_or_insert_default().push_str(&log);
+        }
+    }
+    Ok(whole)
+}

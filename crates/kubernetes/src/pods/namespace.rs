@@ -1,0 +1,90 @@
+//! The namespaces that Multibeam makes for its own pods: their names, their labels, and how they are found and deleted.
+//!
+//! The namespace for a run's workers or plugins is named after the run, so that a resumed run finds it again. A
+//! [`Scratch`] namespace has a new name each time, and lasts for one check.
+
+mod scratch;
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::Namespace;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt as _};
+use serde_json::{Value, json};
+
+pub(crate) use scratch::{Purpose, Scratch};
+
+use super::objects::{MANAGED_BY, RUN};
+use crate::client::{Cluster, ClusterError, Patience, read};
+
+/// The name of the namespace for the workers of a run.
+pub(super) fn name_for_run(run: &str) -> String {
+    format!("multibeam-{run}").to_lowercase()
+}
+
+/// Whether Multibeam gives this name to a namespace whose label names this `run`.
+pub(crate) fn is_our_name(name: &str, run: Option<&String>) -> bool {
+    let rest = run.and_then(|run| name.strip_prefix(&name_for_run(run)));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("-plugins-"))
+        || Purpose::has_named(name)
+}
+
+/// The object that creates a namespace.
+pub(super) fn manifest(name: &str, labels: &BTreeMap<&str, &str>) -> Value {
+    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})
+}
+
+/// Labels a [`manifest`] so that Pod Security admits any pod to the namespace.
+pub(crate) fn allow_privileged_pods(manifest: &mut Value) {
+    manifest["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = json!("privileged");
+}
+
+/// Deletes a namespace if it exists, and does not wait.
+pub(super) async fn delete(
+    cluster: &Cluster,
+    name: &str,
+    patience: Patience,
+) -> Result<(), ClusterError> {
+    let namespaces = Api::<Namespace>::all(cluster.connection.client(patience));
+    cluster.connection.delete(&namespaces, name).await
+}
+
+/// A namespace for worker pods, plugins, journals, or a probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OwnNamespace {
+    /// Its name.
+    pub name: String,
+    /// The id of its run. Namespaces for journals and probes have none.
+    pub run: Option<String>,
+    /// Whether its deletion has begun.
+    pub is_terminating: bool,
+}
+
+impl OwnNamespace {
+    /// Lists those of a cluster.
+    ///
+    /// # Errors
+    /// If the cluster does not list its namespaces.
+    pub async fn list(cluster: &Cluster) -> Result<Vec<Self>, ClusterError> {
+        let (label, program) = MANAGED_BY;
+        let api = Api::<Namespace>::all(cluster.connection.client(Patience::Full));
+        let ours = ListParams::default().labels(&format!("{label}={program}"));
+        let all = read::each(cluster, "the namespaces", &api, ours, |namespace| Self {
+            name: namespace.name_any(),
+            run: namespace.labels().get(RUN).cloned(),
+            is_terminating: namespace.metadata.deletion_timestamp.is_some()
+                || namespace.status.and_then(|status| status.phase).as_deref()
+                    == Some("Terminating"),
+        });
+        all.await
+    }
+
+    /// Deletes it, and does not wait. Its cluster role binding belongs to it, and goes with it.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn delete(&self, cluster: &Cluster) -> Result<(), ClusterError> {
+        delete(cluster, &self.name, Patience::Full).await
+    }
+}

@@ -1,0 +1,227 @@
+//! A namespace for a few short-lived pods. If this program is killed, the pods end by themselves, and
+//! [`clean`](crate::clean) finds the namespace.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use http::header::CONTENT_TYPE;
+use http::{Method, Request};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ServiceAccount;
+use kube::Api;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{allow_privileged_pods, manifest};
+use crate::PullSecret;
+use crate::client::{Cluster, ClusterError, Patience};
+use crate::pods::objects::MANAGED_BY;
+
+/// The name of the Secret with the logins.
+const SECRET: &str = "logins";
+
+/// `nobody`, as numbers: clusters may refuse pods without them.
+const NOBODY: i64 = 65_534;
+
+/// What a namespace is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Pull,
+    Probe,
+    /// For privileged pods.
+    Journal,
+    /// For objects as specs make them.
+    Checkup,
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Scratch {
+    cluster: Cluster,
+    /// Unique, so that it is known even if the answer to its creation is lost.
+    pub(crate) name: String,
+    purpose: Purpose,
+    secret: Option<PullSecret>,
+}
+
+impl Purpose {
+    fn word(self) -> &'static str {
+        match self {
+            Self::Pull => "pull",
+            Self::Probe => "probe",
+            Self::Journal => "journal",
+            Self::Checkup => "checkup",
+        }
+    }
+
+    fn patience(self) -> Patience {
+        if self == Self::Pull { Patience::Full } else { Patience::Short }
+    }
+
+    /// How the name of the namespace begins. Policies that exempt Multibeam's own pods must not exempt a checkup.
+    fn prefix(self) -> String {
+        let like_specs = if self == Self::Checkup { "e2e-" } else { "" };
+        format!("{like_specs}multibeam-{}-", self.word())
+    }
+
+    /// Whether a namespace has the name of one of these.
+    pub(crate) fn has_named(namespace: &str) -> bool {
+        let all = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
+        all.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
+    }
+}
+
+impl Scratch {
+    /// Creates nothing yet. Its pods pull their images with `secret`.
+    pub(crate) fn new(cluster: &Cluster, purpose: Purpose, secret: Option<PullSecret>) -> Self {
+        let name = format!("{}{:x}", purpose.prefix(), Timestamp::now().as_nanosecond());
+        Self { cluster: cluster.clone(), name, purpose, secret }
+    }
+
+    fn labels(&self) -> BTreeMap<&str, &str> {
+        BTreeMap::from([MANAGED_BY, ("app.kubernetes.io/component", self.purpose.word())])
+    }
+
+    /// The metadata of an object.
+    pub(crate) fn metadata(&self, name: &str) -> Value {
+        json!({"name": name, "labels": self.labels()})
+    }
+
+    /// The path of a collection in it. `version` is such as `v1` or `apps/v1`.
+    pub(crate) fn path(&self, version: &str, plural: &str) -> String {
+        let root = if version.contains('/') { "apis" } else { "api" };
+        format!("/{root}/{version}/namespaces/{}/{plural}", self.name)
+    }
+
+    /// Creates the namespace, with the logins.
+    pub(crate) async fn create(&self) -> Result<(), ClusterError> {
+        let mut namespace = manifest(&self.name, &self.labels());
+        if self.purpose == Purpose::Checkup {
+            namespace["metadata"]["labels"]["e2e-framework"] = json!("multibeam");
+        }
+        if matches!(self.purpose, Purpose::Journal | Purpose::Checkup) {
+            allow_privileged_pods(&mut namespace);
+        }
+        self.post("namespaces", "/api/v1/namespaces", &namespace).await?;
+        match &self.secret {
+            Some(secret) => self.add("v1", "secrets", &secret.object(&self.metadata(SECRET))).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until a controller has created the default service account, without which no pod is accepted, or until `end`.
+    pub(crate) async fn wait_for_account(
+        &self,
+        end: Instant,
+        poll: Duration,
+    ) -> Result<(), ClusterError> {
+        let connection = &self.cluster.connection;
+        let client = connection.client(self.purpose.patience());
+        let accounts = Api::<ServiceAccount>::namespaced(client, &self.name);
+        let read = || connection.explained("read a service account", accounts.get_opt("default"));
+        while read().await?.is_none() && Instant::now() < end {
+            sleep(poll).await;
+        }
+        Ok(())
+    }
+
+    /// Creates an object in it.
+    pub(crate) async fn add(
+        &self,
+        version: &str,
+        plural: &str,
+        object: &Value,
+    ) -> Result<(), ClusterError> {
+        self.post(plural, &self.path(version, plural), object).await
+    }
+
+    async fn post(&self, plural: &str, path: &str, object: &Value) -> Result<(), ClusterError> {
+        let operation = format!("create a {}", plural.trim_end_matches('s'));
+        match self.send(&operation, Method::POST, path, object).await {
+            // An earlier try has created it.
+            Err(error) if error.is_conflict() => Ok(()),
+            done => done,
+        }
+    }
+
+    async fn send(
+        &self,
+        operation: &str,
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> Result<(), ClusterError> {
+        let connection = &self.cluster.connection;
+        let patience = self.purpose.patience();
+        let request =
+            Request::builder().method(method).uri(path).header(CONTENT_TYPE, "application/json");
+        let sent = async {
+            let request = request.body(body.to_string().into_bytes());
+            connection.client(patience).request_text(request.map_err(kube::Error::HttpError)?).await
+        };
+        connection.explained(operation, sent).await.map(drop)
+    }
+
+    /// A pod that fits the strictest level of Pod Security, and ends a minute after `needed`. Without a node it is
+    /// left to the scheduler.
+    pub(crate) fn pod(
+        &self,
+        name: &str,
+        node: Option<&str>,
+        mut container: Value,
+        needed: Duration,
+    ) -> Value {
+        container["securityContext"] =
+            json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+        let mut pod = json!({
+            "metadata": self.metadata(name),
+            "spec": {
+                "nodeName": node,
+                "automountServiceAccountToken": false,
+                "enableServiceLinks": false,
+                "tolerations": node.map(|_| json!([{"operator": "Exists"}])),
+                "securityContext": {
+                    "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY,
+                    "seccompProfile": {"type": "RuntimeDefault"}},
+                "containers": [container]}});
+        self.complete_pod(&mut pod, needed);
+        pod
+    }
+
+    /// Gives a pod the logins, and lets it end a minute after `needed`.
+    pub(crate) fn complete_pod(&self, pod: &mut Value, needed: Duration) {
+        let spec = &mut pod["spec"];
+        spec["restartPolicy"] = json!("Never");
+        spec["activeDeadlineSeconds"] = json!(needed.as_secs() + 60);
+        spec["imagePullSecrets"] = json!(self.secret.as_ref().map(|_| json!([{"name": SECRET}])));
+        spec["terminationGracePeriodSeconds"] = json!(0);
+    }
+
+    /// Deletes the namespace. Whether that has worked shows in [`Self::goes`].
+    pub(crate) async fn delete(&self) {
+        let _ = super::delete(&self.cluster, &self.name, self.purpose.patience()).await;
+    }
+
+    /// Deletes all objects of a core kind at once. The controller that does so takes its time, or is broken.
+    pub(crate) async fn empty(&self, plural: &str) {
+        let _ = self.remove(&self.path("v1", plural)).await;
+    }
+
+    pub(crate) async fn remove(&self, path: &str) -> Result<(), ClusterError> {
+        let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
+        self.send("delete a namespace", Method::DELETE, path, &options).await
+    }
+
+    /// Whether the namespace is gone within some time.
+    pub(crate) async fn goes(&self, within: Duration, poll: Duration) -> bool {
+        let path = format!("/api/v1/namespaces/{}", self.name);
+        let get = || self.cluster.connection.get(&path, Patience::None);
+        let gone = async {
+            // A user who may not read it could not create it either.
+            while !get().await.is_ok_and(|answer| matches!(answer.status, 403 | 404)) {
+                sleep(poll).await;
+            }
+        };
+        timeout(within, gone).await.is_ok()
+    }
+}
