@@ -202,8 +202,8 @@ impl<'a, 'b> Command<'a, 'b> {
     fn conclude(mut self, suites: usize) -> u8 {
         if self.failed.is_empty() {
             self.around.say("Test Suite Passed");
-            let is_editor =
-                std::env::var("GINKGO_EDITOR_INTEGRATION").is_ok_and(|it| !it.trim().is_empty());
+            let is_editor = std::env::var("GINKGO_EDITOR_INTEGRATION")
+                .is_ok_and(|value| !value.trim().is_empty());
             if !self.has_focus || is_editor {
                 return 0;
             }
@@ -243,11 +243,8 @@ impl<'a, 'b> Command<'a, 'b> {
             None => ("Interrupted by User".to_owned(), "Interrupted"),
             Some(Built::NoTests) => {
                 self.around.say(format_args!("Skipping {} (no test files)", package.shown));
-                return files.write_empty(
-                    package,
-                    "Suite did not run go test reported that no test files were found",
-                    true,
-                );
+                let reason = "Suite did not run go test reported that no test files were found";
+                return files.write_empty(package, reason, true);
             }
             Some(Built::Failed(said)) => {
                 self.around.say(&said);
@@ -289,10 +286,8 @@ impl<'a, 'b> Command<'a, 'b> {
         self.files.remove_earlier(package);
         let mut way = Way::choose(&suite)?;
         if package.is_ginkgo && way != Way::Engine {
-            suite.args.splice(
-                ..0,
-                ["--test.timeout=0".to_owned(), format!("--ginkgo.seed={}", self.seed)],
-            );
+            let seed = format!("--ginkgo.seed={}", self.seed);
+            suite.args.splice(..0, ["--test.timeout=0".to_owned(), seed]);
         }
         let around = &mut self.around;
         let mut ended = loop {
@@ -323,10 +318,15 @@ impl<'a, 'b> Command<'a, 'b> {
         self.keep_profile(&suite, way, ended).map(|()| ended)
     }
 
-    /// Moves the coverage profile of a suite to its place. A single process has printed its coverage itself.
+    /// Merges the coverage profiles of a suite's processes into its own. A single process has printed its coverage itself.
     fn keep_profile(&mut self, suite: &Suite<'_>, way: Way, ended: Ended) -> Result<(), Error> {
         let Some(path) = self.files.profile(suite.package) else { return Ok(()) };
-        if let Some(profile) = merge_profiles(suite.profile.as_slice())? {
+        let parts = if way == Way::Parallel {
+            parallel::profiles(suite)
+        } else {
+            Vec::from_iter(suite.profile.clone())
+        };
+        if let Some(profile) = merge_profiles(&parts)? {
             write_file(&path, profile.as_bytes())?;
             self.profiles.push(path);
             if matches!(way, Way::Parallel | Way::Engine) {
@@ -361,8 +361,8 @@ impl<'a, 'b> Command<'a, 'b> {
 
 /// The number of processes for `-p`.
 fn processors() -> u32 {
-    let wanted = std::env::var("GOMAXPROCS").ok().and_then(|it| it.parse().ok());
+    let wanted = std::env::var("GOMAXPROCS").ok().and_then(|value| value.parse().ok());
     let count =
         wanted.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
-    u32::try_from(count - usize::from(count > 4)).map_or(MAX_PROCESSES, |it| it.min(MAX_PROCESSES))
+    u32::try_from(count - usize::from(count > 4)).unwrap_or(u32::MAX).min(MAX_PROCESSES)
 }

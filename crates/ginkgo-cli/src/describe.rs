@@ -14,14 +14,14 @@ use multibeam_runner::{Error, ReportDir};
 
 use crate::packages::Package;
 use crate::reports::Format;
-use crate::suite::{DRY_RUN, Suite, take_console, take_reports};
+use crate::suite::{DRY_RUN, OTHER_REPORTS, Suite, take_console, take_reports};
 use crate::surroundings::palette;
 
 /// Stands for no time limit.
 pub(crate) const NO_LIMIT: Duration = Duration::from_secs(30 * 86_400);
 
 /// How long a cluster may take to answer. Otherwise it is left to the suite.
-const GLANCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One suite, as the runner and the console need it.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
     take_switch(&mut args, DRY_RUN);
     let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
         Arguments::of(&args)?;
-    for flag in ["ginkgo.gojson-report", "ginkgo.teamcity-report"] {
+    for flag in OTHER_REPORTS {
         if take(&mut rest, &[flag]).iter().any(|file| !file.is_empty()) {
             return Err(Error::input(format!("--{flag} is not supported")));
         }
@@ -54,13 +54,13 @@ pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
         rest.insert(0, "--ginkgo.fail-fast=true".to_owned());
     }
     let report_dir = ReportDir::in_arguments(&rest);
-    let report_dir = report_dir.map(|it| ReportDir { path: directory.join(&it.path), ..it });
+    let report_dir = report_dir.map(|dir| ReportDir { path: directory.join(&dir.path), ..dir });
     if report_dir.is_none() {
         take(&mut rest, &["report-dir"]);
     }
     let mut limits = Limits { cleanup: false, ..Limits::default() };
     // Ginkgo waits this long for the interrupted node, and again for each node of the clean-up.
-    let grace = value_of(&rest, "ginkgo.grace-period").and_then(|it| duration(&it));
+    let grace = value_of(&rest, "ginkgo.grace-period").and_then(|value| duration(&value));
     limits.grace = (limits.grace + grace.unwrap_or(limits.grace)).saturating_mul(5).min(NO_LIMIT);
     // Suites that run in one process may rely on their order.
     limits.concurrency.per_cluster = (processes == 1).then_some(1);
@@ -111,21 +111,18 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
         workers: 1,
         processes,
     };
-    let Some(path) = value("kubeconfig").map(|it| directory.join(it)).filter(|it| it.is_file())
-    else {
-        return none;
-    };
+    let path = value("kubeconfig").map(|path| directory.join(path));
+    let Some(path) = path.filter(|path| path.is_file()) else { return none };
     let named = ClusterSpec {
         name: "cluster".to_owned(),
         kubeconfig: Some(path.to_string_lossy().into_owned()),
         context: value("context").or_else(|| value("kube-context")),
         ..none.clone()
     };
-    let answers =
-        async { Cluster::open(&Access::from(&named), Timeouts::default()).await?.identify().await };
+    let access = Access::from(&named);
     // A shard without the version of its cluster cannot be merged with the others.
-    let patience = if is_shard() { 12 * GLANCE } else { GLANCE };
-    match tokio::time::timeout(patience, answers).await {
+    let limit = if is_shard() { 12 * CONNECT_TIMEOUT } else { CONNECT_TIMEOUT };
+    match tokio::time::timeout(limit, Cluster::connect(&access, Timeouts::default())).await {
         Ok(Ok(_)) => named,
         _ => none,
     }
@@ -136,7 +133,7 @@ pub(crate) fn name_of(package: &Package) -> String {
     let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
     let cell = std::env::var("MULTIBEAM_NAME").ok().filter(|cell| !cell.is_empty());
     let name = cell.map_or_else(|| name.clone(), |cell| format!("{name}-{cell}"));
-    let name = name.replace(|it: char| !it.is_ascii_alphanumeric() && it != '_', "-");
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
     let name = name[name.len().saturating_sub(MAX_PLAIN_NAME)..].trim_matches(['-', '_']);
     if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }
 }

@@ -53,7 +53,7 @@ impl Surroundings<'_> {
                             .map(|new| *console = Some(new))
                     }
                     (Piece::Spec(json), console) => {
-                        console.as_mut().map_or(Ok(()), |it| it.spec(json))
+                        console.as_mut().map_or(Ok(()), |console| console.spec(json))
                     }
                 };
                 broken = broken.take().or(shown.err());
@@ -67,7 +67,7 @@ impl Surroundings<'_> {
                     Some(Event::Ended) => {
                         let Some(report) = feed.take().map(|feed| feed.end(&mut show)) else { continue };
                         ended = report.or_fail(ErrorKind::Environment).and_then(|report| {
-                            console.as_mut().map(|it| it.end(&report)).transpose().or_fail(ErrorKind::Environment)?;
+                            console.as_mut().map(|console| console.end(&report)).transpose().or_fail(ErrorKind::Environment)?;
                             reports.iter().try_for_each(|(format, path)| format.write(path, &report, report.dialect()))?;
                             let suite = report.suite();
                             Ok(Ended { has_passed: suite.suite_succeeded, is_focused: suite.suite_has_programmatic_focus, has_no_tests: false })
@@ -83,16 +83,17 @@ impl Surroundings<'_> {
                 }
                 // An error shows again at the end.
                 _ = refresh.tick() => drop(feed.as_mut().map(|feed| feed.advance(&mut show))),
-                Ok(()) = self.interrupts.changed() => match has_started {
-                    true => cancels.push(run.control().cancel(*self.interrupts.borrow() > 1)),
-                    false => return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite began")),
-                },
+                Ok(()) = self.interrupts.changed() => {
+                    if !has_started {
+                        return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite began"));
+                    }
+                    cancels.push(run.control().cancel(*self.interrupts.borrow() > 1));
+                }
                 // It fails only if the run is over.
                 Some(_) = cancels.next() => {}
             }
-            if let Some(text) =
-                console.as_mut().map(|it| it.take(as_text)).filter(|it| !it.is_empty())
-            {
+            let text = console.as_mut().map(|console| console.take(as_text));
+            if let Some(text) = text.filter(|text| !text.is_empty()) {
                 self.print(&text);
             }
         }

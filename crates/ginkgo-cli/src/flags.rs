@@ -34,30 +34,16 @@ pub(crate) enum Purpose {
 
 /// The flags by purpose and value. Other spellings follow a name after `|`.
 const TABLE: &[(Purpose, Value, &str)] = &[
-    (
-        Own,
-        Switch,
-        "p r keep-going|keepGoing until-it-fails|untilItFails require-suite|requireSuite",
-    ),
-    (
-        Own,
-        Switch,
-        "randomize-suites|randomizeSuites keep-separate-reports keep-separate-coverprofiles",
-    ),
+    (Own, Switch, "p r keep-going|keepGoing until-it-fails|untilItFails"),
+    (Own, Switch, "require-suite|requireSuite randomize-suites|randomizeSuites"),
+    (Own, Switch, "keep-separate-reports keep-separate-coverprofiles"),
     (Own, Number, "procs|nodes repeat compilers"),
     (Own, Text, "output-dir|outputdir skip-package|skipPackage coverprofile coverpkg o"),
     (Own, Text, "json-report junit-report|reportFile"),
     (Own, Time, "timeout"),
-    (
-        Suite,
-        Switch,
-        "randomize-all|randomizeAllSpecs fail-fast|failFast|test.failfast dry-run|dryRun",
-    ),
-    (
-        Suite,
-        Switch,
-        "fail-on-pending|failOnPending fail-on-empty no-color|noColor v vv succinct trace",
-    ),
+    (Suite, Switch, "randomize-all|randomizeAllSpecs dry-run|dryRun"),
+    (Suite, Switch, "fail-fast|failFast|test.failfast fail-on-pending|failOnPending fail-on-empty"),
+    (Suite, Switch, "no-color|noColor v vv succinct trace"),
     (Suite, Switch, "show-node-events github-output silence-skips force-newlines"),
     (Suite, Number, "seed flake-attempts|flakeAttempts"),
     (Suite, Time, "poll-progress-after poll-progress-interval grace-period"),
@@ -67,12 +53,8 @@ const TABLE: &[(Purpose, Value, &str)] = &[
     (Build, Text, "vet covermode asmflags buildmode compiler gccgoflags gcflags installsuffix"),
     (Build, Text, "ldflags mod modfile pkgdir tags toolexec"),
     // Ginkgo ignores them too.
-    (
-        Ignored,
-        Switch,
-        "regexScansFilePath debug progress noisyPendings noisySkippings stream notify",
-    ),
-    (Ignored, Switch, "always-emit-ginkgo-writer"),
+    (Ignored, Switch, "regexScansFilePath debug progress noisyPendings noisySkippings"),
+    (Ignored, Switch, "stream notify always-emit-ginkgo-writer"),
     (Ignored, Text, "slowSpecThreshold slow-spec-threshold"),
     (Foreign, Text, "blockprofile cpuprofile memprofile mutexprofile execution-trace"),
     (Foreign, Number, "blockprofilerate memprofilerate mutexprofilefraction"),
@@ -108,7 +90,7 @@ impl CommandLine {
         let mut line = Self { passed_on, ..Self::default() };
         let mut words = own.iter().peekable();
         if let Some(command) =
-            words.peek().filter(|it| COMMANDS.split(' ').any(|name| name == **it))
+            words.peek().filter(|word| COMMANDS.split(' ').any(|name| name == **word))
         {
             return Ok(Self { foreign: Some(format!("`ginkgo {command}`")), ..line });
         }
@@ -117,7 +99,8 @@ impl CommandLine {
         let is_flag = |word: &&String| word.len() > 1 && word.starts_with('-');
         while let Some(word) = words.next_if(is_flag) {
             let word = word.strip_prefix("--").unwrap_or(&word[1..]);
-            let (name, value) = word.split_once('=').map_or((word, None), |it| (it.0, Some(it.1)));
+            let (name, value) =
+                word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)));
             line.set(name, value, || words.next().map(String::as_str))?;
         }
         line.packages = words.cloned().collect();

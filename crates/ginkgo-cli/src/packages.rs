@@ -63,9 +63,10 @@ fn search(directory: &Path, is_recursive: bool, here: &Path, found: &mut Vec<Pac
         return;
     }
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let visible = entries.filter(|it| !it.file_name().to_string_lossy().starts_with(['.', '_']));
-    let mut entries =
-        Vec::from_iter(visible.map(|it| (it.path(), it.file_type().is_ok_and(|it| it.is_dir()))));
+    let visible =
+        entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with(['.', '_']));
+    let is_dir = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| kind.is_dir());
+    let mut entries = Vec::from_iter(visible.map(|entry| (entry.path(), is_dir(&entry))));
     entries.sort();
     let is_test =
         |(path, is_dir): &&(PathBuf, bool)| !is_dir && path.to_string_lossy().ends_with("_test.go");

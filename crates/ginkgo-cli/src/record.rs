@@ -14,7 +14,7 @@ use crate::project::Module;
 use crate::suite::FOCUSED;
 
 /// Flags of the command and of the suite that may differ between two tries of a job: they do not choose what is tested.
-const OF_ONE_TRY: [&str; 11] = [
+const PER_TRY_FLAGS: [&str; 11] = [
     "compilers",
     "output-dir",
     "json-report",
@@ -88,7 +88,7 @@ fn key(args: &[String], here: &Path) -> String {
             let own = purposes.iter().flat_map(|purpose| line.arguments(*purpose, "--"));
             let mut flags = [own.collect(), line.passed_on.clone()];
             for flags in &mut flags {
-                take(flags, &OF_ONE_TRY);
+                take(flags, &PER_TRY_FLAGS);
             }
             flags.into_iter().chain([line.packages]).collect()
         },

@@ -189,9 +189,10 @@ pub(crate) fn coverage(profile: &str) -> String {
         all += statements;
         covered += if count > Some(0.0) { statements } else { 0.0 };
     }
-    match covered > 0.0 {
-        true => format!("coverage: {:.1}% of statements", 100.0 * covered / all),
-        false => "coverage: [no statements]".to_owned(),
+    if covered > 0.0 {
+        format!("coverage: {:.1}% of statements", 100.0 * covered / all)
+    } else {
+        "coverage: [no statements]".to_owned()
     }
 }
 

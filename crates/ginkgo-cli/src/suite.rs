@@ -17,6 +17,8 @@ pub(crate) const FOCUSED: u8 = 197;
 /// The spellings of the switch for a dry run.
 pub(crate) const DRY_RUN: &[&str] = &["ginkgo.dry-run", "ginkgo.dryRun"];
 
+/// The flags for report formats that only Ginkgo itself writes.
+pub(crate) const OTHER_REPORTS: [&str; 2] = ["ginkgo.gojson-report", "ginkgo.teamcity-report"];
 /// What Go prints if it has no test function to run. A `TestMain` may print anything before and after it.
 pub(crate) const NO_TESTS: &str = "warning: no tests to run";
 

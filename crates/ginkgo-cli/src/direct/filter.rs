@@ -12,7 +12,7 @@ use multibeam_runner::Error;
 use multibeam_runner::files::write_whole;
 use multibeam_text::ci::as_text;
 
-use crate::suite::Suite;
+use crate::suite::{OTHER_REPORTS, Suite};
 
 /// The results of Go's `testing`. Scripts look for them, and the most that a runner does with them is to fold its log.
 const GO_RESULTS: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
@@ -53,15 +53,11 @@ impl Filter {
 
     /// Takes the secrets out of the report files that the arguments of the suite have asked for.
     pub(super) fn clean_reports(&self, suite: &Suite<'_>) -> Result<(), Error> {
-        for name in
-            take(&mut suite.args.clone(), &["ginkgo.teamcity-report", "ginkgo.gojson-report"])
-        {
+        for name in take(&mut suite.args.clone(), &OTHER_REPORTS) {
             self.clean_file(&suite.package.directory.join(name), "txt")?;
         }
-        suite
-            .reports()
-            .iter()
-            .try_for_each(|(format, path)| self.clean_file(path, format.extension()))
+        let reports = suite.reports();
+        reports.iter().try_for_each(|(format, path)| self.clean_file(path, format.extension()))
     }
 
     /// Takes the secrets out of one file. `extension` names its format.

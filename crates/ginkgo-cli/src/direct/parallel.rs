@@ -1,7 +1,7 @@
 //! Runs a suite in several processes, and connects each of them to the [`Session`].
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -18,8 +18,6 @@ use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_redact::Cleaner;
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::write_file;
-use multibeam_runner::shards::merge_profiles;
 use multibeam_runner::{Error, ErrorKind, clock};
 use multibeam_worker::internal::{Connection, ErrorPipe, godebug};
 use tokio::net::TcpListener;
@@ -89,17 +87,17 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
         (None, Some(outcome)) => memory.page_from(&outcome.report, around),
         (None, None) => {}
     }
-    if let Some(profile) = &suite.profile {
-        let parts = (1..=suite.processes).map(|number| profile.with_extension(number.to_string()));
-        if let Some(sum) = merge_profiles(&Vec::<PathBuf>::from_iter(parts))? {
-            write_file(profile, sum.as_bytes())?;
-        }
-    }
     Ok(Ended {
         has_passed: failed.is_none() && has_succeeded != Some(false),
         is_focused: exits.iter().any(|exit| exit.ended().is_focused),
         has_no_tests: exits.iter().any(|exit| exit.has_no_tests),
     })
+}
+
+/// The coverage profiles that the processes of a suite write.
+pub(crate) fn profiles(suite: &Suite<'_>) -> Vec<PathBuf> {
+    let profile = |number: u32| Some(suite.profile.as_ref()?.with_extension(number.to_string()));
+    (1..=suite.processes).filter_map(profile).collect()
 }
 
 /// Starts the processes, and shows their console until all have ended.
@@ -308,8 +306,7 @@ fn warns_of_no_tests(mut output: &File) -> io::Result<bool> {
 }
 
 fn read_end(mut file: File) -> io::Result<String> {
-    let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_OUTPUT_BYTES)))?;
-    file.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
+    let bytes = multibeam_files::read_head(file, MAX_OUTPUT_BYTES)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
