@@ -22,7 +22,7 @@ pub struct Native {
 
 impl Native {
     pub(crate) fn new(words: &[&str]) -> Self {
-        Self { words: words.iter().map(|it| (*it).to_owned()).collect(), ..Self::default() }
+        Self { words: words.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
     }
 
     /// Adds a flag once for each value.

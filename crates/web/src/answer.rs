@@ -29,7 +29,7 @@ impl<E: Into<Error>> From<E> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        error_page(self.0.kind(), &reason(&self.0))
+        error_page(self.0.kind(), &self.0.to_string())
     }
 }
 
@@ -42,11 +42,6 @@ pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
     }
     let text = text("This page cannot be shown at the moment. Trying again.");
     (StatusCode::SERVICE_UNAVAILABLE, [(http::header::REFRESH, "5")], text).into_response()
-}
-
-/// An error as a page says it.
-pub(super) fn reason(error: &Error) -> String {
-    error.to_string()
 }
 
 pub(super) fn page(text: String) -> Response {

@@ -58,19 +58,19 @@ async fn guard(State(access): State<Access>, mut request: Request, next: Next) -
 }
 
 #[derive(serde::Deserialize)]
-struct OfRun {
+struct RunPath {
     run: String,
 }
 
 #[derive(serde::Deserialize)]
-struct OfFile {
+struct FilePath {
     run: String,
     target: u32,
     name: String,
 }
 
 #[derive(serde::Deserialize)]
-struct OfEvidence {
+struct EvidencePath {
     run: String,
     target: String,
     path: String,
@@ -80,50 +80,55 @@ async fn runs(State(site): Shared, headers: HeaderMap) -> Answer {
     updates::answer(site, &headers, Subject::Runs).await
 }
 
-async fn run(State(site): Shared, Path(of): Path<OfRun>, headers: HeaderMap) -> Answer {
-    updates::answer(site, &headers, Subject::Run(of.run)).await
+async fn run(State(site): Shared, Path(url): Path<RunPath>, headers: HeaderMap) -> Answer {
+    updates::answer(site, &headers, Subject::Run(url.run)).await
 }
 
-async fn log(State(site): Shared, Path(of): Path<OfRun>, uri: Uri, headers: HeaderMap) -> Answer {
+async fn log(
+    State(site): Shared,
+    Path(url): Path<RunPath>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Answer {
     let wanted = Wanted { target: value(&uri, "target")?, spec: value(&uri, "spec")? };
-    updates::answer(site, &headers, Subject::Log(of.run, wanted)).await
+    updates::answer(site, &headers, Subject::Log(url.run, wanted)).await
 }
 
-async fn report(State(site): Shared, Path(of): Path<OfRun>) -> Answer {
+async fn report(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
     let made = site.in_turn(|site| async move {
-        let text = site.source.report(&of.run).await?;
-        Ok(page(with_menu(&text, &site.addresses, Some(&of.run))))
+        let text = site.source.report(&url.run).await?;
+        Ok(page(with_menu(&text, &site.addresses, Some(&url.run))))
     });
     Ok(made.await?)
 }
 
 /// All files are sent as text, so that a browser never obeys what a suite has printed.
-async fn file(State(site): Shared, Path(of): Path<OfFile>) -> Answer {
-    let body = site.source.file(&of.run, of.target, &of.name).await?;
+async fn file(State(site): Shared, Path(url): Path<FilePath>) -> Answer {
+    let body = site.source.file(&url.run, url.target, &url.name).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
-async fn evidence(State(site): Shared, Path(of): Path<OfEvidence>) -> Answer {
-    let body = site.source.evidence(&of.run, &of.target, &of.path).await?;
+async fn evidence(State(site): Shared, Path(url): Path<EvidencePath>) -> Answer {
+    let body = site.source.evidence(&url.run, &url.target, &url.path).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
-async fn ask(State(site): Shared, Path(of): Path<OfRun>) -> Answer {
-    match site.source.status(&of.run).await? {
+async fn ask(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
+    match site.source.status(&url.run).await? {
         (status, true) => Ok(page(question::page(&status.run, status.cancelling, &site.addresses))),
-        (_, false) => Ok(Redirect::to(&site.addresses.run(&of.run)).into_response()),
+        (_, false) => Ok(Redirect::to(&site.addresses.run(&url.run)).into_response()),
     }
 }
 
 async fn cancel(
     State(site): Shared,
-    Path(of): Path<OfRun>,
+    Path(url): Path<RunPath>,
     Extension(Visitor(by)): Extension<Visitor>,
     uri: Uri,
 ) -> Answer {
-    if let Found::Served(mut served) = site.source.find(&of.run).await? {
+    if let Found::Served(mut served) = site.source.find(&url.run).await? {
         site.expect_visit().await;
         served.cancel_as(by, uri.query() == Some("force")).await?;
     }
-    Ok(Redirect::to(&site.addresses.run(&of.run)).into_response())
+    Ok(Redirect::to(&site.addresses.run(&url.run)).into_response())
 }

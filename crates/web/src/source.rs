@@ -33,7 +33,7 @@ use tonic::Streaming;
 use crate::pages::log::{Tail, Wanted};
 
 /// The largest page of a run that is read. A larger one is made anew.
-const MOST_PAGE: usize = 256 << 20;
+const MAX_PAGE_BYTES: usize = 256 << 20;
 
 /// Runs.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ impl Source {
             Some(urls) => Some(connect::coordinators(urls, &location.tls, &notices).await?),
             None => None,
         };
-        let coordinator = coordinator.map(|it| Served::over(it, String::new()));
+        let coordinator = coordinator.map(|endpoints| Served::over(endpoints, String::new()));
         Ok(Self { location, coordinator, notices })
     }
 
@@ -164,7 +164,7 @@ impl Source {
             }
             Found::Left(directory) => {
                 let path = directory.path().join(PAGE);
-                match tokio::task::spawn_blocking(move || read(&path, MOST_PAGE)).await {
+                match tokio::task::spawn_blocking(move || read(&path, MAX_PAGE_BYTES)).await {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
                     _ => made(directory.path()),
                 }
@@ -181,7 +181,7 @@ impl Source {
     ) -> Result<Body, Error> {
         let parts = || [run, target].into_iter().chain(path.split('/'));
         let is_evidence =
-            path.split('/').take(2).any(|it| it == "evidence") && !target.starts_with('.');
+            path.split('/').take(2).any(|part| part == "evidence") && !target.starts_with('.');
         let open = async {
             let results = self.location.results().canonicalize().ok()?;
             let file = parts().fold(results, |path, part| path.join(part));

@@ -18,7 +18,7 @@ use multibeam_runner::runs::paste::command;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::answer::{Answer, page, reason};
+use super::answer::{Answer, page};
 use super::log::{Followed, whole_log};
 use super::site::Site;
 use crate::pages::log::Wanted;
@@ -130,7 +130,7 @@ impl Watcher {
                 self.sent.append(&mut parts);
                 changed
             }
-            Err(error) => event("problem", &json!(reason(&error))),
+            Err(error) => event("problem", &json!(error.to_string())),
         }
     }
 

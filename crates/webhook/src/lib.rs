@@ -21,13 +21,13 @@ use tokio::task::JoinSet;
 use tokio_stream::StreamExt as _;
 
 /// The largest list. 400 events without bodies have half a megabyte.
-const LARGEST: usize = 32 << 20;
+const MAX_BODY_BYTES: usize = 32 << 20;
 
 /// How many lists are in memory at once.
 const AT_ONCE: usize = 3;
 
 /// How long a list may take to arrive. API servers give up after the same time.
-const PATIENCE: Duration = Duration::from_secs(30);
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a list is not taken. API servers write this into their log.
 pub type Refusal = (StatusCode, String);
@@ -73,7 +73,7 @@ pub struct Delivery {
 /// What all connections share.
 struct Shared {
     deliveries: mpsc::Sender<Delivery>,
-    room: Semaphore,
+    permits: Semaphore,
     /// Only the first refusal is passed to `warn`, because API servers send a list every second.
     warning: Once,
     warn: Box<dyn Fn(&str) + Send + Sync>,
@@ -98,7 +98,7 @@ impl Webhook {
         let (sender, deliveries) = mpsc::channel(1);
         let shared = Shared {
             deliveries: sender,
-            room: Semaphore::new(AT_ONCE),
+            permits: Semaphore::new(AT_ONCE),
             warning: Once::new(),
             warn: Box::new(warn),
         };
@@ -136,8 +136,8 @@ async fn serve(mut incoming: Incoming, shared: Arc<Shared>) {
         let shared = Arc::clone(&shared);
         connections.spawn(async move {
             let mut server = auto::Builder::new(TokioExecutor::new());
-            server.http1().timer(TokioTimer::new()).header_read_timeout(4 * PATIENCE);
-            // Lists that wait for room must not use up the window of those that are being read.
+            server.http1().timer(TokioTimer::new()).header_read_timeout(4 * BODY_TIMEOUT);
+            // Lists that wait for a permit must not use up the window of those that are being read.
             server
                 .http2()
                 .max_concurrent_streams(16)
@@ -181,9 +181,9 @@ impl Shared {
             return Err(refuse(StatusCode::FORBIDDEN, "expected an API server, not a browser"));
         }
         let path = request.uri().path().to_owned();
-        let _room = self.room.acquire().await;
-        let body = Limited::new(request.into_body(), LARGEST).collect();
-        let body = match tokio::time::timeout(PATIENCE, body).await {
+        let _permit = self.permits.acquire().await;
+        let body = Limited::new(request.into_body(), MAX_BODY_BYTES).collect();
+        let body = match tokio::time::timeout(BODY_TIMEOUT, body).await {
             Ok(Ok(body)) => body.to_bytes(),
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
                 let why = "the list is too large (hint: the level Metadata is enough)";

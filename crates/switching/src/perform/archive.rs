@@ -8,11 +8,11 @@ use std::path::{Component, Path, PathBuf};
 use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
-use multibeam_runner::files::{each_in_archive, read_start, write_whole};
+use multibeam_runner::files::{each_in_archive, write_whole};
 use serde_json::Value;
 
 /// The size of all files that sum up the results of an archive.
-const MOST_BYTES: usize = 256 << 20;
+const MAX_BYTES: usize = 256 << 20;
 
 /// What an archive says about its plugins and its cluster.
 pub(super) struct Summaries(BTreeMap<String, Vec<u8>>);
@@ -24,13 +24,13 @@ fn results_of(plugin: &str) -> String {
 impl Summaries {
     /// Reads an archive, or a directory with its files.
     pub(super) fn read(archive: &Path) -> Result<Self, Error> {
-        let (mut files, mut room) = (BTreeMap::new(), MOST_BYTES);
+        let (mut files, mut bytes_left) = (BTreeMap::new(), MAX_BYTES);
         let mut keep = |name: &str, content: &mut dyn Read| {
-            let bytes = read_start(content, room)?;
-            let too_much = || {
-                io::Error::other(format!("expected at most {} MiB of results", MOST_BYTES >> 20))
-            };
-            room = room.checked_sub(bytes.len()).ok_or_else(too_much)?;
+            let too_much =
+                || io::Error::other(format!("expected at most {} MiB of results", MAX_BYTES >> 20));
+            let bytes =
+                multibeam_files::read_at_most(content, bytes_left as u64)?.ok_or_else(too_much)?;
+            bytes_left -= bytes.len();
             files.insert(name.to_owned(), bytes);
             Ok(())
         };
@@ -42,22 +42,18 @@ impl Summaries {
             }
         } else {
             each_file(archive, &mut |name, content| {
-                let is_results = name.split('/').nth(1).is_some_and(|it| name == results_of(it));
-                if is_results || [INFO, HEALTH].contains(&name) {
-                    keep(name, content)
-                } else {
-                    Ok(())
-                }
+                let is_results =
+                    name.split('/').nth(1).is_some_and(|plugin| name == results_of(plugin));
+                let is_wanted = is_results || [INFO, HEALTH].contains(&name);
+                if is_wanted { keep(name, content) } else { Ok(()) }
             })?;
         }
         Ok(Self(files))
     }
 
     pub(super) fn file(&self, name: &str) -> Result<&[u8], Error> {
-        self.0
-            .get(name)
-            .map(Vec::as_slice)
-            .ok_or_else(|| Error::input(format!("the archive has no {name}")))
+        let content = self.0.get(name).map(Vec::as_slice);
+        content.ok_or_else(|| Error::input(format!("the archive has no {name}")))
     }
 
     pub(super) fn json(&self, name: &str) -> Result<Value, Error> {
@@ -68,7 +64,7 @@ impl Summaries {
     pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
         let names = serde_json::from_value(self.json(INFO)?["plugins"].take()).ok();
         names
-            .filter(|it: &Vec<String>| !it.is_empty())
+            .filter(|names: &Vec<String>| !names.is_empty())
             .ok_or_else(|| Error::input("the archive names no plugins"))
     }
 
@@ -102,8 +98,8 @@ pub(super) fn with_file(
     if archive.is_dir() {
         // The name may be from the results, and links may lead anywhere.
         let real = |path: &Path| fs::canonicalize(path).ok();
-        let is_inside = |path: &PathBuf| real(archive).is_some_and(|it| path.starts_with(it));
-        let Some(path) = real(&archive.join(name)).filter(|it| is_inside(it) && it.is_file())
+        let is_inside = |path: &PathBuf| real(archive).is_some_and(|root| path.starts_with(root));
+        let Some(path) = real(&archive.join(name)).filter(|path| is_inside(path) && path.is_file())
         else {
             return Ok(false);
         };

@@ -55,17 +55,13 @@ pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     say_exactly(out, &as_text(text))
 }
 
-/// Prints a text that has nothing from a cluster or a suite. Gives success.
+/// Prints a text that has nothing from a cluster or a suite. Returns `true`, for a command that has succeeded. It is no
+/// error if the reader is gone, as with `| head`.
 pub(super) fn say_exactly(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
-    printed(out.write_all(text.as_bytes()).and_then(|()| out.flush())).map(|()| true)
-}
-
-/// It is no error if the reader is gone, as with `| head`.
-fn printed(outcome: io::Result<()>) -> Result<(), Error> {
-    match outcome {
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Error::environment(format!("cannot write the output: {error}")))
         }
-        _ => Ok(()),
+        _ => Ok(true),
     }
 }

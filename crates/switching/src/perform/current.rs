@@ -94,7 +94,7 @@ pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
 
 impl Current {
     /// Asks the cluster whether the run at its address is its own. The run of a cluster that is down is shown.
-    pub(super) async fn of_cluster(place: &Place, notices: &Notices) -> Result<Self, Error> {
+    pub(super) async fn for_cluster(place: &Place, notices: &Notices) -> Result<Self, Error> {
         let current = Self::at_address(place, notices)?;
         let Some(run) = current.get() else { return Ok(current) };
         match connect(place).await {
@@ -135,15 +135,17 @@ impl Current {
 
     /// Does not contact the cluster.
     pub(super) fn at_address(place: &Place, notices: &Notices) -> Result<Self, Error> {
-        let entry = look_up(&access(place)).map_err(|it| Error::input(without_cluster(&it, "")))?;
+        let entry =
+            look_up(&access(place)).map_err(|error| Error::input(without_cluster(&error, "")))?;
         let key = Sha256::digest(format!("{:?} {} {}", place.tool, entry.server, place.namespace));
-        let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let path =
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let state = path("XDG_STATE_HOME").or_else(|| Some(path("HOME")?.join(".local/state")));
-        let state = state.map(|it| it.join("multibeam")).filter(|it| it.is_absolute());
+        let state = state.map(|dir| dir.join("multibeam")).filter(|dir| dir.is_absolute());
         // In many containers the user has no home.
-        let state = state.filter(|it| fs::create_dir_all(it).is_ok());
+        let state = state.filter(|dir| fs::create_dir_all(dir).is_ok());
         let state = state.unwrap_or_else(|| cache::directory(notices));
-        let results = path("MULTIBEAM_RESULTS").and_then(|it| std::path::absolute(it).ok());
+        let results = path("MULTIBEAM_RESULTS").and_then(|dir| std::path::absolute(dir).ok());
         Ok(Self {
             link: state.join("current").join(hex::encode(&key[..16])),
             results: results.unwrap_or_else(|| state.join("results")),
@@ -229,7 +231,7 @@ impl Run {
         let targets = fs::read_dir(self.directory.path()).into_iter().flatten().flatten();
         let of_target = |target: PathBuf| {
             let all = records(&target).unwrap_or_default().into_iter();
-            all.map(move |it| (target.join(PLUGINS).join(&it.name), it))
+            all.map(move |plugin| (target.join(PLUGINS).join(&plugin.name), plugin))
         };
         targets.map(|entry| entry.path()).flat_map(of_target).collect()
     }
@@ -253,7 +255,7 @@ pub(super) fn archive(found: &RunResults) -> Result<(PathBuf, String), Error> {
     let subject = Subject::of_any(&found.summary, target);
     let directory = found.directory.join("sonobuoy");
     let path = directory.join(format!("{}.tar.gz", target.dir));
-    let written = |path: &Path| fs::metadata(path).and_then(|it| it.modified()).ok();
+    let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
     // A resumed run has a newer summary.
     if written(&path) <= written(&RunDirectory::at(&found.directory).summary()) {
         let has_journals = !RunDirectory::at(&found.directory).hidden().join(NO_JOURNALS).exists();

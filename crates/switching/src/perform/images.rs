@@ -6,13 +6,12 @@ use std::io::{self, Write};
 use multibeam_images::{release_of, usual_repo_list};
 use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_runner::files::{unwritten, write_file};
-use multibeam_runner::run_file::clusters::without_cluster;
 use multibeam_runner::suites::cache;
 use multibeam_runner::suites::repo_list::{LIST, REPO};
 use multibeam_runner::{Error, Notices};
 
 use super::call::{self, call, say, show};
-use super::current::access;
+use super::current::{access, unanswered};
 use crate::native::Native;
 use crate::request::{Images, Place};
 
@@ -20,7 +19,7 @@ use crate::request::{Images, Place};
 pub(super) async fn version_of(place: &Place) -> Result<String, Error> {
     let asked =
         async { Cluster::open(&access(place), Timeouts::default()).await?.identify().await };
-    asked.await.map(|it| it.git_version).map_err(|it| Error::environment(without_cluster(&it, "")))
+    asked.await.map(|identity| identity.git_version).map_err(|error| unanswered(&error))
 }
 
 pub(super) async fn work(
@@ -65,7 +64,7 @@ pub(super) async fn work(
         Images::Push(variable, value) => {
             let other = [LIST, REPO]
                 .into_iter()
-                .filter(|it| *it != variable && std::env::var_os(it).is_some());
+                .filter(|name| *name != variable && std::env::var_os(name).is_some());
             native.env =
                 other.map(|name| (name, String::new())).chain([(variable, value)]).collect();
         }
@@ -73,10 +72,8 @@ pub(super) async fn work(
             let (usual, file) =
                 (usual_repo_list(), cache.join(format!("{}.yaml", registry.replace('/', "_"))));
             let keys = usual.lines().filter_map(|line| line.split(':').next());
-            write_file(
-                &file,
-                String::from_iter(keys.map(|key| format!("{key}: {registry}\n"))).as_bytes(),
-            )?;
+            let list = String::from_iter(keys.map(|key| format!("{key}: {registry}\n")));
+            write_file(&file, list.as_bytes())?;
             native.env.push((LIST, file.to_string_lossy().into_owned()));
         }
         Images::Download => {

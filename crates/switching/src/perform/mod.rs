@@ -43,7 +43,7 @@ pub(crate) async fn perform_all(
 ) -> Result<bool, Error> {
     let Translated { request: Request { action, place, notes }, deletion_wait } = translated;
     notes.iter().for_each(|note| notices.note(note));
-    let current = || Current::of_cluster(&place, notices);
+    let current = || Current::for_cluster(&place, notices);
     match action {
         Action::Print(text) => say_exactly(out, &text),
         Action::Version { short } => {

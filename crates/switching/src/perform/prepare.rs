@@ -5,7 +5,7 @@ use std::io::Write as _;
 use multibeam_images::internal::download;
 use multibeam_images::{ImageError, SuiteSource, release_of};
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{MOST_TEXT, unwritten};
+use multibeam_runner::files::{MAX_TEXT, unwritten};
 use multibeam_runner::suites::images::{get, source};
 use multibeam_runner::{Error, ErrorKind, Notices};
 use tempfile::NamedTempFile;
@@ -24,7 +24,7 @@ pub(super) async fn download_plugins(
             continue;
         }
         let shown = without_login(url);
-        let definition = download(url, MOST_TEXT as u64).await.map_err(|error| {
+        let definition = download(url, MAX_TEXT as u64).await.map_err(|error| {
             Error::environment(format!("cannot download the plugin {shown}: {error}"))
         })?;
         let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;

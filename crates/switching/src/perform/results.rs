@@ -58,7 +58,9 @@ fn show_plugin(
 }
 
 fn find<'a>(item: &'a Item, name: &str) -> Option<&'a Item> {
-    (item.name == name).then_some(item).or_else(|| item.items.iter().find_map(|it| find(it, name)))
+    (item.name == name)
+        .then_some(item)
+        .or_else(|| item.items.iter().find_map(|child| find(child, name)))
 }
 
 fn report(item: &Item) -> String {
@@ -91,7 +93,9 @@ fn details(
 ) -> Result<bool, Error> {
     let path = [above, &[&item.name]].concat();
     if !item.items.is_empty() {
-        item.items.iter().try_for_each(|it| details(it, &path, plugin, query, out).map(drop))?;
+        item.items
+            .iter()
+            .try_for_each(|child| details(child, &path, plugin, query, out).map(drop))?;
         return Ok(true);
     }
     let Some(file) = item.meta.get("file").filter(|file| !file.is_empty()) else {
@@ -108,10 +112,10 @@ fn details(
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
         _ => Ok(()),
     };
-    match with_file(&query.archive, &name, &mut copy)? {
-        true => say(out, ""),
-        false => Err(Error::input(format!("the archive has no {name}"))),
+    if !with_file(&query.archive, &name, &mut copy)? {
+        return Err(Error::input(format!("the archive has no {name}")));
     }
+    say(out, "")
 }
 
 fn health(cluster: &Value) -> String {
@@ -120,18 +124,20 @@ fn health(cluster: &Value) -> String {
     for (key, title, kind) in [("node_health", "Node", "nodes"), ("pod_health", "Pods", "pods")] {
         let number = |name: &str| cluster[key][name].as_u64().unwrap_or(0);
         let (healthy, total) = (number("healthy_nodes"), number("total_nodes"));
-        let share = healthy.saturating_mul(100).checked_div(total).map(|it| format!(" ({it}%)"));
+        let share =
+            healthy.saturating_mul(100).checked_div(total).map(|percent| format!(" ({percent}%)"));
         if kind == "nodes" || total > 0 {
             let _ =
                 writeln!(text, "{title} health: {healthy}/{total}{}", share.unwrap_or_default());
         }
         let details = cluster[key]["details"].as_array().into_iter().flatten();
-        let mut lines = Vec::from_iter(details.filter(|it| it["healthy"] != true).map(|it| {
-            let [namespace, name, ready, reason, message] =
-                ["namespace", "name", "ready", "reason", "message"].map(|key| word(&it[key]));
-            let name = if kind == "pods" { format!("{namespace}/{name}") } else { name };
-            format!("{name} Ready:{ready}: {reason}: {message}\n")
-        }));
+        let mut lines =
+            Vec::from_iter(details.filter(|item| item["healthy"] != true).map(|item| {
+                let [namespace, name, ready, reason, message] =
+                    ["namespace", "name", "ready", "reason", "message"].map(|key| word(&item[key]));
+                let name = if kind == "pods" { format!("{namespace}/{name}") } else { name };
+                format!("{name} Ready:{ready}: {reason}: {message}\n")
+            }));
         lines.sort();
         if !lines.is_empty() {
             let end = if kind == "nodes" { "\n" } else { "" };

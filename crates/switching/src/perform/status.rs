@@ -74,10 +74,11 @@ pub(super) async fn show(
             Err(error) => (Status { plugins: Vec::new(), status: FAILED, tar_info }, Some(error)),
         }
     };
-    match json && !show_all {
-        true => say(out, &format!("{}\n", serde_json::to_string(&status).unwrap_or_default()))?,
-        false => say(out, &table(&status, show_all))?,
-    };
+    if json && !show_all {
+        say(out, &format!("{}\n", serde_json::to_string(&status).unwrap_or_default()))?;
+    } else {
+        say(out, &table(&status, show_all))?;
+    }
     error.map_or(Ok(status.status != FAILED), Err)
 }
 
@@ -85,7 +86,7 @@ async fn under_way(run: &Run) -> Vec<Plugin> {
     // While plugins run, nobody serves the suite that has ended.
     let written = || {
         let summary = RunResults::of(run.directory.path())?.summary;
-        summary.targets.iter().any(|it| it.suite.is_some()).then(|| status_of(&summary))
+        summary.targets.iter().any(|target| target.suite.is_some()).then(|| status_of(&summary))
     };
     let mut rows = Vec::from_iter(run.status().await.or_else(written).as_ref().and_then(e2e));
     for (_, plugin) in run.plugins() {
@@ -134,9 +135,10 @@ fn ended(found: &RunResults) -> Result<Status, Error> {
     let mut plugins = Vec::new();
     for plugin in summaries.plugins()? {
         let results = summaries.results(&plugin)?;
-        let is_node = |item: &&Item| item.meta.get("type").is_some_and(|it| it == "node");
-        let mut nodes =
-            Vec::from_iter(results.items.iter().filter(is_node).map(|it| (it.name.as_str(), it)));
+        let is_node = |item: &&Item| item.meta.get("type").is_some_and(|kind| kind == "node");
+        let mut nodes = Vec::from_iter(
+            results.items.iter().filter(is_node).map(|node| (node.name.as_str(), node)),
+        );
         if nodes.is_empty() {
             nodes.push((GLOBAL, &results));
         }
@@ -175,20 +177,22 @@ fn digest(path: &Path) -> std::io::Result<(String, usize)> {
 }
 
 fn table(status: &Status, show_all: bool) -> String {
-    let head = match show_all {
-        true => ["PLUGIN", "NODE", "STATUS", "RESULT", "PROGRESS"],
-        false => ["PLUGIN", "STATUS", "RESULT", "COUNT", "PROGRESS"],
+    let head = if show_all {
+        ["PLUGIN", "NODE", "STATUS", "RESULT", "PROGRESS"]
+    } else {
+        ["PLUGIN", "STATUS", "RESULT", "COUNT", "PROGRESS"]
     };
     let mut rows = vec![head.map(str::to_owned)];
-    for it in &status.plugins {
-        let progress = it.progress.as_ref().map(Progress::text).unwrap_or_default();
+    for entry in &status.plugins {
+        let progress = entry.progress.as_ref().map(Progress::text).unwrap_or_default();
         let is_alike = |other: &&Plugin| {
-            (&other.plugin, &other.result_status) == (&it.plugin, &it.result_status)
+            (&other.plugin, &other.result_status) == (&entry.plugin, &entry.result_status)
         };
         let count = status.plugins.iter().filter(is_alike).count().to_string();
-        let row: [&str; 5] = match show_all {
-            true => [&it.plugin, &it.node, it.status, &it.result_status, &progress],
-            false => [&it.plugin, it.status, &it.result_status, &count, &progress],
+        let row: [&str; 5] = if show_all {
+            [&entry.plugin, &entry.node, entry.status, &entry.result_status, &progress]
+        } else {
+            [&entry.plugin, entry.status, &entry.result_status, &count, &progress]
         };
         let row = row.map(clean);
         if !rows.contains(&row) {

@@ -21,7 +21,7 @@ const WITHOUT_EFFECT: [&str; 4] =
     ["E2E_USE_GO_RUNNER", "E2E_VERBOSITY", "RESULTS_DIR", "KUBECONFIG"];
 
 /// Flags of the suite that name something in the tool's pod.
-const OF_THE_POD: [&str; 3] = ["progress-report-url", "report-dir", "repo-root"];
+const POD_FLAGS: [&str; 3] = ["progress-report-url", "report-dir", "repo-root"];
 
 /// Flags of Ginkgo that select specs.
 const FILTERS: [&str; 5] = ["focus", "skip", "label-filter", "focus-file", "skip-file"];
@@ -67,7 +67,7 @@ impl E2e {
         let separator = self.take("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
             let text = self.take(name).unwrap_or_default();
-            Vec::from_iter(text.split(&separator).filter(|it| !it.is_empty()).map(str::to_owned))
+            Vec::from_iter(text.split(&separator).filter(|arg| !arg.is_empty()).map(str::to_owned))
         };
         let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split("E2E_EXTRA_ARGS"));
         let ginkgo_args = joined([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
@@ -78,7 +78,7 @@ impl E2e {
         let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
             if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
         });
-        let mut args = Vec::from_iter(self.take(PROVIDER).map(|it| format!("--provider={it}")));
+        let mut args = Vec::from_iter(self.take(PROVIDER).map(|name| format!("--provider={name}")));
         for arg in &ginkgo_args {
             let arg = arg.trim_start_matches('-');
             match arg.split_once('=').unwrap_or((arg, "true")) {
@@ -90,7 +90,7 @@ impl E2e {
         }
         for arg in suite_args {
             match name_of(&arg) {
-                name if OF_THE_POD.contains(&name) => flags.has_no_effect(format!("--{name}")),
+                name if POD_FLAGS.contains(&name) => flags.has_no_effect(format!("--{name}")),
                 _ => args.push(arg),
             }
         }
@@ -102,7 +102,7 @@ impl E2e {
 
         let mut native = Native::new(&["run"]);
         let filter = |arg: &String| {
-            name_of(arg).strip_prefix("ginkgo.").is_some_and(|it| FILTERS.contains(&it))
+            name_of(arg).strip_prefix("ginkgo.").is_some_and(|name| FILTERS.contains(&name))
         };
         self.select(&mut native, is_parallel, args.iter().any(filter), flags);
         match self.image.as_deref().map(|image| (image, official(image))) {

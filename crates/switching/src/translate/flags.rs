@@ -27,7 +27,9 @@ pub(super) struct Flags {
 impl Flags {
     pub(super) fn parse(args: &[String], syntax: &Syntax) -> Result<Self, Error> {
         let (mut flags, mut args) = (Self::default(), args.iter());
-        let alone = |name: &str| syntax.switches.iter().find(|it| it.0 == name).map(|it| it.1);
+        let alone = |name: &str| {
+            syntax.switches.iter().find(|(switch, _)| *switch == name).map(|(_, value)| *value)
+        };
         while let Some(arg) = args.next() {
             let mut add = |flags: &mut Self, name: &str, value: Option<&str>| {
                 let value = value.or(alone(name)).or_else(|| args.next().map(String::as_str));
@@ -39,7 +41,7 @@ impl Flags {
                 let (name, value) =
                     long.split_once('=').map_or((long, None), |(a, b)| (a, Some(b)));
                 add(&mut flags, name, value);
-            } else if let Some(letters) = arg.strip_prefix('-').filter(|it| !it.is_empty()) {
+            } else if let Some(letters) = arg.strip_prefix('-').filter(|rest| !rest.is_empty()) {
                 for (at, letter) in letters.char_indices() {
                     let name = (syntax.short)(&flags.words, letter)
                         .ok_or_else(|| Error::input(format!("unknown flag -{letter}")))?;
@@ -71,12 +73,9 @@ impl Flags {
 
     /// Takes these flags with their values, in their order.
     pub(super) fn take_all(&mut self, names: &[&str]) -> Vec<(String, String)> {
-        let is_wanted =
-            |it: &mut (String, Option<String>)| names.contains(&&*it.0) && it.1.is_some();
-        self.left
-            .extract_if(.., is_wanted)
-            .filter_map(|(name, value)| Some((name, value?)))
-            .collect()
+        let taken =
+            self.left.extract_if(.., |(name, value)| names.contains(&&**name) && value.is_some());
+        taken.filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
     /// Takes all values of a flag.

@@ -96,7 +96,7 @@ pub(crate) fn translate_hydrophone(
     let place = Place {
         tool: Tool::Hydrophone,
         kubeconfig: kubeconfig
-            .map(|it| it.strip_prefix('~').map_or(it.clone(), |rest| home.to_owned() + rest)),
+            .map(|path| path.strip_prefix('~').map_or(path.clone(), |rest| home.to_owned() + rest)),
         context: None,
         namespace: flags.value("namespace").unwrap_or_else(|| "conformance".to_owned()),
     };
@@ -108,7 +108,7 @@ pub(crate) fn translate_hydrophone(
 
 fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
     let tasks = ["conformance", "focus", "cleanup", "list-images"];
-    if let [first, second, ..] = Vec::from_iter(tasks.iter().filter(|it| flags.has(it)))[..] {
+    if let [first, second, ..] = Vec::from_iter(tasks.iter().filter(|task| flags.has(task)))[..] {
         return Err(Error::input(format!("expected either --{first} or --{second}")));
     }
     let (is_help, is_version) = (flags.is_on("help")?, flags.is_on("version")?);
@@ -117,24 +117,25 @@ fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
     let output_dir = Some(flags.value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
     let wait = Wait { limit: Duration::MAX, is_silent: false, output_dir };
     let e2e = e2e(flags)?;
-    Ok(match () {
-        () if is_help => Action::Print(HELP.to_owned()),
-        () if is_version => Action::Version { short: false },
-        () if cleanup => Action::Delete { all: false, dry_run: false },
-        () if list => {
-            let other =
-                || refused("--list-images of such an image", "use `multibeam images list --suite`");
-            let image =
-                e2e.image.as_deref().map(|it| official(it).ok_or_else(other)).transpose()?;
-            let (registry, release) = image.map(|(at, release)| (at.to_owned(), release)).unzip();
-            Action::Images { task: Images::List(registry), release, dry_run: false }
-        }
-        () if resume => Action::Wait(wait),
-        () => {
-            let mut native = e2e.native(flags)?;
-            place.name_in(&mut native);
-            Action::Run { native, wait: Some(wait) }
-        }
+    Ok(if is_help {
+        Action::Print(HELP.to_owned())
+    } else if is_version {
+        Action::Version { short: false }
+    } else if cleanup {
+        Action::Delete { all: false, dry_run: false }
+    } else if list {
+        let other =
+            || refused("--list-images of such an image", "use `multibeam images list --suite`");
+        let image =
+            e2e.image.as_deref().map(|image| official(image).ok_or_else(other)).transpose()?;
+        let (registry, release) = image.map(|(at, release)| (at.to_owned(), release)).unzip();
+        Action::Images { task: Images::List(registry), release, dry_run: false }
+    } else if resume {
+        Action::Wait(wait)
+    } else {
+        let mut native = e2e.native(flags)?;
+        place.name_in(&mut native);
+        Action::Run { native, wait: Some(wait) }
     })
 }
 
@@ -157,7 +158,8 @@ fn e2e(flags: &mut Flags) -> Result<E2e, Error> {
     }
     let mut list = |name| {
         let values = flags.values(name);
-        let items = values.iter().flat_map(|value| value.split(',')).filter(|it| !it.is_empty());
+        let items =
+            values.iter().flat_map(|value| value.split(',')).filter(|item| !item.is_empty());
         // What follows a comma and is no flag is more of the value before it.
         items.fold(Vec::<String>::new(), |mut args, item| {
             match args.last_mut().filter(|_| !item.starts_with('-')) {

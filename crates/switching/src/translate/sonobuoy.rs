@@ -75,7 +75,7 @@ const SYNTAX: Syntax = Syntax {
 };
 
 /// The flags of Sonobuoy's own log, which every command takes. Its help hides those of Go's klog.
-const OF_THE_LOG: [&str; 14] = [
+const LOG_FLAGS: [&str; 14] = [
     "add_dir_header",
     "alsologtostderr",
     "debug",
@@ -140,7 +140,7 @@ pub(crate) fn translate_sonobuoy(
     let words = Vec::from_iter(words.iter().map(String::as_str));
     let wants_help = flags.is_on("help")? || words.first() == Some(&"help") || args.is_empty();
     let words = words.strip_prefix(&["help"]).unwrap_or(&words);
-    flags.have_no_effect(&OF_THE_LOG);
+    flags.have_no_effect(&LOG_FLAGS);
     let mut deletion_wait = None;
     let action = match words {
         // A flag may have taken the command for its value.
@@ -180,12 +180,12 @@ fn place(flags: &mut Flags) -> Place {
 /// Where a command line that cannot be translated was meant to start a run. No other flag is looked at, because an
 /// unknown one may or may not have a value.
 pub(crate) fn place_of_run(args: &[String]) -> Option<Place> {
-    const OF_THE_PLACE: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
+    const PLACE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
     let (mut kept, mut command, mut args) = (Vec::new(), None, args.iter());
     while let Some(arg) = args.next() {
-        if OF_THE_PLACE.contains(&arg.as_str()) {
+        if PLACE_FLAGS.contains(&arg.as_str()) {
             kept.extend([arg.clone(), args.next()?.clone()]);
-        } else if OF_THE_PLACE.iter().any(|flag| arg.starts_with(flag)) {
+        } else if PLACE_FLAGS.iter().any(|flag| arg.starts_with(flag)) {
             kept.push(arg.clone());
         } else if ["--help", "-h"].contains(&arg.as_str()) {
             return None;
@@ -262,12 +262,10 @@ fn results(flags: &mut Flags, archive: &str) -> Result<Action, Error> {
 fn images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
     let (release, dry_run) = (release(flags)?, flags.is_on("dry-run")?);
     let plugins = flags.values("plugin");
-    let plugins = Vec::from_iter(plugins.iter().flat_map(|it| it.split(',')));
-    if let Some(other) = plugins.iter().find(|it| !["e2e", "systemd-logs"].contains(it)) {
-        return Err(refused(
-            &format!("the images of {other}"),
-            "`multibeam images mirror` copies any image",
-        ));
+    let plugins = Vec::from_iter(plugins.iter().flat_map(|list| list.split(',')));
+    if let Some(other) = plugins.iter().find(|name| !["e2e", "systemd-logs"].contains(name)) {
+        let hint = "`multibeam images mirror` copies any image";
+        return Err(refused(&format!("the images of {other}"), hint));
     }
     if !plugins.is_empty() && !plugins.contains(&"e2e") {
         flags.take_all(&["custom-registry", "e2e-repo-config", "e2e-repo"]);
@@ -293,12 +291,9 @@ fn images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
             Images::Delete
         }
         _ => {
-            for flag in ["e2e-repo-config", "e2e-repo"] {
-                flags.refuse(
-                    flag,
-                    "only `images push` takes it: images come from their usual registries",
-                )?;
-            }
+            let hint = "only `images push` takes it: images come from their usual registries";
+            flags.refuse("e2e-repo-config", hint)?;
+            flags.refuse("e2e-repo", hint)?;
             match task {
                 "pull" => Images::Pull,
                 "download" => Images::Download,

@@ -61,7 +61,8 @@ pub(super) fn run(
     flags.refuse("config", "use flags, or a run file with `multibeam run -f`")?;
     let mut plugins = flags.values("plugin");
     let is_all = plugins.is_empty();
-    let mut has = |name: &str| plugins.extract_if(.., |it| it == name).count() > 0 || is_all;
+    let mut has =
+        |name: &str| plugins.extract_if(.., |plugin| plugin == name).count() > 0 || is_all;
     let (has_e2e, has_journals) = (has(E2E), has(JOURNALS));
     check_plugins(flags, &plugins)?;
 
@@ -71,10 +72,8 @@ pub(super) fn run(
             Some((E2E, image)) => images.0 = Some(image.to_owned()),
             Some((JOURNALS, image)) => images.1 = Some(image.to_owned()),
             _ => {
-                return Err(refused(
-                    &format!("--plugin-image {value}"),
-                    "name the image in the plugin's file",
-                ));
+                let hint = "name the image in the plugin's file";
+                return Err(refused(&format!("--plugin-image {value}"), hint));
             }
         }
     }
@@ -117,10 +116,8 @@ fn without_e2e(mut e2e: E2e, flags: &mut Flags) -> Result<Native, Error> {
     // It says where the image of the sidecar is.
     native.env.extend(e2e.env.remove(LIST).map(|file| (LIST, file)));
     if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
-        return Err(refused(
-            "settings of e2e without `--plugin e2e`",
-            "set them in the plugin's file",
-        ));
+        let hint = "set them in the plugin's file";
+        return Err(refused("settings of e2e without `--plugin e2e`", hint));
     }
     if e2e.release.is_some() {
         flags.notes.push(
@@ -135,14 +132,13 @@ fn without_e2e(mut e2e: E2e, flags: &mut Flags) -> Result<Native, Error> {
 fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
     let is_renamed = |path: &String| path.rsplit('/').next().is_some_and(|name| name.contains('@'));
     if let Some(renamed) = plugins.iter().map(|plugin| without_login(plugin)).find(is_renamed) {
-        return Err(refused(
-            &format!("--plugin {renamed}"),
-            "change `plugin-name` in a copy of the file",
-        ));
+        let hint = "change `plugin-name` in a copy of the file";
+        return Err(refused(&format!("--plugin {renamed}"), hint));
     }
     let hint = "Multibeam works with the rights of your kubeconfig";
-    if let Some(fewer) =
-        flags.value("aggregator-permissions").filter(|it| !it.eq_ignore_ascii_case("clusterAdmin"))
+    if let Some(fewer) = flags
+        .value("aggregator-permissions")
+        .filter(|rights| !rights.eq_ignore_ascii_case("clusterAdmin"))
     {
         return Err(refused(&format!("--aggregator-permissions {fewer}"), hint));
     }
@@ -175,7 +171,8 @@ fn variables(
     for (flag, value) in flags.take_all(&names.concat()) {
         match flag.as_str() {
             "mode" => {
-                let mode = Mode::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(&value));
+                let mode =
+                    Mode::ALL.into_iter().find(|mode| mode.name().eq_ignore_ascii_case(&value));
                 let known = Mode::ALL.map(Mode::name).join(", ");
                 e2e.mode =
                     mode.ok_or_else(|| expected(&format!("one of {known}"), "mode", &value))?;
@@ -186,10 +183,8 @@ fn variables(
                 if specs.is_empty() {
                     return Err(Error::input(format!("no spec has failed in {value}")));
                 }
-                e2e.set(
-                    FOCUS,
-                    Vec::from_iter(specs.iter().map(|it| quote_meta(it) + "$")).join("|"),
-                );
+                let patterns = Vec::from_iter(specs.iter().map(|spec| quote_meta(spec) + "$"));
+                e2e.set(FOCUS, patterns.join("|"));
                 e2e.set(SKIP, "");
             }
             "plugin-env" => {
@@ -201,14 +196,17 @@ fn variables(
                     None => return Err(expected("PLUGIN.NAME=VALUE", "plugin-env", key)),
                 }
             }
-            _ => VARIABLES.iter().filter(|it| it.0 == flag).for_each(|it| e2e.set(it.1, &value)),
+            _ => {
+                let variables = VARIABLES.iter().filter(|(name, _)| *name == flag);
+                variables.for_each(|(_, variable)| e2e.set(variable, &value));
+            }
         }
     }
     // The suite has another working directory.
     let mut file = |flag| flags.value(flag).map(|path| here.join(path).display().to_string());
     e2e.env.extend(file("ssh-key").map(|key| ("KUBE_SSH_KEY_PATH".to_owned(), key)));
-    e2e.suite_args
-        .extend(file("e2e-docker-config-file").map(|it| format!("--e2e-docker-config-file={it}")));
+    let logins = file("e2e-docker-config-file");
+    e2e.suite_args.extend(logins.map(|path| format!("--e2e-docker-config-file={path}")));
     Ok((e2e, of_plugins))
 }
 
@@ -230,7 +228,8 @@ pub(super) fn release(flags: &mut Flags) -> Result<Option<String>, Error> {
 
 /// `usual` is how many minutes a `--wait` without a value waits.
 pub(super) fn wait(flags: &mut Flags, usual: u32) -> Result<Option<Wait>, Error> {
-    let is_silent = flags.value("wait-output").is_some_and(|it| it.eq_ignore_ascii_case("silent"));
+    let is_silent =
+        flags.value("wait-output").is_some_and(|output| output.eq_ignore_ascii_case("silent"));
     let minutes = match flags.value("wait").as_deref() {
         None => 0,
         Some(USUAL) => usual,

@@ -7,19 +7,14 @@ use super::document::{frame, with_menu};
 
 /// The page that asks. If the run is being cancelled already, it offers to kill what is left.
 pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
-    let (what, effect, query) = match is_cancelling {
-        false => (
-            "Cancel",
-            "Running specs are interrupted and can clean up. The other specs are not run, so the run cannot lead \
-             to a certificate. All results so far are kept.",
-            "",
-        ),
-        true => (
-            "Kill the specs of",
-            "The run is being cancelled, and its specs are cleaning up. If they are killed, they may leave objects \
-             in their clusters.",
-            "?force",
-        ),
+    let (what, query) =
+        if is_cancelling { ("Kill the specs of", "?force") } else { ("Cancel", "") };
+    let effect = if is_cancelling {
+        "The run is being cancelled, and its specs are cleaning up. If they are killed, they may leave objects \
+         in their clusters."
+    } else {
+        "Running specs are interrupted and can clean up. The other specs are not run, so the run cannot lead \
+         to a certificate. All results so far are kept."
     };
     let question = html! {
         p { (effect) }

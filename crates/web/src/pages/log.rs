@@ -11,7 +11,10 @@ use super::document::{Document, NAME_WIDTH};
 use super::states;
 
 /// How many specs are shown.
-pub const MOST_SPECS: usize = 20;
+pub const MAX_SPECS: usize = 20;
+/// The earlier name of [`MAX_SPECS`].
+#[deprecated(note = "use `MAX_SPECS`")]
+pub const MOST_SPECS: usize = MAX_SPECS;
 
 /// How much of a spec's output is shown among all others, and if the user has asked for the spec.
 const SHORT_BYTES: usize = 8 << 10;
@@ -64,7 +67,7 @@ impl Tail {
             }
             if let Some(card) = self.newest() {
                 self.earlier.push_front(card);
-                self.earlier.truncate(MOST_SPECS - 1);
+                self.earlier.truncate(MAX_SPECS - 1);
             }
             self.specs += 1;
             self.newest = Some((line, String::new()));
@@ -82,8 +85,8 @@ impl Tail {
             p.muted {
                 @match self.specs {
                     0 => "Nothing yet. A spec appears here when it has ended.",
-                    all @ 1..=MOST_SPECS => { (count(all, "spec")) ", the newest first." },
-                    all => { "The newest " (MOST_SPECS) " of " (all) " specs. Search for the others by name." },
+                    all @ 1..=MAX_SPECS => { (count(all, "spec")) ", the newest first." },
+                    all => { "The newest " (MAX_SPECS) " of " (all) " specs. Search for the others by name." },
                 }
             }
             @for card in self.newest().iter().chain(&self.earlier) { (card) }
@@ -119,9 +122,9 @@ impl Tail {
     fn newest(&self) -> Option<Markup> {
         let (first, output) = self.newest.as_ref()?;
         let state = self.targets.iter().find_map(|target| state_of(first, target));
-        let room = if self.wanted.spec.is_some() { LONG_BYTES } else { SHORT_BYTES };
+        let max_bytes = if self.wanted.spec.is_some() { LONG_BYTES } else { SHORT_BYTES };
         let rest = "`multibeam logs --spec NAME` prints all of it";
-        let content = html! { @if !output.is_empty() { (multibeam_pages::log("Output", output, room, rest)) } };
+        let content = html! { @if !output.is_empty() { (multibeam_pages::log("Output", output, max_bytes, rest)) } };
         let state = state.map_or(State::Missing, states::of_spec);
         Some(card(&format!("spec-{}", self.specs), state, &fit(first, NAME_WIDTH), &content))
     }

@@ -18,7 +18,7 @@ use super::document::NAME_WIDTH;
 use super::{Addresses, Document, states};
 
 /// How many failures of each target are shown, and how many running specs.
-pub(super) const MOST_ROWS: usize = 100;
+pub(super) const MAX_ROWS: usize = 100;
 
 /// How much of a failure's message is shown.
 const MESSAGE_BYTES: usize = 4 << 10;
@@ -38,7 +38,7 @@ pub(crate) fn document(
         heading: format!("{} {}", status.name, status.run).trim().to_owned(),
         news: match status.verdict {
             Some(verdict) => verdict.to_string(),
-            None => format!("{}/{}", sum(|it| it.done), sum(|it| it.selected)),
+            None => format!("{}/{}", sum(|target| target.done), sum(|target| target.selected)),
         },
         introduction: shown.introduction(),
         sections: vec![
@@ -107,42 +107,47 @@ impl Shown<'_> {
     }
 
     fn target(&self, index: usize) -> Markup {
-        let (status, it) = (self.status, &self.status.targets[index]);
-        let mut parts =
-            BTreeMap::from([(State::Missing, it.selected.saturating_sub(it.done) as usize)]);
-        for (state, number) in &it.states {
+        let (status, target) = (self.status, &self.status.targets[index]);
+        let mut parts = BTreeMap::from([(
+            State::Missing,
+            target.selected.saturating_sub(target.done) as usize,
+        )]);
+        for (state, number) in &target.states {
             *parts.entry(states::of_spec(*state)).or_default() += *number as usize;
         }
-        let is_open = self.is_under_way && it.verdict.is_none();
+        let is_open = self.is_under_way && target.verdict.is_none();
         let mut facts = Vec::new();
-        if is_open || it.verdict.is_some() {
+        if is_open || target.verdict.is_some() {
             facts.extend([
                 target::state(status, index).1,
                 target::time(status, index, self.now, true),
             ]);
         }
-        facts.extend(it.prepared.then(|| format!("{} of {} specs", it.done, it.selected)));
         facts.extend(
-            (it.lost_attempts > 0).then(|| count(it.lost_attempts as usize, "lost attempt")),
+            target.prepared.then(|| format!("{} of {} specs", target.done, target.selected)),
+        );
+        facts.extend(
+            (target.lost_attempts > 0)
+                .then(|| count(target.lost_attempts as usize, "lost attempt")),
         );
         facts.retain(|fact| !fact.is_empty());
         let content = html! {
             p { (facts.join(" · ")) }
             (shares(&Vec::from_iter(parts)))
             ul {
-                @for cluster in it.clusters.iter().filter(|_| is_open) {
+                @for cluster in target.clusters.iter().filter(|_| is_open) {
                     @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
                     li { (visible(&line.trim().replacen("  ", ": ", 1))) }
                 }
             }
             p.actions {
-                @for name in [LOG, JUNIT].iter().filter(|_| it.prepared) {
+                @for name in [LOG, JUNIT].iter().filter(|_| target.prepared) {
                     a href=(self.addresses.file(&status.run, index, name)) { (name) }
                 }
             }
         };
-        let state = it.verdict.map_or(State::Running, states::of_verdict);
-        card(&format!("target-{index}"), state, &it.name, &content)
+        let state = target.verdict.map_or(State::Running, states::of_verdict);
+        card(&format!("target-{index}"), state, &target.name, &content)
     }
 
     fn failures(&self) -> Markup {
@@ -153,14 +158,14 @@ impl Shown<'_> {
         }
         let all = html! {
             @for (index, target) in status.targets.iter().enumerate() {
-                @let failures = Vec::from_iter(target.failures.iter().filter(|it| !cut_short(status, it)));
-                @for (number, failure) in failures.iter().enumerate().rev().take(MOST_ROWS) {
+                @let failures = Vec::from_iter(target.failures.iter().filter(|failure| !cut_short(status, failure)));
+                @for (number, failure) in failures.iter().enumerate().rev().take(MAX_ROWS) {
                     (self.failure(index, number, failure))
                 }
-                @if failures.len() > MOST_ROWS {
+                @if failures.len() > MAX_ROWS {
                     p {
                         a href=(self.addresses.report(&status.run)) {
-                            (count(failures.len() - MOST_ROWS, "earlier failure")) " in " (visible(&target.name))
+                            (count(failures.len() - MAX_ROWS, "earlier failure")) " in " (visible(&target.name))
                         }
                     }
                 }
@@ -175,9 +180,10 @@ impl Shown<'_> {
 
     fn failure(&self, target: usize, number: usize, failure: &Failure) -> Markup {
         let status = self.status;
-        let (state, word) = match failure.lost {
-            true => (State::Lost, "lost"),
-            false => (states::of_spec(failure.state), failure.state.as_str()),
+        let (state, word) = if failure.lost {
+            (State::Lost, "lost")
+        } else {
+            (states::of_spec(failure.state), failure.state.as_str())
         };
         // Suite nodes are not in the log. The status of a run that has ended does not tell them from specs.
         let is_spec = failure.attempt.is_some() || !self.is_under_way;
@@ -190,12 +196,8 @@ impl Shown<'_> {
                 (log("Message", &failure.message, MESSAGE_BYTES, "all of it is in the log"))
             }
         };
-        card(
-            &format!("failure-{target}-{number}"),
-            state,
-            &fit(&failure.spec, NAME_WIDTH),
-            &content,
-        )
+        let id = format!("failure-{target}-{number}");
+        card(&id, state, &fit(&failure.spec, NAME_WIDTH), &content)
     }
 
     fn running(&self) -> Markup {
@@ -204,7 +206,7 @@ impl Shown<'_> {
             return html! { p.muted { "No spec is running." } };
         }
         let rows = html! {
-            @for (cluster, spec) in specs.iter().take(MOST_ROWS) {
+            @for (cluster, spec) in specs.iter().take(MAX_ROWS) {
                 tr {
                     th scope="row" {
                         (visible(&fit(&spec.spec, NAME_WIDTH)))
@@ -217,14 +219,11 @@ impl Shown<'_> {
             }
         };
         let mut caption = match specs.len() {
-            all @ ..=MOST_ROWS => format!("{}, the oldest first", count(all, "spec")),
-            all => format!("The oldest {MOST_ROWS} of {all} specs"),
+            all @ ..=MAX_ROWS => format!("{}, the oldest first", count(all, "spec")),
+            all => format!("The oldest {MAX_ROWS} of {all} specs"),
         };
         caption.extend(running::held_up(self.status).map(|waiting| format!("; {waiting}")));
-        table(
-            &caption,
-            &[Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")],
-            &rows,
-        )
+        let columns = [Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")];
+        table(&caption, &columns, &rows)
     }
 }

@@ -82,7 +82,7 @@ fn numbers(status: &RunStatus, now: Timestamp) -> Markup {
     let end = if status.verdict.is_some() { status.updated } else { now };
     html! {
         td.number.failed[failures > 0] { (failures) }
-        td.number { (sum(|it| it.done)) " of " (sum(|it| it.selected)) }
+        td.number { (sum(|target| target.done)) " of " (sum(|target| target.selected)) }
         td.number { (short(between(status.started, end))) (since_resumed(status)) }
     }
 }

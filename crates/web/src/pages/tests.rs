@@ -1,7 +1,7 @@
 use multibeam_model::outcome::SpecState;
 use multibeam_view::fixture::{at, busy};
 
-use super::log::{MOST_SPECS, Tail, Wanted};
+use super::log::{MAX_SPECS, Tail, Wanted};
 use super::{Addresses, run, runs};
 
 #[test]
@@ -33,7 +33,7 @@ fn without_results_nobody_knows_whether_something_failed() {
 #[test]
 fn only_the_newest_failures_are_shown() {
     let mut story = busy();
-    for number in 0..run::MOST_ROWS + 2 {
+    for number in 0..run::MAX_ROWS + 2 {
         story.done(1, &format!("spec {number}."), SpecState::Failed, "no");
     }
     let parts = run::document(&story.status(), true, at(240.0), &Addresses::default()).parts();
@@ -46,7 +46,7 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
     let spec = |n| {
         [format!("[t] failed spec {n}."), "  first".to_owned(), format!("  {}", "x".repeat(20_000))]
     };
-    let lines: Vec<String> = (0..MOST_SPECS + 5).flat_map(spec).collect();
+    let lines: Vec<String> = (0..MAX_SPECS + 5).flat_map(spec).collect();
     let shown = |size| {
         let mut tail = Tail::new("r", vec!["t".to_owned()], Wanted::default());
         lines.chunks(size).for_each(|part| tail.add(part.to_vec()));
@@ -55,8 +55,8 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
     let page = shown(1);
     assert_eq!(page, shown(lines.len()));
     assert!(page.contains("spec 5.") && !page.contains("spec 4."));
-    assert_eq!(page.matches("card failed").count(), MOST_SPECS);
-    assert!(page.len() < MOST_SPECS * 10_000);
+    assert_eq!(page.matches("card failed").count(), MAX_SPECS);
+    assert!(page.len() < MAX_SPECS * 10_000);
 }
 
 #[test]
