@@ -6,9 +6,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The crates of this workspace, and what each may use outside of its tests. All may use `text`.
+/// The crates of this workspace, and what each may use outside of its tests. All may use `text` and `files`.
 const TABLE: &[(&str, &[&str])] = &[
     ("multibeam-text", &[]),
+    ("multibeam-files", &[]),
     ("multibeam-model", &[]),
     ("multibeam-proto", &["model"]),
     ("multibeam-ginkgo", &["model"]),
@@ -214,7 +215,7 @@ fn crates_use_only_what_the_table_allows() {
     let listed: BTreeSet<&str> = table.keys().copied().collect();
     assert_eq!(shipped, listed, "add new crates here and in the architecture page");
     for id in &graph.shipped {
-        let allowed = table[graph.name(id)].iter().chain(&["text"]);
+        let allowed = table[graph.name(id)].iter().chain(&["text", "files"]);
         let allowed: BTreeSet<String> = allowed.map(|name| format!("multibeam-{name}")).collect();
         let used = graph.uses[id].iter().filter(|used| graph.members.contains(*used));
         for used in used.map(|used| graph.name(used)) {
@@ -226,7 +227,7 @@ fn crates_use_only_what_the_table_allows() {
 #[test]
 fn only_the_program_reads_a_command_line() {
     let graph = Graph::read();
-    let has_clap = |id: &&String| graph.tree(id).into_iter().any(|it| graph.name(it) == "clap");
+    let has_clap = |id: &&String| graph.tree(id).into_iter().any(|used| graph.name(used) == "clap");
     let found: Vec<&str> = graph.shipped.iter().filter(has_clap).map(|id| graph.name(id)).collect();
     assert_eq!(found, ["multibeam"]);
 }

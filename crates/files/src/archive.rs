@@ -1,0 +1,106 @@
+//! Walks the entries of a tar archive that nobody has checked. What an entry may be is up to the caller.
+//!
+//! The `tar` library reads long names and extended headers into memory, whatever their size. So it gets a reader that
+//! fails when a header is too large.
+
+use std::cell::Cell;
+use std::io::{self, Read, Seek, SeekFrom};
+
+use tar::{Archive, Entries, EntryType};
+
+/// An entry of a tar archive.
+pub struct Entry<'a> {
+    /// Whether the entry is a file, a directory, a link, or something else.
+    pub kind: EntryType,
+    /// The path as the archive has it. It may lead out of the archive.
+    pub path: &'a [u8],
+    /// Where a link leads.
+    pub target: &'a [u8],
+    /// The bytes of headers and padding since the content of the previous entry.
+    pub header_size: u64,
+    /// Where the content begins in the archive.
+    pub start: u64,
+    /// The size of the content.
+    pub size: u64,
+    /// The content. What is not read is skipped.
+    pub content: &'a mut dyn Read,
+}
+
+/// The headers of an entry exceed the limit. A walk returns this inside an [`io::Error`].
+#[derive(Debug, thiserror::Error)]
+#[error("expected at most {} MiB in a file's header, got more", .0 >> 20)]
+pub struct HeaderTooLarge(u64);
+
+/// Calls `visit` for each entry, until that fails. The headers of an entry may have `max_header` bytes.
+///
+/// The walk stops at the archive's end mark. To compare the checksum of a compressed archive, read on to its end.
+pub fn walk_tar(
+    input: impl Read,
+    max_header: u64,
+    visit: impl FnMut(Entry<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    let limit = &HeaderLimit { max_header, ..HeaderLimit::default() };
+    walk(Archive::new(Limited { input, limit }).entries()?, limit, visit)
+}
+
+/// Like [`walk_tar`], but seeks past the content that `visit` does not read.
+pub fn walk_tar_seeking(
+    input: impl Read + Seek,
+    max_header: u64,
+    visit: impl FnMut(Entry<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    let limit = &HeaderLimit { max_header, ..HeaderLimit::default() };
+    walk(Archive::new(Limited { input, limit }).entries_with_seek()?, limit, visit)
+}
+
+fn walk(
+    entries: Entries<'_, impl Read>,
+    limit: &HeaderLimit,
+    mut visit: impl FnMut(Entry<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    for entry in entries {
+        let mut entry = entry?;
+        let (kind, start, size) = (entry.header().entry_type(), limit.position.get(), entry.size());
+        let stored = if kind.is_gnu_sparse() { entry.header().entry_size()? } else { size };
+        let header_size = start.saturating_sub(limit.header_start.get());
+        limit.header_start.set(start.saturating_add(stored));
+        let path = &entry.path_bytes().into_owned();
+        let target = &entry.link_name_bytes().unwrap_or_default().into_owned();
+        visit(Entry { kind, path, target, header_size, start, size, content: &mut entry })?;
+        // Such a header can change the stored size, so it is not known where the next header begins.
+        if kind.is_gnu_sparse() && entry.pax_extensions()?.is_some() {
+            return Err(io::Error::other("a sparse file has an extended header"));
+        }
+    }
+    Ok(())
+}
+
+/// How far an archive may be read: `max_header` bytes beyond the start of the next header.
+#[derive(Default)]
+struct HeaderLimit {
+    max_header: u64,
+    header_start: Cell<u64>,
+    position: Cell<u64>,
+}
+
+/// A reader that fails beyond a [`HeaderLimit`].
+struct Limited<'a, R> {
+    input: R,
+    limit: &'a HeaderLimit,
+}
+
+impl<R: Read> Read for Limited<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let HeaderLimit { max_header, header_start, position } = self.limit;
+        if position.get() > header_start.get().saturating_add(*max_header) {
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, HeaderTooLarge(*max_header)));
+        }
+        self.input.read(buffer).inspect(|count| position.set(position.get() + *count as u64))
+    }
+}
+
+impl<R: Seek> Seek for Limited<'_, R> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.input.seek(to).inspect(|position| self.limit.position.set(*position))
+    }
+}

@@ -1,0 +1,28 @@
+//! Reads with a limit, so that a huge file or an endless pipe cannot fill the memory.
+
+use std::cell::Cell;
+use std::io::{self, Read};
+
+/// Reads the first `count` bytes of `input`, or all of a shorter input.
+pub fn read_head(input: impl Read, count: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(count).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Reads all of `input`. Returns `None` if it has more than `max` bytes.
+pub fn read_at_most(input: impl Read, max: u64) -> io::Result<Option<Vec<u8>>> {
+    let bytes = read_head(input, max.saturating_add(1))?;
+    Ok((bytes.len() as u64 <= max).then_some(bytes))
+}
+
+/// A reader that adds the bytes it reads to a counter. Below a decompressor, it shows the ratio of compression.
+#[derive(Debug)]
+pub struct Counted<'a, R>(pub R, pub &'a Cell<u64>);
+
+impl<R: Read> Read for Counted<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Self(input, total) = self;
+        input.read(buffer).inspect(|count| total.set(total.get() + *count as u64))
+    }
+}
