@@ -12,12 +12,12 @@ use multibeam_model::run::Limits;
 use multibeam_rt::packed::unpack;
 
 /// Far more than an input is, and little enough for the allocator here.
-const MOST: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 
 fuzz_target!(|data: &[u8]| {
     read(Bytes::copy_from_slice(data));
-    if let Ok(plain) = unpack(data, MOST) {
-        assert!(plain.len() <= MOST);
+    if let Ok(plain) = unpack(data, MAX_BYTES) {
+        assert!(plain.len() <= MAX_BYTES);
         read(plain.into());
     }
 });

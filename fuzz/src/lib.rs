@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Bytes that may be allocated at a time. Inputs have a few kilobytes; the largest honest use is a
 /// parser's first guess at the length of a list (1 MiB at most).
-static MOST: AtomicUsize = AtomicUsize::new(64 << 20);
+static MAX_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
 /// Allows more, for a target that opens a ledger's store: its buffers alone take what others may.
 pub fn allow(bytes: usize) {
-    MOST.store(bytes, Relaxed);
+    MAX_BYTES.store(bytes, Relaxed);
 }
 
 struct Bounded;
@@ -23,7 +23,7 @@ static ALLOCATOR: Bounded = Bounded;
 
 fn grow(bytes: usize) {
     let before = ALLOCATED.fetch_add(bytes, Relaxed);
-    let most = MOST.load(Relaxed);
+    let most = MAX_BYTES.load(Relaxed);
     if before.saturating_add(bytes) > most {
         // Panicking would allocate. libFuzzer keeps the input when a process aborts.
         ALLOCATED.store(0, Relaxed);

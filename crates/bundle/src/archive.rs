@@ -38,8 +38,6 @@ pub fn write(
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Checksums(BTreeMap<String, String>);
 
-// === impl Checksums ===
-
 impl Checksums {
     /// Reads what [`Display`](fmt::Display) has written. Other lines are ignored.
     #[must_use]

@@ -25,9 +25,8 @@ pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<
         }
     }
     writeln!(out, "Directory of the product. Its submissions are vX.Y/DIRECTORY.")?;
-    let check = |answer: &str| match is_directory(answer) {
-        true => Ok(()),
-        false => Err(format!("expected {}", directory_hint())),
+    let check = |answer: &str| {
+        if is_directory(answer) { Ok(()) } else { Err(format!("expected {}", directory_hint())) }
     };
     let Some(directory) = question(input, out, "directory", check)? else { return Ok(None) };
     common.directory = Some(directory);

@@ -140,7 +140,7 @@ pub fn of_the_example(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     keys
 }
 
-/// The same for the values that a product file has for all releases and targets.
+/// The keys for all releases and targets that still have the value of the example product file.
 ///
 /// # Panics
 /// When the example is invalid, which a test would have found.
@@ -150,10 +150,8 @@ pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
     file.common.clone().into_product().in_common(&example.common.into_product())
 }
 
-// === impl Submission ===
-
 impl Submission<'_> {
-    /// Its directory in the repository of the CNCF: `vX.Y/PRODUCT`.
+    /// The submission's directory in the repository of the CNCF: `vX.Y/PRODUCT`.
     #[must_use]
     pub fn directory(&self) -> String {
         format!("{}/{}", self.release, self.product.directory)

@@ -1,4 +1,4 @@
-//! PRODUCT.yaml.
+//! Writes PRODUCT.yaml, which describes the product in a conformance submission.
 
 use crate::Product;
 

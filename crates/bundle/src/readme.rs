@@ -14,7 +14,7 @@ use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
 /// The most characters of a cause. The rest is output of a process.
 const CAUSE: usize = 200;
 
-/// Specs of one lost attempt that are named.
+/// How many specs of a lost attempt the README names.
 const NAMED: usize = 3;
 
 /// What a README is made of.

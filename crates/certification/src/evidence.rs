@@ -78,10 +78,11 @@ pub(crate) fn only_a_part(run: &RunJson) -> Option<String> {
 
 /// Skips results without conformance tests, and those of plugins, unless there are no others.
 pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
-    let is_of_plugin =
-        |it: &Evidence| Path::new(&it.place).ancestors().any(|it| it.join(PLUGIN_JSON).is_file());
+    let is_of_plugin = |found: &Evidence| {
+        Path::new(&found.place).ancestors().any(|folder| folder.join(PLUGIN_JSON).is_file())
+    };
     if !evidence.iter().all(is_of_plugin) {
-        evidence.retain(|it| !is_of_plugin(it));
+        evidence.retain(|found| !is_of_plugin(found));
     }
     let (others, evidence): (Vec<_>, Vec<_>) =
         evidence.into_iter().partition(Evidence::is_of_other_tests);

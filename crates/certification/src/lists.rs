@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use multibeam_conformance::catalog::{Catalog, CatalogError, Lists, Origin};
 use multibeam_conformance::limits::SMALL_FILE;
 use multibeam_conformance::{Evidence, Minor, Release, Request, lacking_list};
+use multibeam_files::read_head;
 use multibeam_images::{ImageError, release_of};
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _, with_causes};
@@ -20,7 +21,7 @@ use multibeam_text::clean;
 use tokio::io::AsyncReadExt as _;
 
 /// How long a suite may take to print its list. Usually that takes a second.
-const PATIENCE: Duration = Duration::from_secs(60);
+const LIST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The flag that makes a suite print its list.
 const QUESTION: &str = "--list-conformance-tests";
@@ -47,7 +48,7 @@ pub enum SourceError {
         source: io::Error,
     },
     /// The suite has not printed a list in time.
-    #[error("`{path} {QUESTION}` did not print a list within {} s", PATIENCE.as_secs())]
+    #[error("`{path} {QUESTION}` did not print a list within {} s", LIST_TIMEOUT.as_secs())]
     TooSlow {
         /// Which.
         path: PathBuf,
@@ -137,7 +138,7 @@ pub fn of_one_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<(), Erro
 /// When there is none.
 pub fn named(name: &str, notices: &Notices) -> Result<Catalog, SourceError> {
     match Release::parse(name) {
-        Some(release) if !Path::new(name).is_file() => of_release(name, release, notices),
+        Some(release) if !Path::new(name).is_file() => from_release(name, release, notices),
         _ => any_file(Path::new(name)),
     }
 }
@@ -152,7 +153,7 @@ pub fn lists_for(
     let lacking = evidence.iter().filter_map(|evidence| lacking_list(evidence, request));
     for release in lacking.filter(|_| online).collect::<BTreeSet<_>>() {
         if let Some(Err(error)) =
-            known().suite_to_ask(release).map(|tag| of_suite(release, &tag, notices))
+            known().suite_to_ask(release).map(|tag| from_suite(release, &tag, notices))
         {
             notices.note(clean(&with_causes(&error)));
         }
@@ -164,14 +165,14 @@ pub fn lists_for(
 ///
 /// # Errors
 /// When there is none.
-fn of_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog, SourceError> {
+fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog, SourceError> {
     let lists = known();
     let Some(tag) = lists.suite_to_ask(release) else {
         return lists.get(release).ok_or_else(|| not_built_in(release));
     };
     // A release candidate has a suite of its own.
     let tag = release_of(name).unwrap_or(tag);
-    of_suite(release, &tag, notices).or_else(|error| {
+    from_suite(release, &tag, notices).or_else(|error| {
         let Some(earlier) = lists.get(release) else { return Err(error) };
         notices.note(format_args!("using {}: {}", earlier.origin, clean(&with_causes(&error))));
         Ok(earlier)
@@ -179,7 +180,7 @@ fn of_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog
 }
 
 /// Gets the suite with this tag as `run` does, which also keeps its list.
-fn of_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog, SourceError> {
+fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog, SourceError> {
     let got = block_on(async {
         let files = get(&source(None)?, tag, notices).await?;
         Ok((images::release(&files.e2e_test).await.ok().flatten(), files))
@@ -215,8 +216,7 @@ fn not_built_in(release: Release) -> SourceError {
 /// When it is neither.
 pub fn any_file(path: &Path) -> Result<Catalog, SourceError> {
     let read = |source| SourceError::Read { path: path.to_owned(), source };
-    let mut head = Vec::new();
-    File::open(path).map_err(read)?.take(4).read_to_end(&mut head).map_err(read)?;
+    let head = File::open(path).and_then(|file| read_head(file, 4)).map_err(read)?;
     if head.starts_with(b"\x7fELF") || head.starts_with(b"#!") { suite(path) } else { file(path) }
 }
 
@@ -226,9 +226,8 @@ pub fn any_file(path: &Path) -> Result<Catalog, SourceError> {
 /// When it is not one.
 fn file(path: &Path) -> Result<Catalog, SourceError> {
     let read = |source| SourceError::Read { path: path.to_owned(), source };
-    let mut bytes = Vec::new();
     // One byte over the limit, so that the parser can report a file that is too large.
-    File::open(path).map_err(read)?.take(SMALL_FILE + 1).read_to_end(&mut bytes).map_err(read)?;
+    let bytes = File::open(path).and_then(|file| read_head(file, SMALL_FILE + 1)).map_err(read)?;
     parsed(path, Origin::File(path.display().to_string()), &bytes)
 }
 
@@ -241,7 +240,7 @@ fn suite(path: &Path) -> Result<Catalog, SourceError> {
     // With the full path, so that a bare name means a file in this directory and not a program on the PATH.
     let program = std::fs::canonicalize(path).map_err(start)?;
     let bytes = block_on(async {
-        match tokio::time::timeout(PATIENCE, printed(&program)).await {
+        match tokio::time::timeout(LIST_TIMEOUT, printed(&program)).await {
             Ok(printed) => printed.map_err(start),
             Err(_) => Err(SourceError::TooSlow { path: path.to_owned() }),
         }

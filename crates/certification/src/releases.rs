@@ -8,7 +8,7 @@ use multibeam_runner::notice::Notices;
 
 use super::online::newest_release;
 
-/// The newest release: the one given by the user or, with `online`, the one that Kubernetes names. Prints a
+/// The newest release: the one given by the user or, with `online`, the one that Kubernetes names. Sends a
 /// note and gives `None` when that question has no answer.
 pub fn latest(given: Option<Minor>, online: bool, notices: &Notices) -> Option<Minor> {
     if given.is_some() || !online {

@@ -14,7 +14,7 @@ use multibeam_conformance::{Checked, Minor, PullRequest, Request, Verdict, input
 use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
 use multibeam_results::{Input, RunJson};
 use multibeam_runner::error::{Error, both};
-use multibeam_runner::files::{MOST_TEXT, read, unwritten, write_whole};
+use multibeam_runner::files::{MAX_TEXT, read, unwritten, write_whole};
 use multibeam_runner::notice::Notices;
 
 use super::evidence::ask;
@@ -39,7 +39,7 @@ pub struct Settings {
     pub to: PathBuf,
     /// Whether to write an archive of each, too.
     pub archive: bool,
-    /// Whether to write those that are not verified.
+    /// Whether to write submissions that are not verified.
     pub force: bool,
     /// Whether warnings count as errors.
     pub strict: bool,
@@ -69,8 +69,6 @@ pub(super) struct Writer<'a> {
     /// The settings for the verification, which are the same for all submissions.
     pub(super) request: Request,
 }
-
-// === impl Writer ===
 
 impl Writer<'_> {
     /// Makes a submission from the target's files in the run's directory, and adds its checksums.
@@ -214,7 +212,7 @@ fn replace(staged: &Path, place: &Path) -> Result<(), Error> {
 /// The checksums of earlier calls.
 pub(super) fn checksums(to: &Path) -> Result<Checksums, Error> {
     let path = to.join(SUMS);
-    match read(&path, MOST_TEXT) {
+    match read(&path, MAX_TEXT) {
         Ok(text) => Ok(Checksums::parse(&String::from_utf8_lossy(&text))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Checksums::default()),
         Err(error) => Err(Error::environment(format!("cannot read {}: {error}", path.display()))),

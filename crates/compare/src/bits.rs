@@ -10,8 +10,8 @@ impl Bits {
         Self(vec![0; size.div_ceil(64)])
     }
 
-    /// The set of those of `size` targets for which `is_in` is true.
-    pub(crate) fn of(size: usize, is_in: impl Fn(usize) -> bool) -> Self {
+    /// The set of the targets with an index below `size` for which `is_in` is true.
+    pub(crate) fn from_fn(size: usize, is_in: impl Fn(usize) -> bool) -> Self {
         let mut bits = Self::none(size);
         for index in (0..size).filter(|index| is_in(*index)) {
             bits.insert(index);

@@ -110,11 +110,11 @@ pub struct TargetSummary {
 pub struct Group {
     /// What distinguishes the failing from the passing targets.
     pub explanation: Explanation<String>,
-    /// The targets where they fail.
+    /// The targets where the specs fail.
     pub failing: Vec<String>,
-    /// The targets where they pass.
+    /// The targets where the specs pass.
     pub passing: Vec<String>,
-    /// The targets where they have no result.
+    /// The targets where the specs have no result.
     pub undecided: Vec<String>,
     /// The failure message of one of them.
     pub message: String,
@@ -164,7 +164,7 @@ pub struct Unsteady {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Uneven {
-    /// The targets where they have a result.
+    /// The targets where the specs have a result.
     pub ran: Vec<String>,
     /// The targets where only other specs have a result.
     pub absent: Vec<String>,

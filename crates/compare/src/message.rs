@@ -8,7 +8,7 @@ pub use multibeam_text::{cut, without_colours};
 use regex::{Captures, Regex};
 
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
-const MOST_BYTES: usize = 8 << 10;
+const MAX_BYTES: usize = 8 << 10;
 
 /// What is replaced, the most specific first. [`PLACES`] has the replacements for all groups except `colons`.
 ///
@@ -52,7 +52,7 @@ const PLACES: [(&str, &str); 8] = [
 /// placeholders, and any white space by a single space.
 #[must_use]
 pub fn normalise(message: &str) -> String {
-    let plain = without_colours(cut(message, MOST_BYTES));
+    let plain = without_colours(cut(message, MAX_BYTES));
     let replaced = VARIABLE.replace_all(&plain, |found: &Captures<'_>| -> Cow<'static, str> {
         let known = PLACES.iter().find(|(name, _)| found.name(name).is_some());
         match known {
@@ -124,9 +124,9 @@ mod tests {
 
     #[test]
     fn a_long_message_is_cut_between_characters() {
-        let long = "ä".repeat(MOST_BYTES);
-        assert!(normalise(&long).len() <= MOST_BYTES);
+        let long = "ä".repeat(MAX_BYTES);
+        assert!(normalise(&long).len() <= MAX_BYTES);
         let shifted = format!("x{long}");
-        assert!(normalise(&shifted).len() <= MOST_BYTES);
+        assert!(normalise(&shifted).len() <= MAX_BYTES);
     }
 }

@@ -33,7 +33,7 @@ fn main() {
                 subPath should support existing directories when readOnly specified in the volumeSource";
     run.skipped = (0..unselected).map(|n| format!("{text} {n}")).collect();
     run.output_bytes = 22 << 10;
-    let submission = Submission::of(&run);
+    let submission = Submission::from_run(&run);
     let root = tempfile::tempdir().unwrap();
     let directory = submission.write(root.path());
     let size = |name: &str| submission.files[name].len() as f64 / 1e6;

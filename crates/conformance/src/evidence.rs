@@ -74,8 +74,6 @@ pub struct Evidence {
     pub required: Option<(String, Result<Catalog, CatalogError>)>,
 }
 
-// === impl Evidence ===
-
 impl Evidence {
     /// A place without files.
     pub(crate) fn new(place: String) -> Self {
@@ -103,8 +101,8 @@ impl Evidence {
         }
     }
 
-    /// Whether it is only a JUnit file without conformance tests. These are results of something else, such
-    /// as another plugin in a Sonobuoy tarball.
+    /// Whether the evidence is only a JUnit file without conformance tests. These are results of something else, such as
+    /// another plugin in a Sonobuoy tarball.
     #[must_use]
     pub fn is_of_other_tests(&self) -> bool {
         self.kind == Kind::Results

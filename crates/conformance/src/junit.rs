@@ -132,7 +132,7 @@ impl<R: Read> JunitReader<R> {
         Self { xml, open: Vec::new(), case: None, cases: 0, is_tolerant: false, suite }
     }
 
-    /// The same for files that the bot never sees: a suite may also be the root, or lie in another one.
+    /// A reader for files that the CNCF's bot never sees: a suite may also be the root, or lie in another suite.
     pub fn tolerant(input: R) -> Self {
         Self { is_tolerant: true, ..Self::new(input) }
     }
@@ -299,13 +299,13 @@ impl CaseState {
         }
     }
 
-    /// Whether it ran, but did not pass.
+    /// Whether the case ran, but did not pass.
     #[must_use]
     pub fn is_failure(self) -> bool {
         matches!(self, Self::Failed | Self::Error)
     }
 
-    /// Whether it ran.
+    /// Whether the case ran.
     #[must_use]
     pub fn ran(self) -> bool {
         !matches!(self, Self::Skipped | Self::Pending)

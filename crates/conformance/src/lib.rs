@@ -18,21 +18,14 @@ pub mod limits;
 pub mod log;
 pub mod product;
 pub mod report;
+mod request;
 pub mod rules;
 pub mod text;
 mod verify;
 mod yaml;
 
-/// For the other crates of Multibeam.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::input::gzip::Gzip;
-}
-
 pub use evidence::{Evidence, FileKind, Kind, ListedFile, Readme};
 pub use multibeam_text::release::{Minor, Release};
+pub use request::{Claim, ClaimSource, Online, PullRequest, Request, UrlAnswer};
 pub use rules::qualifying_with;
-pub use verify::{
-    Checked, Claim, ClaimSource, Online, PullRequest, Request, UrlAnswer, Verdict, claim,
-    lacking_list, urls, verify, verify_with,
-};
+pub use verify::{Checked, Verdict, claim, lacking_list, urls, verify, verify_with};

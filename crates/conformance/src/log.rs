@@ -127,8 +127,8 @@ impl Log {
         Ok(scan.log)
     }
 
-    /// Whether it names conformance tests that passed. Without `-v`, Ginkgo prints dots, and names only the
-    /// specs that did not pass.
+    /// Whether the log names conformance tests that passed. Without `-v`, Ginkgo prints dots, and names only the specs
+    /// that did not pass.
     #[must_use]
     pub fn is_verbose(&self) -> bool {
         self.specs
@@ -148,8 +148,6 @@ struct Scan {
     /// What the previous line says about the spec on this line.
     heading: Option<LoggedOutcome>,
 }
-
-// === impl Scan ===
 
 impl Scan {
     fn new() -> Self {

@@ -133,7 +133,7 @@ impl Product {
                     return Err(ProductError::Number { line, text });
                 }
                 (Value::Scalar { text: name, .. }, value) => {
-                    self.fields.push(Field { name, value: FieldValue::of(value), line });
+                    self.fields.push(Field { name, value: FieldValue::from_yaml(value), line });
                 }
                 _ => return Err(ProductError::Shape),
             }
@@ -141,8 +141,8 @@ impl Product {
         Ok(())
     }
 
-    /// Whether it is the product file from which `multibeam bundle` makes a PRODUCT.yaml. Their names differ
-    /// only by case.
+    /// Whether this is the product file from which `multibeam bundle` makes a PRODUCT.yaml. Their names differ only by
+    /// case.
     #[must_use]
     pub fn is_product_file(&self) -> bool {
         self.text("apiVersion").is_some_and(|version| version.starts_with("multibeam.dev/"))
@@ -191,7 +191,7 @@ impl Field {
 // === impl FieldValue ===
 
 impl FieldValue {
-    fn of(value: Value) -> Self {
+    fn from_yaml(value: Value) -> Self {
         match value {
             Value::Scalar { text, plain: true } if is_null(&text) => Self::Null,
             Value::Scalar { text, plain } => {

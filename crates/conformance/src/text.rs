@@ -17,7 +17,7 @@ pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
     String::from_utf16(&units).ok().map(Cow::Owned)
 }
 
-/// The same for files in which a damaged character does no harm.
+/// Like [`decode`], but replaces damaged characters.
 #[must_use]
 pub fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes))

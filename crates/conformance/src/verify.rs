@@ -1,93 +1,15 @@
-//! Checks a place, and gives a verdict.
+//! Checks the results in one place, such as a directory, against the rules for conformance, and gives a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use jiff::civil::Date;
 use serde::Serialize;
 
 use crate::catalog::{Catalog, Lists, Origin, Outdated};
 use crate::evidence::{Evidence, Kind};
 use crate::log::Component;
+use crate::request::{Claim, ClaimSource, Request};
 use crate::rules::{self, Context, Level, Outcome, Status};
 use crate::{Minor, Release};
-
-/// What to check the evidence against.
-#[derive(Debug, Clone, Default)]
-pub struct Request {
-    /// The release that is claimed. By default, that of the directory, or else that of the suite in the log.
-    pub version: Option<Release>,
-    /// The newest release, if it is known. By default, the newest one that [`Lists`] knows of.
-    pub latest: Option<Minor>,
-    /// The releases that can be certified. By default, the newest one and the two before it.
-    pub qualifying: BTreeSet<Minor>,
-    /// The current date, which shows whether the built-in lists are outdated.
-    pub today: Option<Date>,
-    /// The list of tests of the suite that ran, or another one that was given. By default, the list beside
-    /// the results, or else the built-in one.
-    pub catalog: Option<Catalog>,
-    /// What is known about the pull request.
-    pub pull_request: PullRequest,
-    /// The answers of web servers; `None` if they were not asked.
-    pub online: Option<Online>,
-    /// Whether warnings count as well.
-    pub strict: bool,
-}
-
-/// What is known about a pull request. What is unknown is not checked.
-#[derive(Debug, Clone, Default)]
-pub struct PullRequest {
-    /// Its title.
-    pub title: Option<String>,
-    /// The paths in the repository that it adds or changes.
-    pub files: Option<Vec<String>>,
-    /// How many commits it has.
-    pub commits: Option<u32>,
-}
-
-/// The answers of web servers to HEAD requests.
-#[derive(Debug, Clone, Default)]
-pub struct Online {
-    /// The answers, by URL.
-    pub answers: BTreeMap<String, UrlAnswer>,
-}
-
-/// The answer of a web server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum UrlAnswer {
-    /// The content type of the page, after all redirects. It may be empty.
-    ContentType(String),
-    /// The server answered with an error.
-    Refused {
-        /// The content type of the error page. It may be empty.
-        kind: String,
-        /// What the server says.
-        why: String,
-    },
-    /// There was no answer, for this reason.
-    Failed(String),
-}
-
-/// The release that results are claimed for, and where that comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Claim {
-    /// The release.
-    pub minor: Minor,
-    /// Where it comes from.
-    pub by: ClaimSource,
-}
-
-/// Where a claim comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ClaimSource {
-    /// The request.
-    Request,
-    /// The names of the directories: those in the pull request, if its files are known.
-    Directory,
-    /// The version of the suite in the log.
-    Log,
-}
 
 /// The result of a verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -118,8 +40,8 @@ pub struct Checked {
     pub outdated: Option<Outdated>,
     /// How many tests the release requires.
     pub required: usize,
-    /// How many of them passed, or how many conformance tests if the required ones are unknown. `None`
-    /// without a JUnit file that can be read.
+    /// How many required tests passed, or how many conformance tests if the required ones are unknown. `None` without a
+    /// JUnit file that can be read.
     pub passed: Option<usize>,
     /// Whether warnings counted.
     pub strict: bool,
@@ -231,8 +153,6 @@ fn verdict(outcomes: &[Outcome], strict: bool) -> Verdict {
     };
     outcomes.iter().map(of).max().unwrap_or(Verdict::CouldNotTell)
 }
-
-// === impl Checked ===
 
 impl Checked {
     /// How many findings of a level there are.

@@ -157,8 +157,7 @@ impl Loader {
                 self.done(Node { line, value }, None)
             }
             EventData::Scalar { anchor, tag, value, plain_implicit, .. } => {
-                let value = tag::scalar(tag.as_deref(), value, plain_implicit)
-                    .map_err(|message| YamlError { line, message })?;
+                let value = tag::scalar(tag.as_deref(), value, plain_implicit, line)?;
                 self.done(Node { line, value }, anchor)
             }
             EventData::SequenceStart { anchor, .. } => self.open(line, false, anchor),
@@ -229,7 +228,7 @@ impl Node {
 // === impl Value ===
 
 impl Value {
-    /// How many values it contains.
+    /// How many values this value contains.
     fn size(&self) -> usize {
         match self {
             Self::Scalar { .. } => 0,

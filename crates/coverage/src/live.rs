@@ -1,4 +1,4 @@
-//! What a test uses while it runs.
+//! Tells from audit events which API operations a test uses, while the test runs.
 
 use std::collections::BTreeSet;
 
@@ -35,14 +35,16 @@ impl Live {
     /// Watches user agents that contain a text. `coverage` is what other tests use.
     #[must_use]
     pub fn new(coverage: Vec<Coverage>, agent: &str) -> Self {
-        let routes = coverage.iter().map(|it| {
-            let method = Method::named(&it.method.to_lowercase()).unwrap_or(Method::Get);
-            (method, it.path.as_str())
+        let routes = coverage.iter().map(|row| {
+            let method = Method::named(&row.method.to_lowercase()).unwrap_or(Method::Get);
+            (method, row.path.as_str())
         });
         let all = known().into_iter().map(|known| known.operation);
-        let deprecated: Vec<Operation> = all.filter(|it| it.deprecated).collect();
+        let deprecated: Vec<Operation> = all.filter(|operation| operation.deprecated).collect();
         let router =
-            Router::of(routes.chain(deprecated.iter().map(|it| (it.method, it.path.as_str()))));
+            Router::from_routes(routes.chain(
+                deprecated.iter().map(|operation| (operation.method, operation.path.as_str())),
+            ));
         let (used, unmatched) = (BTreeSet::new(), BTreeSet::new());
         Self { router, coverage, deprecated, agent: agent.to_owned(), events: 0, used, unmatched }
     }
@@ -97,9 +99,9 @@ impl Live {
     /// are at all.
     #[must_use]
     pub fn change(&self) -> [usize; 3] {
-        let stable = || self.coverage.iter().enumerate().filter(|(_, it)| it.is_stable());
-        let before = stable().filter(|(_, it)| it.tested).count();
-        let more = stable().filter(|(index, it)| !it.tested && self.used.contains(index)).count();
+        let stable = || self.coverage.iter().enumerate().filter(|(_, row)| row.is_stable());
+        let before = stable().filter(|(_, row)| row.tested).count();
+        let more = stable().filter(|(index, row)| !row.tested && self.used.contains(index)).count();
         [before, more, stable().count()]
     }
 }

@@ -72,11 +72,13 @@ impl Router {
     /// A router for some operations. It answers with their indices.
     #[must_use]
     pub fn new(operations: &[Operation]) -> Self {
-        Self::of(operations.iter().map(|operation| (operation.method, operation.path.as_str())))
+        Self::from_routes(
+            operations.iter().map(|operation| (operation.method, operation.path.as_str())),
+        )
     }
 
-    /// The same for methods and paths.
-    pub(crate) fn of<'a>(routes: impl Iterator<Item = (Method, &'a str)>) -> Self {
+    /// A router for pairs of a method and a path. It answers with their indices.
+    pub(crate) fn from_routes<'a>(routes: impl Iterator<Item = (Method, &'a str)>) -> Self {
         let mut router = Self { nodes: vec![Node::default()], groups: BTreeSet::new() };
         for (index, (method, path)) in routes.enumerate() {
             let end = router.end(path);
@@ -114,7 +116,7 @@ impl Router {
         self.find_path(verb, &path(uri), is_head(uri))
     }
 
-    /// The same for a URI that was taken apart.
+    /// The index of the operation for a verb and the path of a request's URI.
     pub(crate) fn find_path(&self, verb: &str, path: &str, is_head: bool) -> Result<usize, Miss> {
         let method = method(verb).ok_or(Miss::Verb)?;
         let head = (is_head && verb == "get").then(|| self.route(path, Method::Head)).flatten();

@@ -1,4 +1,4 @@
-//! Texts that occur again and again, as numbers.
+//! Interns strings: a text that occurs again and again in an audit log is kept once, and has a number.
 
 use std::collections::HashMap;
 

@@ -103,7 +103,7 @@ impl Schedule {
         survey
     }
 
-    /// Lays it over a log.
+    /// Aligns the schedule with the times of an audit log.
     pub(crate) fn align(mut self, survey: Survey) -> Aligned {
         self.turns.sort_by_key(|turn| (turn.process, turn.period));
         // A lost spec may have sent requests long before the turn that repeated it.

@@ -6,9 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
-use crate::place::Place;
-use crate::place::printable;
-use crate::yaml::Span;
+use crate::place::{Place, Span, printable};
 
 /// How serious a finding is. With an error, a command does not start; with warnings it does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -100,7 +98,7 @@ pub struct Diagnostic {
     /// What another program said about it, line by line: for example, the end of its output.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub detail: Vec<String>,
-    /// That line of the file, with control characters and secrets replaced.
+    /// The text of the line, with control characters and secrets replaced.
     pub source: String,
 }
 

@@ -1,6 +1,6 @@
 //! Reads YAML files that people write, and checks them against a table of keys.
 //!
-//! A [`Format`] is such a table with the `apiVersion` and `kind` of its files. [`parse`] reads a file in one
+//! A [`Format`] is such a table with the `apiVersion` and `kind` of its files. [`parse()`] reads a file in one
 //! pass. It returns what the caller makes of the file, or [`Diagnostics`] with every mistake, its line and
 //! column, and a hint. [`schema()`] makes the JSON schema from the same table. What the values mean is up to
 //! the crate that owns the format: `runfile` for run files, `bundle` for product files.
@@ -12,6 +12,7 @@ mod check;
 pub mod diagnostic;
 mod format;
 pub mod human;
+mod parse;
 mod place;
 pub mod render;
 mod schema;
@@ -20,7 +21,8 @@ pub mod table;
 pub mod yaml;
 
 pub use diagnostic::{Code, Diagnostic, Diagnostics, Severity, Sink};
-pub use format::{Format, examine, parse, says};
+pub use format::Format;
+pub use parse::{examine, parse, says};
 pub use place::Place;
 pub use render::Styles;
 pub use schema::{schema, schema_text};

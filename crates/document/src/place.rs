@@ -1,9 +1,36 @@
-//! Positions in a file, for callers that check what this crate cannot: for example, whether a
-//! kubeconfig that the file names can be read.
+//! Positions in a file. Diagnostics point at them, also those of callers that check what this crate cannot: for
+//! example, whether a kubeconfig that the file names can be read.
 
 use multibeam_text::is_unsafe;
 
-/// A position in a file.
+/// A position in the file: line and column (in characters), both from 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pos {
+    /// Line, from 1.
+    pub line: usize,
+    /// Column in characters, from 1.
+    pub column: usize,
+}
+
+/// A piece of the file, between two positions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Span {
+    /// Its first character.
+    pub start: Pos,
+    /// The character after its last one.
+    pub end: Pos,
+}
+
+impl Span {
+    /// A single character.
+    #[must_use]
+    pub fn at(line: usize, column: usize) -> Span {
+        let start = Pos { line, column };
+        Span { start, end: Pos { line, column: column + 1 } }
+    }
+}
+
+/// A position in a file, with the text of its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     /// Line, from 1.
@@ -12,7 +39,7 @@ pub struct Place {
     pub column: usize,
     /// How many characters of the line to mark (at least 1).
     pub length: usize,
-    /// That line of the file, with control characters replaced.
+    /// The text of the line, with control characters replaced.
     pub source: String,
 }
 

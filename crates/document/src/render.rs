@@ -27,7 +27,7 @@ pub struct Styles {
     pub gutter: &'static str,
     /// Before the hint.
     pub hint: &'static str,
-    /// After each of them.
+    /// After each styled part.
     pub reset: &'static str,
 }
 

@@ -32,7 +32,7 @@ pub struct Field {
 /// Keys that users choose themselves.
 #[derive(Debug)]
 pub struct Extra {
-    /// What they may look like.
+    /// What the keys may look like.
     pub keys: KeyRule,
     /// The type of their values.
     pub value: Ty,

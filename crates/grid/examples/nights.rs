@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use multibeam_conformance::catalog::{Catalog, Test};
-use multibeam_forecast::{ClusterScene, Costs, Draw, Scene, TargetScene, play};
+use multibeam_forecast::{ClusterScenario, Costs, Draw, Scenario, TargetScenario, play};
 use multibeam_history::{Durations, History};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
@@ -23,19 +23,19 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 struct Nights {
     tests: Vec<Test>,
-    scene: Scene,
+    scenario: Scenario,
     draw: Draw,
 }
 
 fn main() {
     let mut args = std::env::args().skip(1);
     let results = PathBuf::from(args.next().expect("a directory for the results"));
-    let mut number = |usual: u32| args.next().map_or(usual, |it| it.parse().unwrap());
+    let mut number = |usual: u32| args.next().map_or(usual, |arg| arg.parse().unwrap());
     let (runs, targets) = (number(200), number(1).min(9) as usize);
     let list = Catalog::built_in(Catalog::built_in_minors().into_iter().max().unwrap()).unwrap();
     let mut tests: Vec<Test> = list.tests().take(450).cloned().collect();
     tests.sort_by_key(|test| test.has_tag("Serial"));
-    let mut nights = Nights { scene: scene(&tests), tests, draw: Draw(1) };
+    let mut nights = Nights { scenario: scenario(&tests), tests, draw: Draw(1) };
     let midnight = Timestamp::from_second(Timestamp::now().as_second() / 86_400 * 86_400).unwrap();
     for age in 0..runs {
         let started = midnight - DAY * age;
@@ -45,8 +45,8 @@ fn main() {
             (0..targets).map(|at| nights.target(&directory, at, age, started)).collect();
         let summary = json!({
             "format": 1, "run": run, "name": "nightly", "notCertifiable": [], "started": started.to_string(),
-            "ended": targets.iter().map(|it| it["ended"].as_str()).max(),
-            "verdict": targets.iter().map(|it| it["verdict"].as_str()).min(),
+            "ended": targets.iter().map(|target| target["ended"].as_str()).max(),
+            "verdict": targets.iter().map(|target| target["verdict"].as_str()).min(),
             "resumed": [], "seed": 1, "matrixJunit": false, "targets": targets, "cleaned": [],
         });
         fs::write(directory.join("run.json"), summary.to_string()).unwrap();
@@ -54,7 +54,7 @@ fn main() {
 }
 
 /// One cluster with eight processes.
-fn scene(tests: &[Test]) -> Scene {
+fn scenario(tests: &[Test]) -> Scenario {
     let durations = Durations::of(&History::default(), &BTreeMap::new());
     let groups = (0..).zip(tests).map(|(id, test)| GroupPlan {
         id: GroupId(id),
@@ -68,9 +68,9 @@ fn scene(tests: &[Test]) -> Scene {
     });
     let plan = TargetPlan { target: TargetId(0), groups: groups.collect() };
     let (name, clusters) = ("target".to_owned(), vec![ClusterId(0)]);
-    Scene {
-        targets: vec![TargetScene { name, clusters, plan, spread: BTreeMap::new() }],
-        clusters: vec![ClusterScene::new("cluster", 8)],
+    Scenario {
+        targets: vec![TargetScenario { name, clusters, plan, spread: BTreeMap::new() }],
+        clusters: vec![ClusterScenario::new("cluster", 8)],
         costs: Costs::default(),
         concurrency: Concurrency::default(),
     }
@@ -82,10 +82,11 @@ impl Nights {
         let (cni, mode) =
             (["calico", "cilium", "flannel"][at / 3], ["ipvs", "iptables", "nftables"][at % 3]);
         let name = format!("{cni}-{mode}");
-        let groups = self.scene.targets[0].plan.groups.iter();
-        let takes =
-            groups.map(|it| ((TargetId(0), it.id), it.expected.mul_f64(self.draw.log_normal(0.2))));
-        let course = play(&self.scene, &takes.collect()).unwrap();
+        let groups = self.scenario.targets[0].plan.groups.iter();
+        let takes = groups.map(|group| {
+            ((TargetId(0), group.id), group.expected.mul_f64(self.draw.log_normal(0.2)))
+        });
+        let course = play(&self.scenario, &takes.collect()).unwrap();
         let is_broken = age > 0 && self.draw.unit() < 0.02;
         let time = |after: Duration| (started + after).to_string();
         let specs = course.bars.iter().map(|bar| {

@@ -54,7 +54,7 @@ pub struct Cause {
     pub steady: bool,
     /// The tests.
     pub tests: Vec<String>,
-    /// The targets where they fail.
+    /// The targets where the tests fail.
     pub targets: Vec<String>,
     /// The message of one of the failures.
     pub message: String,
@@ -133,19 +133,18 @@ pub enum Kind {
     Mended,
 }
 
-// === impl Digest ===
-
 impl Digest {
     /// The news of a grid.
     #[must_use]
     pub fn of(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetNews> = grid.series.iter().map(news).collect();
         // A target that is no longer run stays as it was, and must not fail a gate for ever.
-        let fresh: Vec<&TargetNews> = targets.iter().filter(|it| !it.stale).collect();
-        let has_new = |it: &&TargetNews| it.tests.iter().any(|test| test.kind == Kind::Failing);
+        let fresh: Vec<&TargetNews> = targets.iter().filter(|target| !target.stale).collect();
+        let has_new =
+            |target: &&TargetNews| target.tests.iter().any(|test| test.kind == Kind::Failing);
         let verdict = if fresh.iter().any(has_new) {
             Verdict::Failed
-        } else if fresh.is_empty() || fresh.iter().any(|it| it.unclear.is_some()) {
+        } else if fresh.is_empty() || fresh.iter().any(|target| target.unclear.is_some()) {
             Verdict::Unknown
         } else {
             Verdict::Passed
@@ -155,8 +154,8 @@ impl Digest {
 
     /// The targets that the verdict rests on. Stale ones only if there are no others.
     pub fn deciding(&self) -> impl Iterator<Item = &TargetNews> {
-        let all_are_stale = self.targets.iter().all(|it| it.stale);
-        self.targets.iter().filter(move |it| all_are_stale || !it.stale)
+        let all_are_stale = self.targets.iter().all(|target| target.stale);
+        self.targets.iter().filter(move |target| all_are_stale || !target.stale)
     }
 
     /// The tests of one kind, each with its target. Those of stale targets are not news.
@@ -165,8 +164,8 @@ impl Digest {
         let all = self
             .targets
             .iter()
-            .filter(|it| !it.stale)
-            .flat_map(move |it| it.tests.iter().map(of(it)));
+            .filter(|target| !target.stale)
+            .flat_map(move |target| target.tests.iter().map(of(target)));
         all.filter(move |(_, test): &(&TargetNews, &TestNews)| test.kind == kind)
     }
 }
@@ -235,7 +234,8 @@ fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
 
 /// The lines of a value that the other one lacks, if there are any.
 fn only(value: Option<&String>, other: Option<&String>) -> Option<String> {
-    let is_shared = |line: &str| other.is_some_and(|other| other.lines().any(|it| it == line));
+    let is_shared =
+        |line: &str| other.is_some_and(|other| other.lines().any(|theirs| theirs == line));
     let own: Vec<&str> = value?.lines().filter(|line| !is_shared(line)).collect();
     (!own.is_empty()).then(|| own.join(" "))
 }
@@ -305,8 +305,8 @@ fn causes(grid: &Grid<'_>) -> Vec<Cause> {
             let kind = |target: &String| kinds.get(&(spec, target.as_str())).copied();
             group.failing.iter().filter_map(kind).min()
         };
-        let tests = group.specs.iter().filter(|it| of(&it.spec) == Some(wanted));
-        let tests = Vec::from_iter(tests.map(|it| it.spec.clone()));
+        let tests = group.specs.iter().filter(|test| of(&test.spec) == Some(wanted));
+        let tests = Vec::from_iter(tests.map(|test| test.spec.clone()));
         (!tests.is_empty()).then(|| {
             let said = explanation(group);
             let several = found.targets.len() > 1;

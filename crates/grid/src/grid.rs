@@ -92,9 +92,10 @@ fn chosen<'a>(results: &'a Results, wanted: &Wanted) -> Vec<&'a Filled> {
         let second = column.started.div_euclid(1_000_000_000);
         seen.insert((&column.run, &column.target, second))
     };
-    let chosen = results.columns.iter().filter(|it| wanted.has(&it.column) && is_new(&it.column));
+    let columns = results.columns.iter();
+    let chosen = columns.filter(|filled| wanted.has(&filled.column) && is_new(&filled.column));
     let mut chosen: Vec<&Filled> = chosen.collect();
-    chosen.sort_by_cached_key(|it| Reverse(it.column.order()));
+    chosen.sort_by_cached_key(|filled| Reverse(filled.column.order()));
     chosen
 }
 
@@ -130,7 +131,8 @@ fn names(results: &Results, columns: &[&Filled]) -> Vec<Text> {
         }
     }
     let tests: BTreeSet<Text> = lists.iter().flatten().copied().collect();
-    let places: BTreeMap<&str, Text> = tests.iter().map(|it| (results.text(*it), *it)).collect();
+    let places: BTreeMap<&str, Text> =
+        tests.iter().map(|test| (results.text(*test), *test)).collect();
     // The newest list has to be the last one.
     let texts = lists.iter().rev().map(|list| list.iter().map(|text| results.text(*text)));
     for (text, newest) in same_tests(texts) {

@@ -51,7 +51,7 @@ pub fn load(
         let key = format!("{}\0{}\0{}", place.path.display(), place.run, place.target);
         let from = new.results.len();
         // Without the marks of all files, nobody could tell whether they have changed.
-        let mut marks: Option<Vec<FileMark>> = place.files.iter().map(|it| mark(it)).collect();
+        let mut marks: Option<Vec<FileMark>> = place.files.iter().map(|file| mark(file)).collect();
         let has_time = match marks.as_ref().and_then(|marks| old.find(&key, marks)) {
             Some(columns) => {
                 import.copy(columns, &mut new.results);
@@ -125,9 +125,9 @@ fn date(columns: &mut [Filled], undated: &BTreeMap<usize, Option<Timestamp>>) ->
     targets.retain(|_, runs| runs.len() > 1 && runs.iter().any(|(is_guess, _)| *is_guess));
     for runs in targets.values_mut() {
         runs.sort_by(|a, b| a.1.column.order().cmp(&b.1.column.order()));
-        let is_bad = |it: &Filled| {
-            matches!(it.column.end, End::Incomplete(_))
-                || it.cells.iter().any(|it| it.sign() == Sign::Failed)
+        let is_bad = |filled: &Filled| {
+            matches!(filled.column.end, End::Incomplete(_))
+                || filled.cells.iter().any(|cell| cell.sign() == Sign::Failed)
         };
         let order_matters = runs.iter().any(|(_, run)| is_bad(run));
         if let [.., (a, before), (b, newest)] = runs.as_mut_slice()
@@ -141,8 +141,6 @@ fn date(columns: &mut [Filled], undated: &BTreeMap<usize, Option<Timestamp>>) ->
     }
     targets.into_keys().map(|target| Warning::Order { target }).collect()
 }
-
-// === impl Results ===
 
 impl Results {
     /// Adds a column for each target of a run that lies in `place`, and gives the run's errors and warnings. A run that

@@ -62,7 +62,7 @@ pub enum NotesError {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
     known: Vec<Note>,
-    /// With the time since which results count, in nanoseconds since 1970.
+    /// Notes of fixes, with the time since which results count, in nanoseconds since 1970.
     fixed: Vec<(i64, Note)>,
 }
 
@@ -249,7 +249,7 @@ mod tests {
         let of = |target| About { target, labels: &ipvs };
         let test = "[sig-network] Services should serve [Conformance]";
         let reason = "kubernetes/kubernetes#1234: a new kernel is needed";
-        assert_eq!(notes.known(test, &of("b")).map(|it| it.reason.as_str()), Some(reason));
+        assert_eq!(notes.known(test, &of("b")).map(|note| note.reason.as_str()), Some(reason));
         assert_eq!(notes.known(test, &of("a")), None);
         assert_eq!(notes.known(test, &About { target: "b", labels: &BTreeMap::new() }), None);
         assert_eq!(notes.known("[sig-network] Services", &of("b")), None);

@@ -220,7 +220,7 @@ impl Cell {
 // === impl Sign ===
 
 impl Sign {
-    /// The letter for it in JSON.
+    /// The letter for the sign in JSON.
     #[must_use]
     pub fn letter(self) -> char {
         match self {

@@ -153,15 +153,15 @@ impl<'a> Series<'a> {
         let fails = |at: usize| {
             let started = self.runs[at].column.started;
             let mut tests =
-                self.tests.iter().filter(|it| it.known.is_none() && started >= it.since);
-            tests.any(|it| it.sign(at) > Sign::Passed)
+                self.tests.iter().filter(|row| row.known.is_none() && started >= row.since);
+            tests.any(|row| row.sign(at) > Sign::Passed)
         };
-        let passes = |at| self.tests.iter().any(|it| it.sign(at) == Sign::Passed);
+        let passes = |at| self.tests.iter().any(|row| row.sign(at) == Sign::Passed);
         if !self.runs[newest].counts() {
             Status::Broken
         } else if self.is_stale {
             Status::Stale
-        } else if self.tests.iter().any(|it| it.known.is_none() && it.state.is_steady()) {
+        } else if self.tests.iter().any(|row| row.known.is_none() && row.state.is_steady()) {
             Status::Failing
         } else if self.runs[newest].state.reason().is_some() {
             Status::Broken
@@ -237,20 +237,20 @@ impl<'a> Row<'a> {
         self.failure(run).map(|(own, _)| self.texts.text(own))
     }
 
-    /// The same without what differs from run to run.
+    /// The failure message in a run, without what differs from run to run.
     #[must_use]
     pub fn kind_of_message(&self, run: usize) -> Option<&'a str> {
         self.failure(run).map(|(_, general)| self.texts.text(general))
     }
 
-    /// How long it ran, in seconds, if that is known.
+    /// How long the test ran, in seconds, if that is known.
     #[must_use]
     pub fn seconds(&self, run: usize) -> Option<f32> {
         let seconds = self.cells.get(run).copied().flatten()?.seconds;
         (seconds > 0.0).then_some(seconds)
     }
 
-    /// Whether it failed in a run that is shown.
+    /// Whether the test failed in a run that is shown.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.signs().any(|sign| sign > Sign::Passed)
@@ -263,7 +263,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Whether it is a test, or a suite node that has failed.
+    /// Whether the row is a test, or a suite node that has failed.
     fn counts(&self) -> bool {
         !self.is_node || self.signs().any(|sign| sign == Sign::Failed)
     }

@@ -54,8 +54,6 @@ pub struct Stored {
     pub(crate) undated: BTreeSet<String>,
 }
 
-// === impl Stored ===
-
 impl Stored {
     /// Reads what [`Stored::write`] has written. `program` is the version of the program, which may read files
     /// in another way than the last one.
@@ -65,7 +63,7 @@ impl Stored {
         (digest(content, program) == sum).then(|| postcard::from_bytes(content).ok()).flatten()
     }
 
-    /// All of it as bytes.
+    /// Encodes the stored results as bytes.
     #[must_use]
     pub fn write(&self, program: &str) -> Vec<u8> {
         let content = postcard::to_stdvec(self).unwrap_or_default();
@@ -143,11 +141,11 @@ mod tests {
         assert_eq!(stored.find("c", &files()), None);
         assert_eq!(stored.find("b", &files()[..1]), None);
         let changes: [fn(&mut FileMark); 5] = [
-            |it| it.path.push('x'),
-            |it| it.identity.1 += 1,
-            |it| it.bytes += 1,
-            |it| it.modified += 1,
-            |it| it.changed += 1,
+            |mark| mark.path.push('x'),
+            |mark| mark.identity.1 += 1,
+            |mark| mark.bytes += 1,
+            |mark| mark.modified += 1,
+            |mark| mark.changed += 1,
         ];
         for change in changes {
             let mut files = files();

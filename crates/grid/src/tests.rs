@@ -112,7 +112,7 @@ fn every_test_has_a_state() {
         assert_eq!(states(&grid.series[0]), expected);
         assert_eq!(grid.series[0].status, Status::Failing);
         let kinds: Vec<(Kind, &str)> =
-            digest.targets[0].tests.iter().map(|it| (it.kind, it.test.as_str())).collect();
+            digest.targets[0].tests.iter().map(|entry| (entry.kind, entry.test.as_str())).collect();
         assert_eq!(
             kinds,
             [
@@ -147,7 +147,7 @@ fn a_test_is_one_row_over_releases() {
         let rows = &grid.series[0].tests;
         let [row, _] = rows.as_slice() else { panic!("{rows:?}") };
         assert_eq!(
-            (row.name, row.signs().map(|it| it.letter()).collect()),
+            (row.name, row.signs().map(|sign| sign.letter()).collect()),
             (new, "FFFP".to_owned())
         );
         assert!(row.state.is_steady());
@@ -195,7 +195,10 @@ fn a_target_that_is_no_longer_run_does_not_decide() {
     let wanted = Wanted::default();
     let at = |days| {
         let grid = Grid::new(&results, &wanted, &notes, Rules::default(), days * DAY);
-        (grid.series.iter().map(|it| it.status).collect::<Vec<_>>(), Digest::of(&grid).verdict)
+        (
+            grid.series.iter().map(|series| series.status).collect::<Vec<_>>(),
+            Digest::of(&grid).verdict,
+        )
     };
     assert_eq!(at(12), (vec![Status::Failing, Status::Passing], Verdict::Failed));
     assert_eq!(at(13), (vec![Status::Stale, Status::Passing], Verdict::Passed));
@@ -306,7 +309,11 @@ fn targets_tests_and_labels_can_be_chosen() {
     let names = |wanted: Wanted| {
         let mut names = Vec::new();
         with(&results, &wanted, "", |grid, _| {
-            names = grid.series.iter().map(|it| (it.name.clone(), it.tests.len())).collect();
+            names = grid
+                .series
+                .iter()
+                .map(|series| (series.name.clone(), series.tests.len()))
+                .collect();
         });
         names
     };
@@ -325,7 +332,7 @@ fn targets_tests_and_labels_can_be_chosen() {
     with(&results, &by, "", |grid, _| {
         let row = &grid.series[0].tests[0];
         assert_eq!(
-            (row.name, row.signs().map(|it| it.letter()).collect()),
+            (row.name, row.signs().map(|sign| sign.letter()).collect()),
             ("[sig-net] serves <x>", "FFFP".to_owned())
         );
     });
@@ -336,7 +343,7 @@ fn results_that_are_found_twice_count_once() {
     let mut results = matrix();
     add(&mut results, "calico-ipvs", &[("other", "FFFF")]);
     look(&results, |grid, _| {
-        let series = grid.series.iter().find(|it| it.name == "calico-ipvs").unwrap();
+        let series = grid.series.iter().find(|series| series.name == "calico-ipvs").unwrap();
         assert_eq!((series.runs.len(), series.tests.len()), (4, 3));
     });
 }

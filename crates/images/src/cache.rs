@@ -24,9 +24,9 @@ pub struct SuiteFiles {
     pub e2e_test: PathBuf,
     /// The `kubectl` of the same release, which some specs start.
     pub kubectl: Option<PathBuf>,
-    /// Where they are from: the name of the image, or a path.
+    /// Where the files are from: the name of the image, or a path.
     pub image: String,
-    /// Whether they were there before, so that nothing was downloaded or unpacked.
+    /// Whether the files were there before, so that nothing was downloaded or unpacked.
     pub cached: bool,
 }
 

@@ -29,7 +29,7 @@ pub enum ImageError {
     SameName {
         /// One image.
         first: String,
-        /// The other one.
+        /// The other image.
         second: String,
         /// The name.
         name: String,

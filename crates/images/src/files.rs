@@ -7,10 +7,11 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use multibeam_files::{read_at_most, read_head, walk_tar_seeking};
 use sha2::{Digest as _, Sha256};
 
 use crate::layers::{clean, follow};
-use crate::limits::{ARCHIVE, JSON};
+use crate::limits::{ARCHIVE, HEADER, JSON};
 use crate::manifest::Digest;
 use crate::unpack::{Budget, Compression, compression, too_much};
 
@@ -62,12 +63,12 @@ impl Piece {
         Self::whole(File::open(path)?)
     }
 
-    /// The same for all names and links of one content.
+    /// A key that is equal for all names and links of one content.
     pub(crate) fn identity(&self) -> io::Result<(u64, u64, u64)> {
         self.file.metadata().map(|file| (file.dev(), file.ino(), self.start))
     }
 
-    /// Fails if it has more than `most` bytes.
+    /// Fails if the piece has more than `most` bytes.
     pub(crate) fn at_most(self, most: u64) -> io::Result<Self> {
         if self.len > most {
             return Err(too_much(format_args!("at most {most} bytes")));
@@ -85,15 +86,11 @@ impl Piece {
 
     /// Reads all of a small file. A larger one is an error.
     pub(crate) fn bytes(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.clone().at_most(JSON)?.reader().read_to_end(&mut bytes)?;
-        Ok(bytes)
+        read_head(self.clone().at_most(JSON)?.reader(), JSON)
     }
 
     pub(crate) fn compression(&self) -> io::Result<Option<Compression>> {
-        let mut start = Vec::new();
-        self.reader().take(4).read_to_end(&mut start)?;
-        Ok(compression(&start))
+        Ok(compression(&read_head(self.reader(), 4)?))
     }
 
     pub(crate) fn digest(&self) -> io::Result<Digest> {
@@ -125,7 +122,9 @@ impl Files {
     pub(crate) fn archive(file: File) -> io::Result<Self> {
         let mut members = BTreeMap::new();
         let len = file.metadata()?.len();
-        Budget::new(ARCHIVE).walk_seeking(&file, |entry, _| {
+        let mut budget = Budget::new(ARCHIVE);
+        walk_tar_seeking(&file, HEADER, |entry| {
+            budget.count_entry(&entry)?;
             let Some(name) = clean(entry.path) else { return Ok(()) };
             let member = match entry.kind {
                 tar::EntryType::Regular | tar::EntryType::Continuous => {
@@ -171,12 +170,8 @@ impl Files {
 
 /// Reads a file with settings.
 pub(crate) fn read_small(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(JSON + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > JSON {
-        return Err(too_much(format_args!("at most {JSON} bytes")));
-    }
-    Ok(bytes)
+    read_at_most(File::open(path)?, JSON)?
+        .ok_or_else(|| too_much(format_args!("at most {JSON} bytes")))
 }
 
 /// Opens an archive that may be compressed. The plain content is written to `scratch` then.

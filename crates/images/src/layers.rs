@@ -5,8 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
+use std::ops::ControlFlow::{self, Break, Continue};
 
-use crate::limits::{FILE, SUITE_LAYERS};
+use multibeam_files::walk_tar;
+
+use crate::limits::{FILE, HEADER, SUITE_LAYERS};
 use crate::unpack::{Budget, too_much};
 
 /// How many links lead to a file at most, as in Linux.
@@ -50,14 +53,13 @@ enum Look<'a> {
     Deeper,
 }
 
-// === impl Layer ===
-
 impl Layer {
     /// Lists an archive that may be compressed.
     pub(crate) fn read(packed: impl Read, budget: &mut Budget) -> io::Result<Self> {
         let (mut layer, mut numbers) = (Self::default(), 0..);
         budget.unpack(packed, |archive, budget| {
-            budget.walk(archive, |entry, budget| {
+            walk_tar(archive, HEADER, |entry| {
+                budget.count_entry(&entry)?;
                 let number = numbers.next().unwrap_or_default();
                 if entry.size > FILE {
                     return Err(too_much(format_args!("files of at most {} GiB", FILE >> 30)));
@@ -101,7 +103,8 @@ impl Layer {
 
     /// Whether nothing of the layers below can be seen at a path.
     fn hides(&self, path: &str) -> bool {
-        let no_folder = |folder| self.entries.get(folder).is_some_and(|it| *it != Entry::Folder);
+        let no_folder =
+            |folder| self.entries.get(folder).is_some_and(|entry| *entry != Entry::Folder);
         self.removed.contains(path)
             || above(path).any(|folder| {
                 self.removed.contains(folder) || self.emptied.contains(folder) || no_folder(folder)
@@ -115,30 +118,35 @@ pub(crate) fn find(layers: &[Layer], whole: bool, path: &str, lookups: &mut usiz
     let mut path = path.to_owned();
     for _ in 0..HOPS {
         match walk(layers, whole, &path, lookups) {
-            Ok(found) => return found,
-            Err(next) => path = next,
+            Break(found) => return found,
+            Continue(next) => path = next,
         }
     }
     Found::Missing
 }
 
-/// Walks along a path. A link on the way is an error: the path to go on with.
-fn walk(layers: &[Layer], whole: bool, path: &str, lookups: &mut usize) -> Result<Found, String> {
+/// Walks along a path. At a symbolic link, returns the path to continue with.
+fn walk(
+    layers: &[Layer],
+    whole: bool,
+    path: &str,
+    lookups: &mut usize,
+) -> ControlFlow<Found, String> {
     let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
     for (here, rest) in ends.map(|end| path.split_at(end)) {
         let (layer, entry) = match settled(layers, whole, here, lookups) {
             Look::At(layer, entry) => (layer, entry),
-            Look::Missing => return Ok(Found::Missing),
-            Look::Deeper => return Ok(Found::Deeper),
+            Look::Missing => return Break(Found::Missing),
+            Look::Deeper => return Break(Found::Deeper),
         };
         match entry {
             Entry::Folder if !rest.is_empty() => {}
-            Entry::File(number) if rest.is_empty() => return Ok(Found::At(layer, *number)),
-            Entry::Symbolic(target) => return Err(format!("{}{rest}", follow(here, target))),
+            Entry::File(number) if rest.is_empty() => return Break(Found::At(layer, *number)),
+            Entry::Symbolic(target) => return Continue(format!("{}{rest}", follow(here, target))),
             _ => break,
         }
     }
-    Ok(Found::Missing)
+    Break(Found::Missing)
 }
 
 /// What is at a path, with hard links followed.

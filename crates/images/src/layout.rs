@@ -26,7 +26,7 @@ pub(crate) const NAME: &str = "org.opencontainers.image.ref.name";
 /// Images in a folder or an archive.
 #[derive(Debug)]
 pub(crate) struct Layout {
-    /// For messages.
+    /// What messages call the layout.
     name: String,
     files: Files,
     images: Vec<Listed>,
@@ -46,9 +46,10 @@ pub(crate) struct Listed {
 impl Layout {
     /// Opens a folder or an archive. A compressed archive is unpacked to `scratch` first.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, ImageError> {
-        let files = match path.is_dir() {
-            true => Files::Folder(path.to_owned()),
-            false => open_archive(path, scratch).map_err(ImageError::read(path))?,
+        let files = if path.is_dir() {
+            Files::Folder(path.to_owned())
+        } else {
+            open_archive(path, scratch).map_err(ImageError::read(path))?
         };
         let mut layout = Self {
             name: path.display().to_string(),
@@ -215,7 +216,7 @@ impl Layout {
             });
             self.elsewhere.insert(config_digest, saved.config);
             let bytes = Bytes::from(manifest.to_string());
-            let digest = Digest::of(&bytes);
+            let digest = Digest::from_content(&bytes);
             self.made.insert(digest.clone(), bytes);
             self.images.push(Listed { names: saved.repo_tags.unwrap_or_default(), digest });
         }

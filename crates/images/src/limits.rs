@@ -38,7 +38,7 @@ pub(crate) const RATIO_FROM: u64 = 1 << 30;
 /// Entries of an archive, or of all layers that are searched, with the folders that they imply.
 pub(crate) const ENTRIES: u64 = 250_000;
 
-/// Bytes of their names, link targets, and extended headers.
+/// Bytes of the names, link targets, and extended headers of all entries.
 pub(crate) const NAMES: u64 = 32 << 20;
 
 /// Bytes of one name or link target, as in Linux.

@@ -66,7 +66,7 @@ pub(crate) const DOCKER_IMAGE: &str = "application/vnd.docker.distribution.manif
 // === impl Digest ===
 
 impl Digest {
-    pub(crate) fn of(bytes: &[u8]) -> Self {
+    pub(crate) fn from_content(bytes: &[u8]) -> Self {
         Self::finish(Sha256::new_with_prefix(bytes))
     }
 
@@ -104,10 +104,10 @@ impl fmt::Display for Digest {
 // === impl Descriptor ===
 
 impl Descriptor {
-    /// Whether it is a layer that registries need not store, such as the base of Windows. Nodes get it elsewhere.
+    /// Whether the blob is a layer that registries need not store, such as the base of Windows. Nodes get it elsewhere.
     pub(crate) fn is_foreign(&self) -> bool {
         self.urls.as_ref().is_some_and(|urls| !urls.is_empty())
-            || [".foreign.", ".nondistributable."].iter().any(|it| self.media_type.contains(it))
+            || [".foreign.", ".nondistributable."].iter().any(|word| self.media_type.contains(word))
     }
 }
 
@@ -122,7 +122,7 @@ impl Platform {
         good.then_some(Self { os, architecture, variant })
     }
 
-    /// This machine. The names are those of Go.
+    /// The platform of this machine. The names are those of Go.
     pub(crate) fn here() -> Self {
         let architecture = match std::env::consts::ARCH {
             "x86_64" => "amd64",
@@ -133,7 +133,7 @@ impl Platform {
         Self { os: "linux".to_owned(), architecture: architecture.to_owned(), variant: None }
     }
 
-    /// Whether this runs where the other one is asked for, with any variant if that names none.
+    /// Whether an image for this platform runs on `wanted`. If `wanted` names no variant, any variant fits.
     pub(crate) fn fits(&self, wanted: &Self) -> bool {
         self.os == wanted.os
             && self.architecture == wanted.architecture
@@ -180,7 +180,7 @@ impl Manifest {
         };
         content.check().map_err(|error| ImageError::malformed(what, error))?;
         let media_type = document.media_type.unwrap_or_else(|| usual.to_owned());
-        Ok(Self { digest: Digest::of(&bytes), bytes, media_type, content })
+        Ok(Self { digest: Digest::from_content(&bytes), bytes, media_type, content })
     }
 
     pub(crate) fn has_foreign_layers(&self) -> bool {
@@ -198,7 +198,7 @@ impl Content {
                 Err(too_much(format_args!("at most {LAYERS} layers")))
             }
             Self::Image { config, layers }
-                if layers.iter().chain([config]).any(|it| it.size > BLOB) =>
+                if layers.iter().chain([config]).any(|blob| blob.size > BLOB) =>
             {
                 Err(too_much(format_args!("layers of at most {} GiB", BLOB >> 30)))
             }
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_digest_is_safe_in_a_path() {
-        let good = Digest::of(b"");
+        let good = Digest::from_content(b"");
         assert_eq!(good.hex(), "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
         assert_eq!(Digest::try_from(good.to_string()), Ok(good));
         for text in ["sha256:../../etc/passwd", "md5:0123", &format!("sha256:{}", "A".repeat(64))] {
@@ -246,7 +246,7 @@ mod tests {
     fn an_image_for_other_machines_says_for_which() {
         let image = |platform: &str| Descriptor {
             media_type: IMAGE.to_owned(),
-            digest: Digest::of(platform.as_bytes()),
+            digest: Digest::from_content(platform.as_bytes()),
             size: 1,
             platform: Platform::parse(platform),
             annotations: BTreeMap::new(),

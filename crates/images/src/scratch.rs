@@ -57,7 +57,7 @@ impl Scratch {
         Ok(is_there.then_some(Self { folder, _lock: lock }))
     }
 
-    /// Where it is.
+    /// The path of the folder.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.folder

@@ -20,7 +20,7 @@ pub(crate) enum Image<'a> {
 }
 
 impl Image<'_> {
-    /// Its name, if it is in a registry.
+    /// The image's name, if it is in a registry.
     pub(crate) fn remote(&self) -> Option<&Reference> {
         match self {
             Self::Remote(_, image) => Some(image),
@@ -28,7 +28,7 @@ impl Image<'_> {
         }
     }
 
-    /// Reads one of its manifests.
+    /// Reads one of the image's manifests.
     pub(crate) async fn manifest(&self, digest: &Digest) -> Result<Manifest, ImageError> {
         match self {
             Self::Remote(registry, image) => {
@@ -43,7 +43,7 @@ impl Image<'_> {
         }
     }
 
-    /// Whether one of its blobs is there.
+    /// Whether one of the image's blobs is there.
     pub(crate) async fn has(&self, blob: &Descriptor) -> Result<bool, ImageError> {
         match self {
             Self::Remote(registry, image) => registry.serves(image, &blob.digest).await,
@@ -51,8 +51,8 @@ impl Image<'_> {
         }
     }
 
-    /// Reads one of its blobs, and checks it. One from a registry is written to a file in `scratch`. `told`
-    /// gets the number of bytes that have arrived.
+    /// Reads one of the image's blobs, and checks it. One from a registry is written to a file in `scratch`. `told` gets
+    /// the number of bytes that have arrived.
     pub(crate) async fn blob(
         &self,
         blob: &Descriptor,

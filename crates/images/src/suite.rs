@@ -36,7 +36,7 @@ pub async fn suite(
     suite_with(&RegistryAccess::from_environment(), source, release, cache, progress).await
 }
 
-/// The same as [`suite`], with other settings for registries than those of this process.
+/// Like [`suite`], with other settings for registries than those of this process.
 ///
 /// # Errors
 /// As for [`suite`].

@@ -1,12 +1,12 @@
-//! Decompression, and the entries of tar archives, within the limits.
+//! Decompresses image archives and layers, and counts their bytes and entries against the limits.
 
 use std::cell::Cell;
-use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
-use std::rc::Rc;
+use std::io::{self, BufRead as _, BufReader, Read};
 
 use flate2::bufread::MultiGzDecoder;
+use multibeam_files::{Counted, Entry};
 
-use crate::limits::{ENTRIES, HEADER, NAMES, PATH, RATIO, RATIO_FROM};
+use crate::limits::{ENTRIES, NAMES, PATH, RATIO, RATIO_FROM};
 
 /// What a header with a long name has anyway, with the padding before it.
 const USUAL_HEADER: u64 = 2 << 10;
@@ -28,32 +28,10 @@ pub(crate) struct Budget {
     names: u64,
 }
 
-/// An entry of an archive.
-pub(crate) struct Entry<'a> {
-    pub(crate) kind: tar::EntryType,
-    pub(crate) path: &'a [u8],
-    /// Where a link leads.
-    pub(crate) target: &'a [u8],
-    /// Where its content begins in the archive.
-    pub(crate) start: u64,
-    pub(crate) size: u64,
-}
-
-/// Counts the bytes that are read, and fails beyond a position.
-struct Fenced<R> {
-    inner: R,
-    fence: Rc<Fence>,
-}
-
-struct Fence {
-    position: Cell<u64>,
-    end: Cell<u64>,
-}
-
 /// Decompresses, and fails when too much comes out.
 struct Unpacking<'a> {
     content: Box<dyn Read + 'a>,
-    packed: Rc<Fence>,
+    packed: &'a Cell<u64>,
     budget: &'a Cell<(u64, u64)>,
     most: u64,
 }
@@ -82,8 +60,6 @@ impl Compression {
     }
 }
 
-// === impl Budget ===
-
 impl Budget {
     /// Nothing has been read yet, and `most` bytes may come out.
     pub(crate) fn new(most: u64) -> Self {
@@ -96,9 +72,8 @@ impl Budget {
         file: impl Read,
         read: impl FnOnce(&mut dyn Read, &mut Self) -> io::Result<T>,
     ) -> io::Result<T> {
-        let file = Fenced::new(file, u64::MAX);
-        let packed = Rc::clone(&file.fence);
-        let mut file = BufReader::with_capacity(1 << 16, file);
+        let packed = &Cell::new(0);
+        let mut file = BufReader::with_capacity(1 << 16, Counted(file, packed));
         let content: Box<dyn Read> = match compression(file.fill_buf()?) {
             Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(file)),
             Some(Compression::Zstd) => Box::new(zstd::Decoder::with_buffer(file)?),
@@ -124,60 +99,13 @@ impl Budget {
         Ok(())
     }
 
-    /// Calls a function for each entry of an archive.
-    pub(crate) fn walk(
-        &mut self,
-        archive: impl Read,
-        visit: impl FnMut(Entry<'_>, &mut Self) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let archive = Fenced::new(archive, HEADER);
-        let fence = Rc::clone(&archive.fence);
-        self.visit(tar::Archive::new(archive).entries()?, &fence, visit)
-    }
-
-    /// The same, without reading the content of the entries.
-    pub(crate) fn walk_seeking(
-        &mut self,
-        archive: impl Read + Seek,
-        visit: impl FnMut(Entry<'_>, &mut Self) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let archive = Fenced::new(archive, HEADER);
-        let fence = Rc::clone(&archive.fence);
-        self.visit(tar::Archive::new(archive).entries_with_seek()?, &fence, visit)
-    }
-
-    /// The library reads long names and extended headers into memory, whatever their size. The fence stops it.
-    fn visit<R: Read>(
-        &mut self,
-        entries: tar::Entries<'_, R>,
-        fence: &Fence,
-        mut visit: impl FnMut(Entry<'_>, &mut Self) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let mut header_start: u64 = 0;
-        for entry in entries {
-            let mut entry = entry?;
-            let (kind, start, size) =
-                (entry.header().entry_type(), fence.position.get(), entry.size());
-            let stored = match kind.is_gnu_sparse() {
-                // Then it is not known where the next header begins.
-                true if entry.pax_extensions()?.is_some() => {
-                    return Err(io::Error::other("a sparse file has an extended header"));
-                }
-                true => entry.header().entry_size()?,
-                false => size,
-            };
-            let extended = start.saturating_sub(header_start.saturating_add(USUAL_HEADER));
-            header_start = start.saturating_add(stored);
-            fence.end.set(header_start.saturating_add(HEADER));
-            let (path, target) = (entry.path_bytes(), entry.link_name_bytes().unwrap_or_default());
-            if path.len().max(target.len()) > PATH {
-                return Err(too_much(format_args!("file names of at most {PATH} bytes")));
-            }
-            self.names += extended;
-            self.count(path.len() + target.len())?;
-            visit(Entry { kind, path: &path, target: &target, start, size }, self)?;
+    /// Counts an entry of an archive with its names and extended headers.
+    pub(crate) fn count_entry(&mut self, entry: &Entry<'_>) -> io::Result<()> {
+        if entry.path.len().max(entry.target.len()) > PATH {
+            return Err(too_much(format_args!("file names of at most {PATH} bytes")));
         }
-        Ok(())
+        self.names += entry.header_size.saturating_sub(USUAL_HEADER);
+        self.count(entry.path.len() + entry.target.len())
     }
 }
 
@@ -185,7 +113,7 @@ impl Read for Unpacking<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.content.read(buffer)?;
         let (packed, unpacked) = self.budget.get();
-        let (packed, unpacked) = (packed + self.packed.position.take(), unpacked + read as u64);
+        let (packed, unpacked) = (packed + self.packed.take(), unpacked + read as u64);
         self.budget.set((packed, unpacked));
         if unpacked > self.most {
             return Err(too_much(format_args!("at most {} GiB unpacked", self.most >> 30)));
@@ -194,32 +122,6 @@ impl Read for Unpacking<'_> {
             return Err(too_much(format_args!("at most {RATIO} bytes from each compressed byte")));
         }
         Ok(read)
-    }
-}
-
-// === impl Fenced ===
-
-impl<R> Fenced<R> {
-    fn new(inner: R, end: u64) -> Self {
-        Self { inner, fence: Rc::new(Fence { position: Cell::new(0), end: Cell::new(end) }) }
-    }
-}
-
-impl<R: Read> Read for Fenced<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let position = self.fence.position.get();
-        if position > self.fence.end.get() {
-            return Err(too_much(format_args!("at most {} MiB in a file's header", HEADER >> 20)));
-        }
-        let read = self.inner.read(buffer)?;
-        self.fence.position.set(position + read as u64);
-        Ok(read)
-    }
-}
-
-impl<R: Seek> Seek for Fenced<R> {
-    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.inner.seek(to).inspect(|position| self.fence.position.set(*position))
     }
 }
 

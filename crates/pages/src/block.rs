@@ -1,4 +1,4 @@
-//! Messages, code, and logs.
+//! HTML blocks for messages, code, and logs.
 
 use maud::{Markup, html};
 use multibeam_text::{count, size};

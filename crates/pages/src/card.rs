@@ -1,4 +1,4 @@
-//! One thing with its details.
+//! HTML cards, each of which shows one item of a list with its details.
 
 use maud::{Markup, html};
 

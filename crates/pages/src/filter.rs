@@ -1,8 +1,8 @@
-//! An input that filters rows.
+//! An HTML input that filters the rows of a page.
 
 use maud::{Markup, html};
 
-/// The script behind it, which also makes it visible.
+/// The script that makes the input visible, and filters the rows.
 pub(crate) const SCRIPT: &str = include_str!("script/filter.js");
 
 /// An input that shows only the rows that contain all its words, and none after a `-`. `rows` is their CSS

@@ -1,4 +1,4 @@
-//! A whole page.
+//! The frame of an HTML page, with its style, scripts, and content security policy.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Text that others wrote, and times.
+//! Prepares untrusted text, and times, for an HTML page.
 
 use std::time::Duration;
 

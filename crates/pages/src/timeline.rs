@@ -17,7 +17,7 @@ use maud::{Markup, PreEscaped, Render, html};
 use crate::state::State;
 use crate::text::{line, short, visible};
 
-/// The script behind it.
+/// The script of timelines.
 pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");
 
 /// Pixels of a row.
@@ -282,7 +282,7 @@ impl Row<'_> {
                 let _ = write!(paths[at % 2], "M{from} {PLAN}h{}", to - from);
             }
         }
-        html! { @for steps in paths.iter().filter(|it| !it.is_empty()) { path d=(steps) {} } }
+        html! { @for steps in paths.iter().filter(|path| !path.is_empty()) { path d=(steps) {} } }
     }
 
     fn draw(&self, width: u64, texts: &mut Texts) -> Markup {

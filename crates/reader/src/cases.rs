@@ -33,12 +33,13 @@ pub(crate) struct Content {
     pub(crate) warnings: Vec<Warning>,
 }
 
-// === impl Content ===
-
 impl Content {
     /// Adds a case. A later pass in the same `scope` is a retry.
     pub(crate) fn add(&mut self, test: Test, scope: Option<usize>) -> Result<(), FileError> {
-        let printed = test.printed.as_ref().map(|it| it.failure.text.len() + it.output.text.len());
+        let printed = test
+            .printed
+            .as_ref()
+            .map(|printed| printed.failure.text.len() + printed.output.text.len());
         let message = match &test.outcome {
             Outcome::Failed { message, .. } => message.len(),
             _ => 0,
@@ -131,7 +132,7 @@ pub(crate) fn join(reported: Vec<Test>, mut tests: Vec<Test>) -> Vec<Test> {
     if !reported.is_empty() && !tests.is_empty() {
         // A JUnit file beside a report has the same specs, but spells them in another way.
         let names =
-            BTreeMap::from_iter(reported.iter().map(|it| (TestKey::of(&it.name), &it.name)));
+            BTreeMap::from_iter(reported.iter().map(|test| (TestKey::of(&test.name), &test.name)));
         for test in &mut tests {
             if let Some(name) = names.get(&TestKey::of(&test.name)) {
                 test.name.clone_from(name);
@@ -163,7 +164,8 @@ fn mark_repeats(tests: &mut [Test]) {
     let mut repeats = Vec::new();
     for test in tests.iter().filter(is_bad) {
         let above = test.ancestors();
-        let above = above.filter_map(|name| tests.binary_search_by(|it| (*it.name).cmp(name)).ok());
+        let above =
+            above.filter_map(|name| tests.binary_search_by(|test| (*test.name).cmp(name)).ok());
         let rank = test.outcome.rank();
         repeats
             .extend(above.filter(|at| is_bad(&&tests[*at]) && tests[*at].outcome.rank() <= rank));

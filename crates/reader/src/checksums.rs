@@ -34,7 +34,7 @@ pub struct Checksums {
 }
 
 impl Checksums {
-    /// Reads those of the run in a directory.
+    /// Reads the checksums of the run in a directory.
     ///
     /// # Errors
     /// When the list is damaged.

@@ -40,7 +40,7 @@ pub(crate) struct Collector<'a, 'o> {
 struct Directory {
     /// The tests in Ginkgo's reports.
     reported: Vec<Test>,
-    /// Those in other files.
+    /// The tests in files other than Ginkgo's reports.
     tests: Vec<Test>,
     has_results: bool,
     suites: Vec<SuiteHeader>,
@@ -68,7 +68,7 @@ impl<'a, 'o> Collector<'a, 'o> {
     /// Reads files below the root.
     pub(crate) fn files(&mut self, files: &[PathBuf]) {
         for path in files {
-            let below = path.parent().and_then(|it| it.strip_prefix(self.root).ok());
+            let below = path.parent().and_then(|parent| parent.strip_prefix(self.root).ok());
             let below = below.unwrap_or(Path::new("")).to_string_lossy();
             match File::open(path) {
                 Ok(mut file) => self.file(&below, path, false, &mut file),
@@ -181,14 +181,20 @@ impl<'a, 'o> Collector<'a, 'o> {
         let id = self.root.display().to_string().trim_end_matches('/').to_owned();
         let mut run = Run { id, name, warnings: self.warnings, ..Run::default() };
         let mut groups = groups(self.directories, self.is_one_target);
-        let is_target =
-            |it: &Directory| it.has_results || it.build.is_some() || !it.errors.is_empty();
-        let count = groups.values().filter(|(_, it)| is_target(it)).count();
-        let is_left_out = run.warnings.iter().any(|it| matches!(it, Warning::Format { .. }));
+        let is_target = |directory: &Directory| {
+            directory.has_results || directory.build.is_some() || !directory.errors.is_empty()
+        };
+        let count = groups.values().filter(|(_, directory)| is_target(directory)).count();
+        let is_left_out =
+            run.warnings.iter().any(|warning| matches!(warning, Warning::Format { .. }));
         if count == 0 {
-            let has_ended =
-                |it: &Directory| it.log.as_ref().is_some_and(|log| log.summary.is_some());
-            if !may_go_on || is_left_out || groups.values().any(|(_, it)| has_ended(it)) {
+            let has_ended = |directory: &Directory| {
+                directory.log.as_ref().is_some_and(|log| log.summary.is_some())
+            };
+            if !may_go_on
+                || is_left_out
+                || groups.values().any(|(_, directory)| has_ended(directory))
+            {
                 return Err(ReadError::NoTests { path: self.root.to_owned() });
             }
             let running =
@@ -206,7 +212,7 @@ impl<'a, 'o> Collector<'a, 'o> {
                 _ => &key,
             };
             let description = found.suites.first().map(|suite| suite.suite_description.clone());
-            let description = description.filter(|it| !it.is_empty() && self.root.is_file());
+            let description = description.filter(|text| !text.is_empty() && self.root.is_file());
             let name = match target.filter(|_| count <= 1) {
                 Some(target) => target.to_owned(),
                 None if own.is_empty() => description.unwrap_or_else(|| run.id.clone()),
@@ -230,20 +236,20 @@ fn groups(
     directories: BTreeMap<String, Directory>,
     is_one: bool,
 ) -> BTreeMap<String, (Vec<String>, Directory)> {
-    let builds = directories.iter().filter(|(_, it)| it.build.is_some());
+    let builds = directories.iter().filter(|(_, directory)| directory.build.is_some());
     let builds = Vec::from_iter(builds.map(|(path, _)| path.clone()));
     let mut groups: BTreeMap<String, (Vec<String>, Directory)> = BTreeMap::new();
     for (path, mut directory) in directories {
         // A report has all that the JUnit file beside it has.
         if !directory.reported.is_empty() {
-            directory
-                .errors
-                .retain(|it| !matches!(it, ReadError::File { path, .. } if path.ends_with(JUNIT)));
+            directory.errors.retain(
+                |error| !matches!(error, ReadError::File { path, .. } if path.ends_with(JUNIT)),
+            );
         }
         let key = match builds.iter().find(|build| Path::new(&path).starts_with(build)) {
             _ if is_one => String::new(),
             Some(build) => build.clone(),
-            None => Vec::from_iter(path.split('/').filter(|it| !is_plain_folder(it))).join("/"),
+            None => Vec::from_iter(path.split('/').filter(|part| !is_plain_folder(part))).join("/"),
         };
         let (paths, group) = groups.entry(key).or_default();
         paths.push(path);
@@ -274,9 +280,10 @@ impl Directory {
         let mut stated = self.stated;
         (target.started, target.suites) = (self.started, self.suites);
         if let Some(log) = &self.log {
-            let version = |of| Some(&log.versions.iter().find(|it| it.component == of)?.version);
-            let release = version(Component::ApiServer).and_then(|it| Minor::parse(it));
-            target.labels.extend(release.map(|it| ("kubernetes".to_owned(), it.to_string())));
+            let version =
+                |of| Some(&log.versions.iter().find(|line| line.component == of)?.version);
+            let release = version(Component::ApiServer).and_then(|version| Minor::parse(version));
+            target.labels.extend(release.map(|minor| ("kubernetes".to_owned(), minor.to_string())));
             target.version = version(Component::Suite).cloned();
             if log.summary.as_ref().is_some_and(|summary| !summary.succeeded) {
                 stated = stated.and(Stated::Failed);
@@ -290,7 +297,9 @@ impl Directory {
         }
         run.errors.extend(self.errors);
         target.tests = join(self.reported, self.tests);
-        target.end =
-            End::of(stated, target.tests.iter().map(|it| (&it.outcome, it.role == Role::Test)));
+        target.end = End::of(
+            stated,
+            target.tests.iter().map(|test| (&test.outcome, test.role == Role::Test)),
+        );
     }
 }

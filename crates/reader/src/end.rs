@@ -26,7 +26,7 @@ pub enum End {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reason {
-    /// One of its files is damaged.
+    /// One of the run's files is damaged.
     Unreadable,
     /// Some of its results are in a format that is not read.
     OtherFormat,
@@ -87,9 +87,12 @@ impl End {
 impl Stated {
     /// What the suites in a JSON report of Ginkgo say.
     pub fn of_suites<'a>(suites: impl IntoIterator<Item = &'a SuiteHeader>) -> Self {
-        let of = |suite: &SuiteHeader| match suite.suite_succeeded {
-            true => Self::Passed,
-            false => Self::failed(&suite.special_suite_failure_reasons.join(", ")),
+        let of = |suite: &SuiteHeader| {
+            if suite.suite_succeeded {
+                Self::Passed
+            } else {
+                Self::failed(&suite.special_suite_failure_reasons.join(", "))
+            }
         };
         suites.into_iter().map(of).fold(Self::Nothing, Self::and)
     }

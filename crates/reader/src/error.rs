@@ -142,8 +142,6 @@ pub enum Warning {
     Order { target: String },
 }
 
-// === impl ReadError ===
-
 impl ReadError {
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         |source| Self::Io { path: path.to_owned(), source }

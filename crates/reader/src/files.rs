@@ -1,10 +1,10 @@
-//! Files and directories on disk.
+//! Reads files and lists directories of test results, within limits.
 
 use std::fs::{self, File};
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
 use multibeam_results::triage::CONFIRMED;
 
@@ -19,16 +19,11 @@ use crate::limits::{DEPTH, FILES};
 /// When it cannot be read, or is larger.
 pub fn read_small(path: &Path, most: u64) -> Result<Vec<u8>, ReadError> {
     let file = File::open(path).map_err(ReadError::io(path))?;
-    let mut bytes = Vec::new();
     // A pipe has no length.
     let length = file.metadata().map_err(ReadError::io(path))?.len();
-    if length <= most {
-        file.take(most + 1).read_to_end(&mut bytes).map_err(ReadError::io(path))?;
-    }
-    if length.max(bytes.len() as u64) > most {
-        return Err(ReadError::file(path, FileError::Limit { most, what: "bytes" }));
-    }
-    Ok(bytes)
+    let bytes = if length <= most { read_at_most(file, most) } else { Ok(None) };
+    let too_large = || ReadError::file(path, FileError::Limit { most, what: "bytes" });
+    bytes.map_err(ReadError::io(path))?.ok_or_else(too_large)
 }
 
 /// When a file or directory was changed.
@@ -99,11 +94,11 @@ pub(crate) fn list(
 /// The files in a listed directory and below it that may be results, by path.
 pub(crate) fn below(top: Listing, warnings: &mut Vec<Warning>) -> Result<Vec<PathBuf>, ReadError> {
     let mut files = top.files;
-    let mut open = Vec::from_iter(top.directories.into_iter().map(|it| (it, 1)));
+    let mut open = Vec::from_iter(top.directories.into_iter().map(|path| (path, 1)));
     while let Some((directory, depth)) = open.pop() {
         let listing = list(&directory, depth, warnings)?;
         files.extend(listing.files);
-        open.extend(listing.directories.into_iter().map(|it| (it, depth + 1)));
+        open.extend(listing.directories.into_iter().map(|path| (path, depth + 1)));
         if files.len() > FILES {
             let limit = FileError::Limit { most: FILES as u64, what: "files in a run" };
             return Err(ReadError::file(&directory, limit));

@@ -35,7 +35,8 @@ pub(crate) fn names(path: &Path, root: &Path) -> Names {
         let own = name(at);
         is_plain_folder(&own) || own.contains("_sonobuoy_") && is_run(&name(at + 1))
     };
-    let inside = above.iter().take_while(|it| it.starts_with(root)).count().saturating_sub(1);
+    let inside =
+        above.iter().take_while(|folder| folder.starts_with(root)).count().saturating_sub(1);
     let last = (0..above.len()).find(|at| !is_plain(*at)).unwrap_or_default();
     // Names above the root say little: only the last two count.
     let run = (last..inside.max(last + 2)).find(|at| is_run(&name(*at)));
@@ -68,7 +69,7 @@ pub(crate) fn is_plain_folder(name: &str) -> bool {
     words.peek().is_some() && words.all(|word| is_among(FOLDER_WORDS, word))
 }
 
-/// Whether it is the name of a run: a number, a date, a commit, or something like `run-7`. `1.36` is a release.
+/// Whether `name` is the name of a run: a number, a date, a commit, or something like `run-7`. `1.36` is a release.
 pub(crate) fn is_run(name: &str) -> bool {
     let Some(digit) = name.find(|c: char| c.is_ascii_digit()) else { return false };
     let (before, rest) = name.split_at(digit);
@@ -78,7 +79,7 @@ pub(crate) fn is_run(name: &str) -> bool {
     is_numbered || is_commit(name) || time::in_name(name).is_some()
 }
 
-/// Whether it is the hash of a commit, or its beginning.
+/// Whether `name` is the hash of a commit, or its beginning.
 pub(crate) fn is_commit(name: &str) -> bool {
     name.len() >= 7
         && name.bytes().all(|byte| byte.is_ascii_hexdigit())
@@ -86,7 +87,7 @@ pub(crate) fn is_commit(name: &str) -> bool {
 }
 
 fn is_among(words: &str, word: &str) -> bool {
-    words.split_ascii_whitespace().any(|it| it.eq_ignore_ascii_case(word))
+    words.split_ascii_whitespace().any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
 #[cfg(test)]

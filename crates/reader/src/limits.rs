@@ -9,13 +9,13 @@ pub const BUILD_FILE: u64 = 4 << 20;
 /// Bytes of a plugin's file in Sonobuoy's own format.
 pub const MANUAL: u64 = 64 << 20;
 
-/// Its YAML nodes.
+/// YAML nodes of a plugin's file in Sonobuoy's own format.
 pub const MANUAL_NODES: usize = 2_000_000;
 
 /// Test cases in all files of a run.
 pub const CASES: usize = 1_000_000;
 
-/// Bytes of their names, messages, and output.
+/// Bytes of the names, messages, and output of all test cases of a run.
 pub const CASE_BYTES: usize = 256 << 20;
 
 /// Bytes of a line of `go test -json`.
@@ -30,5 +30,5 @@ pub const DEPTH: usize = 24;
 /// Earlier runs that tell since when a spec fails.
 pub const EARLIER_RUNS: usize = 10;
 
-/// Bytes of their reports.
+/// Bytes of the reports of all earlier runs that are read.
 pub const EARLIER_BYTES: u64 = 512 << 20;

@@ -141,7 +141,9 @@ impl TargetRun {
             outcomes::Target { name: self.name, labels: self.labels, ..Default::default() };
         let (mut specs, mut took) = (Vec::with_capacity(self.tests.len()), Vec::new());
         for test in self.tests.into_iter().filter(|test| test.role != Role::Repeat) {
-            took.extend(test.took.filter(|it| !it.is_zero()).map(|it| (test.name.clone(), it)));
+            took.extend(
+                test.took.filter(|time| !time.is_zero()).map(|time| (test.name.clone(), time)),
+            );
             if test.role != Role::Test {
                 target.suite_nodes.insert(test.name.clone());
             }
@@ -169,7 +171,7 @@ impl Test {
         }
     }
 
-    /// Its name without its class or package.
+    /// The test's name without its class or package.
     #[must_use]
     pub fn own_name(&self) -> &str {
         self.name.get(self.own_name..).unwrap_or(&self.name)
@@ -191,7 +193,7 @@ impl Test {
         slashes.map(|(at, _)| &self.name[..self.name.len() - own.len() + at])
     }
 
-    /// Whether it failed, and that counts.
+    /// Whether the test failed, and that counts.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.role != Role::Repeat && self.outcome.failed() == Some(true)

@@ -37,7 +37,8 @@ pub struct Placed {
 pub fn times(slots: &[Slot<'_>]) -> Vec<Placed> {
     let first = |slot: &Slot<'_>| {
         // No run was written before it began.
-        let is_past = |at: &Timestamp| slot.written.is_none_or(|it| at.0 - time::AHEAD < it.0);
+        let is_past =
+            |at: &Timestamp| slot.written.is_none_or(|written| at.0 - time::AHEAD < written.0);
         let known = slot.started.or_else(|| time::in_name(slot.run).filter(is_past));
         let is_guess = known.is_none() && numbers(slot.run).is_empty();
         Placed { time: known.or(slot.written).unwrap_or(Timestamp(0)), is_guess }
@@ -97,7 +98,7 @@ mod tests {
             started: started.map(Timestamp),
             written: Some(Timestamp(*written)),
         }));
-        let mut all = Vec::from_iter(times(&slots).into_iter().zip(runs.iter().map(|it| it.0)));
+        let mut all = Vec::from_iter(times(&slots).into_iter().zip(runs.iter().map(|run| run.0)));
         all.sort_by_key(|(placed, run)| key(placed.time.0, run));
         all.into_iter().map(|(_, run)| run).collect()
     }

@@ -23,7 +23,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Whether it failed; `None` if it neither failed nor passed.
+    /// Whether the test failed; `None` if it neither failed nor passed.
     #[must_use]
     pub fn failed(&self) -> Option<bool> {
         match self {
@@ -40,7 +40,7 @@ impl Outcome {
         if other.rank() > self.rank() { other } else { self }
     }
 
-    /// The worse it is, the higher.
+    /// A number that is higher for worse outcomes.
     pub(crate) fn rank(&self) -> u8 {
         match self {
             Self::Skipped => 0,

@@ -33,7 +33,7 @@ pub struct Target {
     /// Which of these are suite nodes, such as the before-suite, and not specs. They count only if they
     /// failed.
     pub suite_nodes: BTreeSet<String>,
-    /// How long they ran, as far as it is known. The comparison ignores this.
+    /// How long the specs ran, as far as it is known. The comparison ignores this.
     pub took: BTreeMap<String, Duration>,
 }
 
@@ -99,7 +99,8 @@ impl Target {
     /// How a run with these outcomes ended, if its files state this.
     #[must_use]
     pub fn end(&self, stated: Stated) -> End {
-        End::of(stated, self.specs.iter().map(|(name, it)| (it, !self.suite_nodes.contains(name))))
+        let is_spec = |name: &String| !self.suite_nodes.contains(name);
+        End::of(stated, self.specs.iter().map(|(name, outcome)| (outcome, is_spec(name))))
     }
 
     /// The outcomes that count.

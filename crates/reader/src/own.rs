@@ -30,7 +30,7 @@ const DIGEST: usize = 12;
 /// The files of a run of Multibeam.
 #[derive(Clone, Debug)]
 pub struct RunResults {
-    /// Where they are.
+    /// Where the files are.
     pub directory: PathBuf,
     /// Its summary.
     pub summary: RunJson,
@@ -48,12 +48,12 @@ pub fn is_foreign(results: &Path, path: &Path) -> bool {
     path.exists() && !is_run(path) && !is_run(&results.join(path))
 }
 
-/// Whether it looks like the directory of a run, which may not have written its files yet.
+/// Whether `run` looks like the directory of a run, which may not have written its files yet.
 fn exists(run: &RunDirectory) -> bool {
     run.hidden().is_dir() || run.summary().is_file() || had_summary(run.path())
 }
 
-/// Whether this is only what a failed start has left: there is nothing to show or to resume.
+/// Whether the directory is only what a failed start has left: there is nothing to show or to resume.
 fn is_failed_start(directory: &RunDirectory) -> bool {
     let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
     is_missing(&directory.summary())
@@ -67,7 +67,8 @@ fn is_failed_start(directory: &RunDirectory) -> bool {
 #[must_use]
 pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
     let entries = fs::read_dir(results).into_iter().flatten().flatten();
-    let mut names = Vec::from_iter(entries.map(|it| it.file_name().to_string_lossy().into_owned()));
+    let mut names =
+        Vec::from_iter(entries.map(|entry| entry.file_name().to_string_lossy().into_owned()));
     names.sort();
     names
         .iter()
@@ -93,9 +94,9 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError
         }
     }
     let path = run.filter(|run| run.contains('/')).and_then(|run| fs::canonicalize(run).ok());
-    runs.pop().or(path.filter(|it| is_run(it)).map(|it| RunDirectory::at(&it))).ok_or_else(|| {
-        ReadError::NoRun { results: results.to_owned(), run: run.map(str::to_owned) }
-    })
+    runs.pop().or(path.filter(|path| is_run(path)).map(|path| RunDirectory::at(&path))).ok_or_else(
+        || ReadError::NoRun { results: results.to_owned(), run: run.map(str::to_owned) },
+    )
 }
 
 /// The timeline in the directory of a run; an empty one if there is none that can be read.
@@ -110,15 +111,15 @@ pub fn timeline(directory: &Path, run: &str) -> Timeline {
 /// The targets of a run without a summary: those of the runs beside it for which it has a directory.
 pub(crate) fn usual_targets(run: &Path) -> Vec<TargetRun> {
     let others = run.parent().map(runs_in).unwrap_or_default();
-    let targets =
-        others.iter().filter_map(|it| RunResults::of(it.path())).flat_map(|it| it.summary.targets);
-    let targets = targets
-        .filter(|it| run.join(&it.dir).is_dir())
-        .map(|it| (it.dir, TargetRun { name: it.name, labels: it.labels, ..TargetRun::default() }));
+    let targets = others
+        .iter()
+        .filter_map(|other| RunResults::of(other.path()))
+        .flat_map(|other| other.summary.targets);
+    let targets = targets.filter(|target| run.join(&target.dir).is_dir()).map(|target| {
+        (target.dir, TargetRun { name: target.name, labels: target.labels, ..TargetRun::default() })
+    });
     BTreeMap::from_iter(targets).into_values().collect()
 }
-
-// === impl RunResults ===
 
 impl RunResults {
     /// Opens a run: `run` is a directory with a run.json, or an id in `results`. Without it, the newest run is used.
@@ -206,8 +207,8 @@ impl RunResults {
         run
     }
 
-    /// The same run with a summary in which the targets also have the tests and verdicts of their plugins. That is
-    /// for showing it: a certificate depends on the suite alone.
+    /// Adds the tests and verdicts of plugins to the targets in the summary. This is only for display: a certificate
+    /// depends on the suite alone.
     #[must_use]
     pub fn with_plugins(mut self) -> Self {
         let mut is_damaged = false;
@@ -257,16 +258,17 @@ impl RunResults {
     /// of their own.
     #[must_use]
     pub fn earlier(&self, results: &Path) -> Vec<Run> {
-        let is_own = |it: &&TargetJson| self.summary.targets.iter().any(|own| own.name == it.name);
-        let before = runs_in(results).into_iter().rev().filter(|it| it.name() < self.summary.run);
+        let is_own =
+            |target: &&TargetJson| self.summary.targets.iter().any(|own| own.name == target.name);
+        let before = runs_in(results).into_iter().rev().filter(|run| run.name() < self.summary.run);
         let others =
-            before.filter_map(|it| Self::of(it.path())).filter(|run| !run.summary.is_extra());
+            before.filter_map(|run| Self::of(run.path())).filter(|run| !run.summary.is_extra());
         let sized = others.map(|other| {
             let reports = other.summary.targets.iter().filter(is_own).filter_map(|target| {
                 other.directory.join(&target.dir).join(REPORT).metadata().ok()
             });
             let has_plugins =
-                |it: &TargetJson| other.directory.join(&it.dir).join(PLUGINS).is_dir();
+                |target: &TargetJson| other.directory.join(&target.dir).join(PLUGINS).is_dir();
             let plugins = other.summary.targets.iter().filter(is_own).any(has_plugins);
             (reports.map(|report| report.len()).sum::<u64>() + u64::from(plugins), other)
         });
@@ -313,7 +315,7 @@ pub fn run(
         set_cancelled_apart(
             summary,
             target,
-            tests.iter_mut().map(|it| (&it.name, &mut it.outcome)),
+            tests.iter_mut().map(|test| (&test.name, &mut test.outcome)),
         );
         let started = target.started.unwrap_or(summary.started);
         let nanos = target.ended.and_then(|ended| u64::try_from(ended.since(&started)).ok());
@@ -322,7 +324,7 @@ pub fn run(
             labels: target.labels.clone(),
             started: Some(timestamp(&started)),
             took: nanos.map(std::time::Duration::from_nanos),
-            end: End::of(stated, tests.iter().map(|it| (&it.outcome, it.role == Role::Test))),
+            end: End::of(stated, tests.iter().map(|test| (&test.outcome, test.role == Role::Test))),
             tests,
             version: target.suite.as_ref().and_then(|suite| suite.version.clone()),
             facts: facts(summary, target),

@@ -1,4 +1,4 @@
-//! Reads the results in one place.
+//! Reads the test results in one place: a directory, an archive, or a file.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
@@ -60,7 +60,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Run, ReadError> {
     read_observed(path, now, None)
 }
 
-/// The same as [`read`]. The observer gets each spec in the JSON reports of another tool's run, as it is in the file.
+/// Like [`read`]. The observer gets each spec in the JSON reports of another tool's run, as it is in the file.
 ///
 /// # Errors
 /// As [`read`].
@@ -89,8 +89,8 @@ pub fn read_observed(
 /// The run without times that are in the future. Such a run would be the newest one for good.
 fn believed(mut run: Run, path: &Path, now: Timestamp) -> Run {
     let is_future =
-        |time: &Option<Timestamp>| time.is_some_and(|it| it.0.saturating_sub(AHEAD) > now.0);
-    if is_future(&run.started) || run.targets.iter().any(|it| is_future(&it.started)) {
+        |time: &Option<Timestamp>| time.is_some_and(|time| time.0.saturating_sub(AHEAD) > now.0);
+    if is_future(&run.started) || run.targets.iter().any(|target| is_future(&target.started)) {
         run.started = None;
         run.targets.iter_mut().for_each(|target| target.started = None);
         run.warnings.push(Warning::Future { path: path.to_owned() });
@@ -99,10 +99,8 @@ fn believed(mut run: Run, path: &Path, now: Timestamp) -> Run {
     run
 }
 
-// === impl Place ===
-
 impl Place {
-    /// Reads it. Times that are far after `now` are not believed.
+    /// Reads the run in this place. Times that are far after `now` are not believed.
     ///
     /// # Errors
     /// As [`read`].
@@ -121,7 +119,7 @@ impl Place {
         Ok(Run { written: self.written(now), ..believed(run, &self.path, now) })
     }
 
-    /// What stands for it if it cannot be read: a run without tests, so that nobody takes the run before it for the
+    /// What stands for a place that cannot be read: a run without tests, so that nobody takes the run before it for the
     /// newest. An archive of other things has no target, unless it is named like a run.
     #[must_use]
     pub fn unreadable(&self, error: ReadError, now: Timestamp) -> Run {
@@ -139,25 +137,25 @@ impl Place {
         if targets.is_empty() && !(self.kind == PlaceKind::File && is_other && !is_run) {
             targets.push(TargetRun { name: self.target.clone(), ..TargetRun::default() });
         }
-        targets.iter_mut().for_each(|it| it.end = End::Incomplete(Reason::Unreadable));
+        targets.iter_mut().for_each(|target| target.end = End::Incomplete(Reason::Unreadable));
         let (id, name) = (self.path.display().to_string(), self.run.clone());
         Run { id, name, written: self.written(now), targets, errors: vec![error], ..Run::default() }
     }
 
-    /// When it was changed, but not after `now`. A run that has only a log yet lives as long as that grows.
+    /// When the place was changed, but not after `now`. A run that has only a log yet lives as long as that grows.
     #[must_use]
     pub fn written(&self, now: Timestamp) -> Option<Timestamp> {
-        let log = self.files.first().filter(|_| self.files.iter().all(|it| it.ends_with(LOG)));
+        let log = self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(LOG)));
         changed(log.unwrap_or(&self.path)).map(|time| Timestamp(time.0.min(now.0)))
     }
 
-    /// The SHA-256 of its results in hex, which is the same for every copy of them.
+    /// The SHA-256 of the place's results in hex, which is the same for every copy of them.
     ///
     /// # Errors
     /// When a file cannot be read.
     pub fn digest(&self) -> Result<String, ReadError> {
         let mut digest = Sha256::new();
-        for path in self.files.iter().filter(|it| !it.ends_with(LOG)) {
+        for path in self.files.iter().filter(|file| !file.ends_with(LOG)) {
             let mut add = || -> io::Result<()> {
                 let mut content = BufReader::new(File::open(path)?);
                 while let bytes @ [_, ..] = content.fill_buf()? {

@@ -57,17 +57,18 @@ pub fn is_plugin_test(name: &str) -> bool {
 /// When the summary of one cannot be read.
 pub fn records(target: &Path) -> Result<Vec<PluginJson>, ReadError> {
     let entries = fs::read_dir(target.join(PLUGINS)).into_iter().flatten().flatten();
-    let mut paths = Vec::from_iter(entries.map(|it| it.path()).filter(|it| it.is_dir()));
+    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
     paths.sort();
     let read = |directory: PathBuf| {
         let path = directory.join(PLUGIN_JSON);
         let record: PluginJson = serde_json::from_slice(&read_small(&path, SUMMARY)?)
             .map_err(|error| ReadError::file(&path, error))?;
-        let is_inside =
-            record.name == name(&directory) && record.pods.iter().all(|it| is_plain_name(&it.node));
-        match record.format == PLUGIN_JSON_FORMAT && is_inside {
-            true => Ok(record),
-            false => Err(ReadError::file(&path, FileError::Plugin)),
+        let is_inside = record.name == name(&directory)
+            && record.pods.iter().all(|pod| is_plain_name(&pod.node));
+        if record.format == PLUGIN_JSON_FORMAT && is_inside {
+            Ok(record)
+        } else {
+            Err(ReadError::file(&path, FileError::Plugin))
         }
     };
     paths.into_iter().map(read).collect()
@@ -128,9 +129,10 @@ fn read_file(format: ResultFormat, path: &Path, content: &mut Content) -> Result
             return if content.used == before { Err(FileError::Event { line: 1 }) } else { Ok(()) };
         }
     };
-    match is_data {
-        true => content.add(Test::new(DELIVERS.to_owned(), Role::Test, Outcome::Passed), None),
-        false => Ok(()),
+    if is_data {
+        content.add(Test::new(DELIVERS.to_owned(), Role::Test, Outcome::Passed), None)
+    } else {
+        Ok(())
     }
 }
 
@@ -142,14 +144,16 @@ pub fn read(target: &Path, record: &PluginJson) -> PluginResults {
     // Each test, with the nodes on which it has failed.
     let mut all: BTreeMap<String, (Test, Vec<&str>)> = BTreeMap::new();
     for pod in record.pods.iter().filter(|pod| pod.error.is_none()) {
-        let files =
-            result_files(&directory, record, &pod.node).and_then(|files| match files.is_empty() {
-                true => Err(ReadError::file(
+        let files = result_files(&directory, record, &pod.node).and_then(|files| {
+            if files.is_empty() {
+                Err(ReadError::file(
                     &directory.join(RESULTS).join(&pod.node),
                     FileError::NoResultFile,
-                )),
-                false => Ok(files),
-            });
+                ))
+            } else {
+                Ok(files)
+            }
+        });
         for file in files.map_err(|unlisted| _ = error.get_or_insert(unlisted)).unwrap_or_default()
         {
             if let Err(unread) = read_file(record.result_format, &file, &mut content) {
@@ -174,7 +178,7 @@ pub fn read(target: &Path, record: &PluginJson) -> PluginResults {
     let tests = Vec::from_iter(all.into_values().map(|(test, nodes)| named(record, test, &nodes)));
     let stated =
         if error.is_some() { Stated::Incomplete(Reason::Unreadable) } else { content.stated };
-    let end = End::of(stated, tests.iter().map(|it| (&it.outcome, it.role == Role::Test)));
+    let end = End::of(stated, tests.iter().map(|test| (&test.outcome, test.role == Role::Test)));
     PluginResults { tests, end, error }
 }
 
@@ -246,8 +250,8 @@ pub(crate) fn added_to(run: &RunJson, mut target: TargetJson, directory: &Path) 
         specs.states.retain(|_, number| *number > 0);
         let tests = if record.failed > 0 { read(directory, record).tests } else { Vec::new() };
         let failed = tests.into_iter().filter(Test::has_failed);
-        target.failures.extend(failed.map(|it| SpecStateJson {
-            spec: it.name,
+        target.failures.extend(failed.map(|test| SpecStateJson {
+            spec: test.name,
             state: SpecState::Failed,
             cause: None,
         }));

@@ -1,4 +1,4 @@
-//! Finds the runs in a tree.
+//! Finds the test runs in a tree of directories.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -20,7 +20,7 @@ use crate::time;
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Found {
-    /// Where they are, by path.
+    /// Where the runs are, by path.
     pub places: Vec<Place>,
     /// What was left out.
     pub warnings: Vec<Warning>,
@@ -57,8 +57,6 @@ struct Search<'a> {
     warnings: Vec<Warning>,
 }
 
-// === impl Search ===
-
 impl Search<'_> {
     /// Searches a directory, and says whether it has results. Within a run, archives are only its logs.
     fn directory(&mut self, path: &Path, depth: usize, in_run: bool) -> Result<bool, ReadError> {
@@ -75,12 +73,12 @@ impl Search<'_> {
         // The files of one run may have dates too, but not those of three days.
         let day = |file: &PathBuf| Some(time::in_name(&stem(file))?.0 / (24 * 3600 * time::SECOND));
         let has_days = BTreeSet::from_iter(files.iter().filter_map(day)).len() >= 3;
-        let mut above = path.ancestors().take_while(|it| it.starts_with(self.root));
-        let is_above_runs = !above.any(|it| is_run(&name(it)));
+        let mut above = path.ancestors().take_while(|folder| folder.starts_with(self.root));
+        let is_above_runs = !above.any(|folder| is_run(&name(folder)));
         let is_own_run = |file: &PathBuf| {
             let stem = stem(file);
             let is_counted =
-                ["run", "night"].iter().any(|it| stem.starts_with(it)) && is_run(&stem);
+                ["run", "night"].iter().any(|word| stem.starts_with(word)) && is_run(&stem);
             is_above_runs && (is_counted || has_days && is_dated(&stem))
                 || is_numbered(&stem)
                 || !is_named && !is_usual_name(&name(file)) && is_dated(&stem)
@@ -90,15 +88,13 @@ impl Search<'_> {
         let is_run_archive = |archive: &PathBuf| {
             let stem = stem(archive);
             let is_named = is_run(&stem) || stem.contains("sonobuoy");
-            match name(archive).ends_with(".zip") {
-                false => is_named || is_above_runs || files.is_empty(),
-                // Most zip files are screenshots or traces, or lie beside what was unpacked from them.
-                true if directories.contains(&path.join(&stem)) => false,
-                true => {
-                    is_named && is_above_runs
-                        || (is_named || files.is_empty()) && has_tests(archive)
-                }
+            if !name(archive).ends_with(".zip") {
+                return is_named || is_above_runs || files.is_empty();
             }
+            // Most zip files are screenshots or traces, or lie beside what was unpacked from them.
+            !directories.contains(&path.join(&stem))
+                && (is_named && is_above_runs
+                    || (is_named || files.is_empty()) && has_tests(archive))
         };
         runs.extend(archives.into_iter().filter(|archive| !in_run && is_run_archive(archive)));
         let (mut has_runs, mut has_results) = (!runs.is_empty(), false);
@@ -146,13 +142,15 @@ impl Search<'_> {
     fn finish(mut self) -> Found {
         // A run that tested nothing must not go unnoticed, or the one before it would be taken for the newest.
         let runs = || self.places.iter().filter(|(_, (kind, _))| *kind != PlaceKind::Own);
-        let of_runs = runs().filter_map(|(it, _)| {
-            let run = it.path.ancestors().find(|path| stem(path) == it.run)?;
-            Some((run.parent()?.to_owned(), it.job.is_none()))
+        let of_runs = runs().filter_map(|(place, _)| {
+            let run = place.path.ancestors().find(|path| stem(path) == place.run)?;
+            Some((run.parent()?.to_owned(), place.job.is_none()))
         });
         let of_runs: BTreeMap<PathBuf, bool> = of_runs.collect();
         for path in self.empty {
-            let Some(is_target) = path.parent().and_then(|it| of_runs.get(it)) else { continue };
+            let Some(is_target) = path.parent().and_then(|parent| of_runs.get(parent)) else {
+                continue;
+            };
             if *is_target {
                 self.places.insert(names(&path, self.root), (PlaceKind::Files, Vec::new()));
             }
@@ -178,11 +176,11 @@ impl Search<'_> {
             Place { path, kind, run, target, files }
         });
         let places: Vec<Place> = places.collect();
-        let targets = BTreeSet::from_iter(places.iter().map(|it| &it.target));
+        let targets = BTreeSet::from_iter(places.iter().map(|place| &place.target));
         if let [first, _, _, ..] = places.as_slice()
             && targets.len() == places.len()
-            && places.iter().all(|it| it.kind != PlaceKind::Own)
-            && (!is_run(&first.run) && places.iter().all(|it| it.run == first.run)
+            && places.iter().all(|place| place.kind != PlaceKind::Own)
+            && (!is_run(&first.run) && places.iter().all(|place| place.run == first.run)
                 || targets.iter().all(|target| is_run(target)))
         {
             self.warnings.push(Warning::Layout { targets: places.len(), run: first.run.clone() });
@@ -200,9 +198,9 @@ fn kind(path: &Path, listing: &Listing) -> Option<PlaceKind> {
         Some(PlaceKind::Build)
     } else {
         let has_results = |plugin: fs::DirEntry| {
-            ["results", "errors"].iter().any(|it| plugin.path().join(it).is_dir())
+            ["results", "errors"].iter().any(|name| plugin.path().join(name).is_dir())
         };
-        let plugins = listing.directories.iter().find(|it| it.ends_with("plugins"))?;
+        let plugins = listing.directories.iter().find(|path| path.ends_with("plugins"))?;
         fs::read_dir(plugins).ok()?.flatten().any(has_results).then_some(PlaceKind::Plugins)
     }
 }

@@ -1,4 +1,4 @@
-//! Times as tools write them.
+//! Parses times as test tools write them.
 
 use jiff::civil::{Date, Time};
 use jiff::fmt::temporal::Pieces;
@@ -17,7 +17,7 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
         return since_1970(number);
     }
     if let Ok(time) = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text) {
-        return Some(of(time));
+        return Some(from_jiff(time));
     }
     // Go prints the name of the zone after its offset.
     let text = match Vec::from_iter(text.splitn(4, ' '))[..] {
@@ -28,7 +28,7 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     let bare = bare.trim_end().replace(" +", "+").replace(" -", "-");
     let pieces = Pieces::parse(&bare).ok()?;
     let wall = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-    pieces.to_numeric_offset().unwrap_or(Offset::UTC).to_timestamp(wall).ok().map(of)
+    pieces.to_numeric_offset().unwrap_or(Offset::UTC).to_timestamp(wall).ok().map(from_jiff)
 }
 
 /// A number since 1970. Its size tells whether it counts seconds, or thousandths, millionths, or billionths of them.
@@ -42,7 +42,8 @@ fn since_1970(number: f64) -> Option<Timestamp> {
 /// The date in the name of a run, with the time after it: `night-2026-12-21`, `20261221-020000-ab`, `202612210200`.
 pub(crate) fn in_name(name: &str) -> Option<Timestamp> {
     let words = name.split(|c: char| c == 'T' || c == 'Z' || !c.is_alphanumeric());
-    let is_number = |word: &&str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_digit());
+    let is_number =
+        |word: &&str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit());
     let is_start = |word: &&str| is_number(word) && [4, 8, 12, 14].contains(&word.len());
     let digits: String = words.skip_while(|word| !is_start(word)).take_while(is_number).collect();
     let pair = |at: usize| digits.get(at..at + 2)?.parse::<i8>().ok();
@@ -50,10 +51,10 @@ pub(crate) fn in_name(name: &str) -> Option<Timestamp> {
     let date = Date::new(year, pair(4)?, pair(6)?).ok()?;
     let [hour, minute, second] = [8, 10, 12].map(|at| pair(at).unwrap_or_default());
     let time = Time::new(hour, minute, second, 0).unwrap_or_default();
-    Offset::UTC.to_timestamp(date.to_datetime(time)).ok().map(of)
+    Offset::UTC.to_timestamp(date.to_datetime(time)).ok().map(from_jiff)
 }
 
-fn of(time: jiff::Timestamp) -> Timestamp {
+fn from_jiff(time: jiff::Timestamp) -> Timestamp {
     Timestamp(time.as_nanosecond().clamp(i64::MIN.into(), i64::MAX.into()) as i64)
 }
 

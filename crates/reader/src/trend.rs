@@ -109,9 +109,10 @@ pub fn marks(runs: &[(Seen, usize)]) -> Vec<(usize, Mark)> {
     let only_fails =
         runs.iter().all(|(seen, _)| [failed, Seen::Absent, Seen::Unknown].contains(seen));
     let first = runs.iter().position(|(seen, _)| *seen == failed).filter(|_| only_fails);
-    let usual = first.and_then(|_| runs.iter().filter(|it| it.0 == failed).map(|it| it.1).min());
+    let usual =
+        first.and_then(|_| runs.iter().filter(|run| run.0 == failed).map(|run| run.1).min());
     let is_pass = |(seen, size): &(Seen, usize)| {
-        *seen == Seen::Absent && usual.is_some_and(|it| size * 10 >= it * 9)
+        *seen == Seen::Absent && usual.is_some_and(|usual| size * 10 >= usual * 9)
     };
     let hides_passes = first.is_some_and(|first| runs[first..].iter().any(is_pass));
     let mark = |(at, run): (usize, &(Seen, usize))| match run.0 {
@@ -125,7 +126,7 @@ pub fn marks(runs: &[(Seen, usize)]) -> Vec<(usize, Mark)> {
 #[must_use]
 pub fn judge(marks: &[Mark], recent: usize, rules: &Rules) -> Judgement {
     let outages = outages(marks, rules);
-    let is_apart = |at: usize| outages.iter().all(|it| at < it.first || at >= it.end);
+    let is_apart = |at: usize| outages.iter().all(|outage| at < outage.first || at >= outage.end);
     let apart = || marks.iter().enumerate().filter(|(at, _)| is_apart(*at));
     let flaky = || apart().filter(|(_, mark)| **mark != Mark::Passed);
     let (flakes, results) = (flaky().count(), apart().count());
@@ -133,7 +134,7 @@ pub fn judge(marks: &[Mark], recent: usize, rules: &Rules) -> Judgement {
     let trend = match outages.last() {
         Some(&Outage { first, end }) if end == marks.len() => Trend::Steady {
             first,
-            failures: marks[first..].iter().filter(|it| **it == Mark::Failed).count(),
+            failures: marks[first..].iter().filter(|mark| **mark == Mark::Failed).count(),
         },
         None if last_failures > 0 && flakes == last_failures => {
             Trend::New { failures: last_failures }
@@ -195,7 +196,7 @@ mod tests {
 
     fn of(letters: &str, failures: usize, passes: usize) -> Vec<(usize, usize)> {
         let rules = Rules { failures, passes, ..Rules::default() };
-        outages(&marks(letters), &rules).iter().map(|it| (it.first, it.end)).collect()
+        outages(&marks(letters), &rules).iter().map(|outage| (outage.first, outage.end)).collect()
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::io::{self, Cursor, Read, Seek};
 
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
+use multibeam_files::{read_at_most, read_head};
 use multibeam_model::secrets::internal::Place;
 use zip::ZipArchive;
 
@@ -28,7 +29,7 @@ pub(crate) enum Packing {
     Zstd,
     Tar,
     Zip,
-    /// One that cannot be unpacked here, with its name.
+    /// A format that cannot be unpacked here, with its name.
     Other(&'static str),
 }
 
@@ -86,8 +87,7 @@ impl Cleaner<'_> {
     }
 
     fn search(&self, file: &mut dyn Read, nested: u8, left: &Cell<u64>) -> io::Result<bool> {
-        let mut head = Vec::new();
-        file.take(HEAD_BYTES).read_to_end(&mut head)?;
+        let head = read_head(&mut *file, HEAD_BYTES)?;
         let file = head.as_slice().chain(file);
         let Some(packing) = Packing::from_head(&head) else {
             return self.stream(file, io::sink(), Place::Text);
@@ -119,13 +119,9 @@ impl Cleaner<'_> {
                 Ok(false)
             }
             Packing::Zip => {
-                let mut bytes = Vec::new();
-                if file.take(MAX_ZIP + 1).read_to_end(&mut bytes)? as u64 > MAX_ZIP {
-                    return Err(io::Error::other(format!(
-                        "it is a zip file of more than {} MiB",
-                        MAX_ZIP >> 20
-                    )));
-                }
+                let bytes = read_at_most(file, MAX_ZIP)?.ok_or_else(|| {
+                    io::Error::other(format!("it is a zip file of more than {} MiB", MAX_ZIP >> 20))
+                })?;
                 let mut archive = ZipArchive::new(Cursor::new(&bytes))?;
                 for index in 0..archive.len() {
                     if unpack(&mut archive.by_index(index)?)? {

@@ -43,7 +43,7 @@ pub(crate) struct Document<'a> {
     cleaner: Cleaner<'a>,
     pub(crate) source: &'a [u8],
     secrets: Vec<Range<usize>>,
-    /// Those that are not there by chance, wherever they are.
+    /// The secrets that cannot be a match by chance, wherever they stand.
     certain: Vec<Range<usize>>,
     edits: Vec<Edit>,
 }
@@ -138,7 +138,7 @@ impl Document<'_> {
         }
     }
 
-    /// The same for a part whose lines are joined to `text` when it is read, which can bring a secret together.
+    /// Replaces the secrets in a span whose lines a parser joins to `text`, which can bring a secret together.
     pub(crate) fn folded(&mut self, span: Range<usize>, text: &str, place: Place) {
         let count = |text: &[u8]| self.cleaner.redactor.find(text, place).len();
         let content = self.source[span.clone()].trim_ascii_end();
@@ -150,7 +150,7 @@ impl Document<'_> {
     }
 }
 
-/// Those of some sorted ranges that overlap with a span.
+/// The sorted ranges that overlap with a span.
 fn overlapping<'a>(
     ranges: &'a [Range<usize>],
     span: &Range<usize>,

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::io::{self, Read, Seek, Write};
 
+use multibeam_files::read_head;
 use multibeam_model::secrets::internal::Place;
 
 use crate::archive::Packing;
@@ -65,9 +66,8 @@ impl Cleaner<'_> {
         mut from: impl Read + Seek,
         mut to: impl Write,
     ) -> io::Result<Result<(), LeftOut>> {
-        let mut content = Vec::new();
-        let is_whole =
-            from.by_ref().take(MAX_PARSED + 1).read_to_end(&mut content)? as u64 <= MAX_PARSED;
+        let content = read_head(&mut from, MAX_PARSED + 1)?;
+        let is_whole = content.len() as u64 <= MAX_PARSED;
         let kind = Kind::new(name, &content);
         from.rewind()?;
         match kind {

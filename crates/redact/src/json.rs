@@ -85,12 +85,12 @@ pub(crate) fn quote(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-/// Whether it is one JSON value, or several in a row.
+/// Whether the text is one JSON value, or several in a row.
 pub(crate) fn parses(json: &[u8]) -> bool {
     serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>().all(|value| value.is_ok())
 }
 
-/// Whether it is JSON that cannot be plain text as well.
+/// Whether the text is JSON that cannot be plain text as well.
 pub(crate) fn is_document(json: &[u8]) -> bool {
     matches!(json.trim_ascii_start(), [b'{' | b'[', ..]) && parses(json)
 }

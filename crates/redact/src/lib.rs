@@ -47,13 +47,13 @@ pub enum LeftOut {
 }
 
 impl<'a> Cleaner<'a> {
-    /// One that puts `[redacted]` in the place of each secret.
+    /// A cleaner that puts `[redacted]` in the place of each secret.
     #[must_use]
     pub fn new(redactor: &'a Redactor) -> Self {
         Self { redactor, overwrites: false, nesting: 0 }
     }
 
-    /// The same, but it overwrites each byte of a secret with `x`, or with `9` if the secret is a number.
+    /// Makes the cleaner overwrite each byte of a secret with `x`, or with `9` if the secret is a number.
     #[must_use]
     pub fn overwriting(self) -> Self {
         Self { overwrites: true, ..self }

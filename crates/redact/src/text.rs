@@ -77,7 +77,7 @@ impl Cleaner<'_> {
         }
     }
 
-    /// `None` if it has no secret.
+    /// The text without its secrets; `None` if it has none.
     pub(crate) fn string(&self, text: &str, place: Place) -> Option<String> {
         changed(self.text(text.as_bytes(), place))
     }

@@ -21,7 +21,7 @@ use crate::reading::Failure;
 use crate::signs::{Sign, printed_events};
 
 /// More lines of proof say nothing new.
-const MOST_PROOF: usize = 3;
+const MAX_PROOF: usize = 3;
 
 /// Why something did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ pub enum Kind {
 /// Failures with the same cause.
 #[derive(Clone, Debug)]
 pub struct Cause<'a> {
-    /// Why they did not pass.
+    /// Why the specs did not pass.
     pub kind: Kind,
     /// The known cause, if their evidence, messages, or events show one.
     pub known: Option<Known>,
@@ -83,7 +83,7 @@ pub struct Member<'a> {
 // === impl Cause ===
 
 impl Cause<'_> {
-    /// The first of its failures.
+    /// The first failure with this cause.
     #[must_use]
     pub fn first(&self) -> &Failure {
         self.members[0].failures[0].1
@@ -112,7 +112,7 @@ struct Stated {
 // === impl Stated ===
 
 impl Stated {
-    fn of(target: &TargetJson) -> Self {
+    fn from_target(target: &TargetJson) -> Self {
         let lost = lost_specs(target);
         let caused = target.failures.iter().filter(|failure| failure.cause.is_some());
         let over_time = caused.map(|failure| squeeze(&failure.spec));
@@ -159,7 +159,7 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
     let mut messages: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
     let mut named: BTreeMap<Key, Known> = BTreeMap::new();
     for (index, target) in run.targets.iter().enumerate() {
-        let stated = Stated::of(&run.summary.targets[index]);
+        let stated = Stated::from_target(&run.summary.targets[index]);
         for failure in &target.reported.failures {
             let outcome = outcomes.targets[index].specs.get(&failure.name);
             let (kind, evidence) = (stated.kind(failure, outcome), target.evidence.seen(failure));
@@ -168,7 +168,7 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
                 // A spec that took too long has failed if the cluster shows what it waited for.
                 Kind::OverTime => {
                     let waited = Failure { message: "timed out".to_owned(), ..failure.clone() };
-                    explained(&waited, evidence).filter(|it| !it.proof.is_empty())
+                    explained(&waited, evidence).filter(|found| !found.proof.is_empty())
                 }
                 Kind::Lost | Kind::Cancelled => None,
             };
@@ -182,9 +182,9 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
                 let new = Known { title, advice, proof: Vec::new(), nodes: BTreeSet::new() };
                 let all = named.entry(key.clone()).or_insert(new);
                 all.nodes.extend(nodes);
-                let is_new = all.proof.iter().all(|it| normalise(it) != normalise(&proof));
+                let is_new = all.proof.iter().all(|known| normalise(known) != normalise(&proof));
                 all.proof.extend(
-                    (is_new && !proof.is_empty() && all.proof.len() < MOST_PROOF).then_some(proof),
+                    (is_new && !proof.is_empty() && all.proof.len() < MAX_PROOF).then_some(proof),
                 );
             }
             messages.entry(key.clone()).or_default().insert(general);
@@ -204,8 +204,8 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
         causes.entry(key.clone()).or_insert_with(new).members.push(member);
     }
     let mut causes: Vec<Cause<'_>> = causes.into_values().collect();
-    causes.sort_by_key(|it| {
-        (it.kind, it.known.is_none(), Reverse(it.members.len()), it.members[0].name)
+    causes.sort_by_key(|cause| {
+        (cause.kind, cause.known.is_none(), Reverse(cause.members.len()), cause.members[0].name)
     });
     causes
 }

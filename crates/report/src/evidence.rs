@@ -95,8 +95,8 @@ impl Collected {
 
     /// What went wrong with nodes and system pods, each with the name of its cluster.
     pub fn incidents(&self) -> impl Iterator<Item = (&str, &Incident)> {
-        self.clusters
-            .iter()
-            .flat_map(|(name, it)| it.incidents.iter().map(move |it| (name.as_str(), it)))
+        self.clusters.iter().flat_map(|(name, cluster)| {
+            cluster.incidents.iter().map(move |incident| (name.as_str(), incident))
+        })
     }
 }

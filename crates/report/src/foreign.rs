@@ -11,7 +11,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
 use multibeam_reader::{End, ReadError, Stated, TargetRun, Test, Warning, read_observed};
-use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson};
+use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
@@ -44,10 +44,10 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Read, ReadError> {
     let (mut all, mut directories, mut rest) = (Vec::new(), Vec::new(), Vec::new());
     for mut target in found.targets {
         let mut reported = Reported::default();
-        for reading in target.directories.iter().filter_map(|it| readings.remove(it)) {
+        for reading in target.directories.iter().filter_map(|path| readings.remove(path)) {
             let one = reading
                 .finish()
-                .map_err(|it| ReadError::File { path: path.to_owned(), source: it.into() })?;
+                .map_err(|error| ReadError::File { path: path.to_owned(), source: error.into() })?;
             reported.ran.extend(one.ran);
             reported.failures.extend(one.failures);
         }
@@ -76,8 +76,10 @@ pub fn from_memory(report: &MemorySource) -> Result<Run, ReportError> {
 
 /// Adds the outcomes of a target, and those of its failures that no report of Ginkgo has.
 fn with_tests(mut reported: Reported, mut target: TargetRun) -> Reported {
-    let known = BTreeSet::from_iter(reported.failures.iter().map(|it| it.name.clone()));
-    for test in target.tests.iter_mut().filter(|it| it.has_failed() && !known.contains(&it.name)) {
+    let known = BTreeSet::from_iter(reported.failures.iter().map(|failure| failure.name.clone()));
+    for test in
+        target.tests.iter_mut().filter(|test| test.has_failed() && !known.contains(&test.name))
+    {
         let Some(mut failure) = failure(&test.name, &test.outcome) else { continue };
         if let Some(printed) = test.printed.take() {
             // Other tools than Ginkgo have the stack or the output in the text of the failure.
@@ -123,8 +125,9 @@ fn failure(name: &str, outcome: &Outcome) -> Option<Failure> {
 /// The summary of a run that Multibeam has not made. Its targets are named after the results.
 #[must_use]
 pub fn summary(name: &str, started: i64, targets: &[Reported]) -> RunJson {
-    let end =
-        |it: &Reported| it.outcomes.end(Stated::of_suites(it.suite.iter().chain(&it.more_suites)));
+    let end = |target: &Reported| {
+        target.outcomes.end(Stated::of_suites(target.suite.iter().chain(&target.more_suites)))
+    };
     summary_of(name, (started > 0).then_some(Timestamp(started)), targets, targets.iter().map(end))
 }
 
@@ -144,45 +147,23 @@ fn summary_of(
         .zip(ends)
         .map(|(one, end)| TargetJson {
             name: one.outcomes.name.clone(),
-            dir: String::new(),
             labels: one.outcomes.labels.clone(),
             clusters: vec![one.outcomes.name.clone()],
             verdict: verdict(&end),
             cause: if let End::Incomplete(reason) = end { Some(reason.to_string()) } else { None },
             started: begun(one),
             ended: ended(one),
-            planned: None,
-            suite: None,
             specs: Some(specs(one)),
-            failures: Vec::new(),
-            sessions: Vec::new(),
-            lost_attempts: Vec::new(),
-            failed_processes: Vec::new(),
-            refused_workers: Vec::new(),
-            cut_output: Vec::new(),
+            ..TargetJson::default()
         })
         .collect();
     RunJson {
-        resumable: false,
-        format: RUN_JSON_FORMAT,
-        multibeam: String::new(),
-        run: name.to_owned(),
-        name: String::new(),
-        rerun_of: None,
-        mode: None,
-        not_certifiable: Vec::new(),
-        notes: Vec::new(),
-        started: first.or(stated).unwrap_or_default(),
         ended: latest(targets.iter().filter_map(ended).collect()),
-        cancelled_by: None,
-        resumed: Vec::new(),
         verdict: targets_json
             .iter()
-            .try_fold(Verdict::Passed, |worst, it| Some(worst.max(it.verdict?))),
-        seed: 0,
-        matrix_junit: false,
+            .try_fold(Verdict::Passed, |worst, target| Some(worst.max(target.verdict?))),
         targets: targets_json,
-        cleaned: Vec::new(),
+        ..RunJson::new(name.to_owned(), first.or(stated).unwrap_or_default())
     }
 }
 

@@ -54,11 +54,11 @@ pub struct Commands {
 /// Whether results prove conformance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Answer {
-    /// They do.
+    /// The results prove conformance.
     Yes,
     /// Something that is needed for an answer is missing.
     Unknown,
-    /// They do not.
+    /// The results do not prove conformance.
     No,
 }
 
@@ -101,8 +101,6 @@ pub struct Problem {
     pub findings: Vec<String>,
 }
 
-// === impl Run ===
-
 impl Run {
     /// The run with the ends that the reader gives its targets: one without a failure is incomplete if all of its
     /// specs were skipped, or if its verdict is that it failed.
@@ -118,13 +116,13 @@ impl Run {
                 let summary = &mut run.to_mut().summary;
                 summary.targets[at].verdict = Some(Verdict::Incomplete);
                 summary.targets[at].cause.get_or_insert_with(|| reason.to_string());
-                summary.verdict = summary.verdict.map(|it| it.max(Verdict::Incomplete));
+                summary.verdict = summary.verdict.map(|verdict| verdict.max(Verdict::Incomplete));
             }
         }
         run
     }
 
-    /// The outcomes of its specs, for comparisons.
+    /// The outcomes of the run's specs, for comparisons.
     #[must_use]
     pub fn outcomes(&self) -> Outcomes {
         let outcomes = self.targets.iter().map(|target| target.reported.outcomes.clone());

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 pub use multibeam_reader::formats::message::message;
 use regex::Regex;
 
-use crate::log::{MOST_LOG, events, push};
+use crate::log::{MAX_LOG, events, push};
 use crate::reading::Failure;
 
 /// The line after a message, and the line with which a spec's own code begins.
@@ -26,7 +26,7 @@ pub fn add_details(failure: &mut Failure, text: &str, log: &str, left_out: usize
     push(&mut failure.log.before, before);
     push(&mut failure.log.after, after);
     failure.log.left_after = left_out;
-    failure.log.shrink(MOST_LOG);
+    failure.log.shrink(MAX_LOG);
 }
 
 #[cfg(test)]

@@ -8,16 +8,20 @@ use multibeam_ginkgo::report::{GoTime, SpecEventType, SpecReport};
 use regex::Regex;
 
 /// How many bytes of a log are kept before and after the failure.
-pub const MOST_LOG: usize = 32 << 10;
+pub const MAX_LOG: usize = 32 << 10;
+
+/// The earlier name of [`MAX_LOG`].
+#[deprecated(note = "use `MAX_LOG`")]
+pub const MOST_LOG: usize = MAX_LOG;
 
 /// Longer lines are cut. They are dumps of whole objects.
-const MOST_LINE: usize = 1 << 10;
+const MAX_LINE: usize = 1 << 10;
 
-/// More steps than this are left to the log.
-const MOST_STEPS: usize = 100;
+/// How many steps of a spec are listed. The others are only in its log.
+const MAX_STEPS: usize = 100;
 
-/// More events than this are left to the log.
-const MOST_EVENTS: usize = 100;
+/// How many events of a spec are listed. The others are only in its log.
+const MAX_EVENTS: usize = 100;
 
 /// A step of a spec: a `By()` in its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,8 +73,9 @@ pub(crate) fn steps(report: &SpecReport) -> (Vec<Step>, usize) {
     let begun =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
     // The last ones are closest to the failure.
-    let more = begun.clone().count().saturating_sub(MOST_STEPS);
-    let ends = report.spec_events.iter().filter(|it| it.spec_event_type == SpecEventType::NodeEnd);
+    let more = begun.clone().count().saturating_sub(MAX_STEPS);
+    let ends =
+        report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::NodeEnd);
     let steps = begun.skip(more).map(|event| {
         let begin = &event.timeline_location;
         let end = ends.clone().find(|end| end.timeline_location.order > begin.order);
@@ -92,7 +97,7 @@ pub(crate) fn events(output: &str) -> (Vec<Event>, usize) {
         reason: found["reason"].to_owned(),
         message: line(&found["message"]),
     });
-    let events = found.by_ref().take(MOST_EVENTS).collect();
+    let events = found.by_ref().take(MAX_EVENTS).collect();
     (events, found.count())
 }
 
@@ -103,11 +108,13 @@ pub(crate) fn log(report: &SpecReport) -> Log {
     let is_known = !report.failure.is_zero();
     let mut log = Log::default();
     let mut cursor = 0;
-    let steps = report.spec_events.iter().filter(|it| it.spec_event_type == SpecEventType::ByStart);
+    let steps =
+        report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
     let mut steps: Vec<_> = steps.collect();
     steps.sort_by_key(|step| step.timeline_location.order);
-    let (earlier, later): (Vec<_>, Vec<_>) =
-        steps.into_iter().partition(|it| !is_known || it.timeline_location.order < failed.order);
+    let (earlier, later): (Vec<_>, Vec<_>) = steps
+        .into_iter()
+        .partition(|step| !is_known || step.timeline_location.order < failed.order);
     let end = if is_known { place(output, failed.offset, 0) } else { output.len() };
     let mut part = |steps: &[&multibeam_ginkgo::report::SpecEvent], end: usize, to: &mut String| {
         for step in steps {
@@ -123,7 +130,7 @@ pub(crate) fn log(report: &SpecReport) -> Log {
     part(&earlier, end, &mut log.before);
     part(&later, output.len(), &mut log.after);
     push(&mut log.after, &report.captured_std_out_err);
-    log.shrink(MOST_LOG);
+    log.shrink(MAX_LOG);
     log
 }
 
@@ -139,12 +146,11 @@ pub(crate) fn push(to: &mut String, text: &str) {
         to.push('\n');
     }
     for one in text.split_inclusive('\n') {
-        match one.len() > MOST_LINE {
-            true => {
-                to.push_str(&line(one));
-                to.push('\n');
-            }
-            false => to.push_str(&without_colours(one)),
+        if one.len() > MAX_LINE {
+            to.push_str(&line(one));
+            to.push('\n');
+        } else {
+            to.push_str(&without_colours(one))
         }
     }
 }
@@ -152,7 +158,7 @@ pub(crate) fn push(to: &mut String, text: &str) {
 /// A single line of limited length.
 fn line(text: &str) -> String {
     let text = text.trim_end();
-    let end = text.floor_char_boundary(MOST_LINE);
+    let end = text.floor_char_boundary(MAX_LINE);
     match text.len() - end {
         0 => text.to_owned(),
         more => format!("{} … ({more} more bytes in this line)", &text[..end]),
@@ -163,8 +169,6 @@ fn line(text: &str) -> String {
 pub(crate) fn nanos(time: &GoTime) -> i64 {
     multibeam_results::run_json::timestamp(time).0
 }
-
-// === impl Log ===
 
 impl Log {
     /// Keeps only so many bytes on each side of the failure, in whole lines where that is possible.
@@ -191,7 +195,7 @@ impl Log {
         self.before.is_empty() && self.after.is_empty()
     }
 
-    /// How many bytes it has in memory.
+    /// How many bytes the log has in memory.
     #[must_use]
     pub fn len(&self) -> usize {
         self.before.len() + self.after.len()
@@ -259,8 +263,8 @@ mod tests {
         log.shrink(3);
         assert_eq!((log.after.as_str(), log.left_after), ("4\n", 4));
         let mut long = String::new();
-        push(&mut long, &format!("{}\nnext", "ä".repeat(MOST_LINE)));
-        assert!(long.len() < MOST_LINE + 60 && long.ends_with("more bytes in this line)\nnext"));
+        push(&mut long, &format!("{}\nnext", "ä".repeat(MAX_LINE)));
+        assert!(long.len() < MAX_LINE + 60 && long.ends_with("more bytes in this line)\nnext"));
     }
 
     #[test]

@@ -92,7 +92,10 @@ mod tests {
                 is_serial: false,
             })
             .collect();
-        moments(&ran).into_iter().map(|it| (it.from, it.to, it.failed, it.ended)).collect()
+        moments(&ran)
+            .into_iter()
+            .map(|moment| (moment.from, moment.to, moment.failed, moment.ended))
+            .collect()
     }
 
     #[test]

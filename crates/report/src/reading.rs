@@ -17,7 +17,7 @@ use crate::log::{Event, Log, Step, events, log, nanos, steps};
 use crate::page::words::span;
 
 /// How much of a message is kept.
-const MOST_MESSAGE: usize = 16 << 10;
+const MAX_MESSAGE: usize = 16 << 10;
 
 /// With more bytes of logs than this in memory, only the first failure with a message keeps its log.
 const MANY_LOGS: usize = 24 << 20;
@@ -33,7 +33,7 @@ pub struct Reported {
     pub failures: Vec<Failure>,
     /// The settings of the suite; absent without a JSON report.
     pub suite: Option<SuiteHeader>,
-    /// Those of the suites after the first one.
+    /// The settings of the suites after the first one.
     pub more_suites: Vec<SuiteHeader>,
 }
 
@@ -171,8 +171,6 @@ pub(crate) struct Reading {
     error: Option<ReportError>,
 }
 
-// === impl Reading ===
-
 impl Reading {
     /// Takes the times of the next spec, and its details if it failed.
     pub(crate) fn take(&mut self, summary: &SpecSummary, raw: &RawValue) {
@@ -249,7 +247,7 @@ fn message(report: &SpecReport) -> String {
     let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());
     let whole = parts.collect::<Vec<_>>().join("\n");
     let whole = fold(&whole);
-    let end = whole.floor_char_boundary(MOST_MESSAGE);
+    let end = whole.floor_char_boundary(MAX_MESSAGE);
     let mut message = without_colours(&whole[..end]).into_owned();
     if end < whole.len() {
         message += &format!("\n… ({} more bytes)", whole.len() - end);

@@ -71,7 +71,7 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [Ran]) -> Vec<Session<'a>> 
         let to = from + one.reports.unwrap_or_default();
         let own = ran.iter().filter(|ran| (from..to).contains(&ran.position)).collect();
         let prefix = format!("s{}p", one.session);
-        let lost = target.lost_attempts.iter().filter(|it| it.process.starts_with(&prefix));
+        let lost = target.lost_attempts.iter().filter(|lost| lost.process.starts_with(&prefix));
         let lost: Vec<&LostAttemptJson> = lost.collect();
         found.push(session(one.cluster.clone(), one.lost == Some(true), own, &lost));
         from = to;
@@ -94,7 +94,7 @@ pub fn waited_for(all: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
     for (target, _) in all {
         let mut next = last(&|index| all[index].0 == *target);
         while let Some((target, session)) =
-            next.filter(|index| found.insert(*index)).map(|it| all[it])
+            next.filter(|index| found.insert(*index)).map(|index| all[index])
         {
             next = last(&|index| {
                 let (of, other) = all[index];
@@ -240,7 +240,8 @@ mod tests {
         ];
         all.push(Ran { is_node: true, ..ran(0, 1, 8, 9) });
         let found = sessions(&target, &all);
-        let clusters: Vec<_> = found.iter().map(|it| (&*it.cluster, it.lanes.len())).collect();
+        let clusters: Vec<_> =
+            found.iter().map(|session| (&*session.cluster, session.lanes.len())).collect();
         assert_eq!(clusters, [("a", 2), ("b", 2)]);
         assert_eq!(found[1].lanes[1].lost.len(), 1);
         let phases = &found[0].phases;
@@ -261,8 +262,11 @@ mod tests {
                 Ran { is_serial, ..ran(0, 1, 10, 20) },
                 Ran { is_serial: true, ..ran(1, 1, 20, 50) },
             ];
-            let it = &sessions(&target, &all)[0].phases;
-            assert_eq!((it.parallel / SECOND, it.serial / SECOND, it.serial_specs), expected);
+            let phases = &sessions(&target, &all)[0].phases;
+            assert_eq!(
+                (phases.parallel / SECOND, phases.serial / SECOND, phases.serial_specs),
+                expected
+            );
         }
     }
 
@@ -285,7 +289,7 @@ mod tests {
         };
         let all =
             [span("a", 0, 700), span("a", 1305, 1340), span("b", 0, 1300), span("b", 1305, 1380)];
-        let named: Vec<_> = all.iter().map(|it| ("t", it)).collect();
+        let named: Vec<_> = all.iter().map(|span| ("t", span)).collect();
         assert_eq!(waited_for(&named), BTreeSet::from([2, 3]));
         let other = span("c", 0, 1302);
         let named = [named, vec![("u", &other)]].concat();

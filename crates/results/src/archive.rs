@@ -15,8 +15,6 @@ pub struct Archive<W: Write> {
     time: i64,
 }
 
-// === impl Archive ===
-
 impl<W: Write> Archive<W> {
     /// An empty archive; `time`, in seconds since 1970, is the time of every file.
     pub fn new(out: W, time: i64) -> Self {

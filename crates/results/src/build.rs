@@ -31,8 +31,6 @@ pub struct Build {
     pub labels: BTreeMap<String, String>,
 }
 
-// === impl Build ===
-
 impl Build {
     /// Reads the files that there are. A build that has not ended has no `finished.json`.
     ///
@@ -49,7 +47,7 @@ impl Build {
         let nothing = Map::new();
         let metadata = finished.get("metadata").and_then(Value::as_object).unwrap_or(&nothing);
         let text = |from: &Map<String, Value>, key: &str| {
-            from.get(key).and_then(Value::as_str).filter(|it| !it.is_empty()).map(str::to_owned)
+            from.get(key).and_then(Value::as_str).filter(|text| !text.is_empty()).map(str::to_owned)
         };
         let time = |from: &Map<String, Value>| from.get("timestamp").and_then(Value::as_i64);
         let version = |key: &&str| {
@@ -60,7 +58,7 @@ impl Build {
         Ok(Self {
             started: time(&started),
             ended: time(&finished),
-            passed: passed.or_else(|| text(&finished, "result").map(|it| it == "SUCCESS")),
+            passed: passed.or_else(|| text(&finished, "result").map(|result| result == "SUCCESS")),
             version: VERSIONS.iter().find_map(version),
             target: text(metadata, "multibeam-target"),
             verdict: text(metadata, "multibeam-verdict"),

@@ -14,8 +14,6 @@ pub struct Input<'a> {
     pub content: &'a mut dyn Read,
 }
 
-// === impl Input ===
-
 impl Input<'_> {
     /// Checks that the file had the expected length. `found` bytes were read, at most that many.
     pub(crate) fn check(self, found: u64) -> Result<(), ExportError> {

@@ -41,8 +41,6 @@ pub struct RunDirectory {
     path: PathBuf,
 }
 
-// === impl RunDirectory ===
-
 impl RunDirectory {
     /// The directory of a run in a results directory.
     #[must_use]
@@ -98,7 +96,7 @@ impl RunDirectory {
         self.hidden().join("control.sock")
     }
 
-    /// The output of its suite processes.
+    /// The output of the run's suite processes.
     #[must_use]
     pub fn workers(&self) -> PathBuf {
         self.hidden().join("workers")

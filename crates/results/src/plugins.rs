@@ -22,7 +22,7 @@ pub const ONLY_PLUGINS: &str = "only plugins ran";
 /// The summary of a plugin.
 pub const PLUGIN_JSON: &str = "plugin.json";
 
-/// Its version.
+/// The version of [`PluginJson`].
 pub const PLUGIN_JSON_FORMAT: u32 = 1;
 
 /// The directory with the results of each pod. They are only there if they are whole.
@@ -145,7 +145,7 @@ impl PluginJson {
     #[must_use]
     pub fn is_result_file(&self, name: &str) -> bool {
         match self.result_format {
-            _ if !self.result_files.is_empty() => self.result_files.iter().any(|it| it == name),
+            _ if !self.result_files.is_empty() => self.result_files.iter().any(|file| file == name),
             ResultFormat::Junit => name.ends_with(".xml"),
             ResultFormat::Gojson => name.ends_with(".json"),
             ResultFormat::Manual => name.ends_with(".yaml") || name.ends_with(".yml"),
@@ -153,13 +153,13 @@ impl PluginJson {
         }
     }
 
-    /// Whether it has all of its results.
+    /// Whether the plugin has all of its results.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.verdict.is_some_and(|verdict| verdict <= Verdict::Failed)
     }
 
-    /// Its verdict as a part of this run: one that has not ended is incomplete if the run does not go on.
+    /// The plugin's verdict as a part of this run: one that has not ended is incomplete if the run does not go on.
     #[must_use]
     pub fn verdict_in(&self, run: &RunJson) -> Option<Verdict> {
         let is_halted = run.resumable || run.cancelled_by.is_some() || self.state == State::Stopped;
@@ -169,7 +169,7 @@ impl PluginJson {
 
 /// The worst of some verdicts; `None` while one of them is missing.
 pub fn worst(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Option<Verdict> {
-    verdicts.into_iter().try_fold(Verdict::Passed, |worst, it| Some(worst.max(it?)))
+    verdicts.into_iter().try_fold(Verdict::Passed, |worst, verdict| Some(worst.max(verdict?)))
 }
 
 /// The latest of some times.
@@ -180,10 +180,11 @@ pub fn latest(times: impl IntoIterator<Item = Option<GoTime>>) -> Option<GoTime>
 /// Makes the verdict and the end of a run those of its targets and all of its plugins. Targets stay as they are, so
 /// that a plugin cannot change what a certificate rests on.
 pub fn conclude(run: &mut RunJson, plugins: &[PluginJson]) {
-    run.resumable |= plugins.iter().any(|it| it.state == State::Stopped);
-    let own = run.targets.iter().map(|it| it.verdict);
-    run.verdict = worst(own.chain(plugins.iter().map(|it| it.verdict_in(run))));
-    let ends = run.targets.iter().map(|it| it.ended).chain(plugins.iter().map(|it| it.ended));
+    run.resumable |= plugins.iter().any(|plugin| plugin.state == State::Stopped);
+    let own = run.targets.iter().map(|target| target.verdict);
+    run.verdict = worst(own.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
+    let target_ends = run.targets.iter().map(|target| target.ended);
+    let ends = target_ends.chain(plugins.iter().map(|plugin| plugin.ended));
     run.ended = latest(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);
 }
 

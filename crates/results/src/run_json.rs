@@ -21,7 +21,7 @@ pub const RUN_JSON_FORMAT: u32 = 1;
 pub const UNCERTIFIED: &str = "it does not ask for a certified run";
 
 /// A run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunJson {
     /// [`RUN_JSON_FORMAT`].
@@ -67,7 +67,7 @@ pub struct RunJson {
 }
 
 /// A target.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetJson {
     /// Its name.
@@ -137,7 +137,7 @@ pub struct SuiteJson {
     pub version: Option<String>,
     /// The version of Ginkgo it was built with, as far as that is known.
     pub ginkgo: String,
-    /// Its arguments, without those that differ between processes. Secrets are redacted.
+    /// The suite's arguments, without those that differ between processes. Secrets are redacted.
     pub arguments: Vec<String>,
     /// Names of the variables that the run file adds to its environment; their values may be secrets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -201,7 +201,7 @@ pub struct LostAttemptJson {
     pub specs: Vec<String>,
     /// The process it was assigned to, such as `s0p3`.
     pub process: String,
-    /// That process's worker.
+    /// The worker of the attempt's process.
     pub worker: String,
     /// Its cluster's name.
     pub cluster: Option<String>,
@@ -304,6 +304,13 @@ impl RunJsonError {
 // === impl RunJson ===
 
 impl RunJson {
+    /// The summary of a run of which only the id and the start are known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(run: String, started: GoTime) -> Self {
+        Self { format: RUN_JSON_FORMAT, run, started, ..Self::default() }
+    }
+
     /// Reads and checks a summary.
     ///
     /// # Errors
@@ -346,7 +353,7 @@ impl RunJson {
         self
     }
 
-    /// Writes it, one field per line.
+    /// Writes the summary, one field per line.
     ///
     /// # Errors
     /// When the output cannot be written.
@@ -359,7 +366,7 @@ impl RunJson {
 // === impl TargetJson ===
 
 impl TargetJson {
-    /// When it ended, else when it started, in seconds since 1970.
+    /// When the target ended, else when it started, in seconds since 1970.
     #[must_use]
     pub fn time(&self) -> i64 {
         self.ended.or(self.started).map_or(0, |time| time.to_unix().0)

@@ -197,7 +197,11 @@ mod tests {
     fn what_a_kill_interrupts_is_not_lost_otherwise() {
         let mut summary = summary();
         let lost = |summary: &RunJson| {
-            status_of(summary).targets[0].failures.iter().map(|it| it.lost).collect::<Vec<_>>()
+            status_of(summary).targets[0]
+                .failures
+                .iter()
+                .map(|failure| failure.lost)
+                .collect::<Vec<_>>()
         };
         assert_eq!(lost(&summary), [false, true, false]);
         summary.targets[0].lost_attempts[0].cause = LossCause::Killed.to_string();
@@ -235,7 +239,8 @@ mod tests {
         assert_eq!((target.selected, target.done), (3, 2), "one was not run");
         assert_eq!(target.states[&SpecState::Interrupted], 1);
         assert_eq!(target.cause, Some(Cause::Cancelled));
-        let failures = target.failures.iter().map(|it| (it.spec.as_str(), it.message.as_str()));
+        let failures =
+            target.failures.iter().map(|failure| (failure.spec.as_str(), failure.message.as_str()));
         assert_eq!(
             failures.collect::<Vec<_>>(),
             [

@@ -15,11 +15,11 @@ pub enum Example {
 }
 
 impl Example {
-    /// All of them.
+    /// All examples.
     pub const ALL: [Example; 4] =
         [Example::Full, Example::Minimal, Example::Matrix, Example::Certification];
 
-    /// Its name on the command line.
+    /// The example's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Example::Full => "full",

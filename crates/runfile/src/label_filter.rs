@@ -22,7 +22,7 @@ const SPECIAL: &str = "&|!,()/";
 const SET_OPERATIONS: [&str; 5] =
     ["containsAny", "containsAll", "consistsOf", "isSubsetOf", "isEmpty"];
 
-/// The only one without an argument.
+/// The only set operation without an argument.
 const IS_EMPTY: &str = "isEmpty";
 
 /// What is wrong with a filter.
@@ -54,8 +54,6 @@ struct Reader {
     /// Where the last token begins, and whether a term must follow it: after an operator, `!`, or `(`.
     last: Option<(usize, bool)>,
 }
-
-// === impl Reader ===
 
 impl Reader {
     fn read(mut self) -> Result<(), FilterError> {

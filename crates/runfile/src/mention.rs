@@ -71,8 +71,6 @@ pub enum Mentioned {
 #[derive(Debug, Default)]
 pub(crate) struct Mentions(Vec<(Mentioned, Span, Option<Span>)>);
 
-// === impl Mentions ===
-
 impl Mentions {
     pub(crate) fn add(&mut self, what: Mentioned, at: Span) {
         self.add_with_context(what, at, None);
@@ -111,7 +109,7 @@ impl Mentions {
         }
     }
 
-    /// All of them, in the order in which they were added.
+    /// All mentions with their places, in the order in which they were added.
     pub(crate) fn placed(self, place: impl Fn(Span) -> Place) -> Vec<Mention> {
         let placed = self.0.into_iter().map(|(what, at, context)| Mention {
             what,

@@ -28,10 +28,8 @@ pub enum Mode {
     Quick,
 }
 
-// === impl Mode ===
-
 impl Mode {
-    /// All of them.
+    /// All modes.
     pub const ALL: [Self; 4] = [
         Self::CertifiedConformance,
         Self::NonDisruptiveConformance,
@@ -39,7 +37,7 @@ impl Mode {
         Self::Quick,
     ];
 
-    /// Its name.
+    /// The mode's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::CertifiedConformance => "certified-conformance",
@@ -49,7 +47,7 @@ impl Mode {
         }
     }
 
-    /// Why its results cannot be used for a certificate; `None` if they can.
+    /// Why the mode's results cannot be used for a certificate; `None` if they can.
     pub fn cannot_certify(self) -> Option<&'static str> {
         match self {
             Self::CertifiedConformance => None,
@@ -61,7 +59,7 @@ impl Mode {
         }
     }
 
-    /// Whether its results can be used for a certificate, so that its runs are certified ones.
+    /// Whether the mode's results can be used for a certificate, so that its runs are certified ones.
     pub fn certifies(self) -> bool {
         self.cannot_certify().is_none()
     }

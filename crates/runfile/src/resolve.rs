@@ -131,8 +131,6 @@ struct Names {
     taken: BTreeMap<String, (String, Span)>,
 }
 
-// === impl Names ===
-
 impl Names {
     fn add(&mut self, at: &Template, name: &str, dir: &str, row: &Row, out: &mut Writer<'_, '_>) {
         let key = dir.to_ascii_lowercase();
@@ -155,12 +153,10 @@ impl Names {
             let used: Vec<&str> = at.axes().map(|axis| axis.value.as_str()).collect();
             let unused = row.keys().filter(|axis| !used.contains(&axis.as_str()));
             let unused: Vec<String> = unused.map(|axis| format!("${{matrix.{axis}}}")).collect();
-            match unused.is_empty() {
-                true => "the values of the axes must differ in letters or digits".to_owned(),
-                false => format!(
-                    "both are rows of the matrix; put {} into the name",
-                    unused.join(" and ")
-                ),
+            if unused.is_empty() {
+                "the values of the axes must differ in letters or digits".to_owned()
+            } else {
+                format!("both are rows of the matrix; put {} into the name", unused.join(" and "))
             }
         };
         out.once(Code::Duplicate, at.span, message, Some(hint));

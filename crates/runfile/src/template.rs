@@ -37,8 +37,6 @@ enum Part {
     ClusterIndex,
 }
 
-// === impl Template ===
-
 impl Template {
     /// Reads a scalar. Returns `None` if it is not a scalar (which the type check reports), or if a
     /// reference in it cannot be used (which is reported here).
@@ -82,7 +80,7 @@ impl Template {
                 }
                 Err(hint) => {
                     let message = format!("{} cannot be used here", quote(whole));
-                    sink.error(Code::BadReference, span, message, Some(hint));
+                    sink.error(Code::BadReference, span, message, Some(hint.to_owned()));
                     good = false;
                 }
             }
@@ -104,7 +102,7 @@ impl Template {
         Span { start: Pos { line, column }, end: Pos { line, column: column + length.max(1) } }
     }
 
-    /// Whether it is empty in every row.
+    /// Whether the template is empty in every row.
     pub(crate) fn is_empty(&self) -> bool {
         self.parts.is_empty()
     }
@@ -147,10 +145,11 @@ impl Template {
     }
 }
 
-fn reference(name: &str, span: Span, scope: Scope) -> Result<Part, String> {
+/// Reads the name between `${` and `}`. The error is the hint of the diagnostic.
+fn reference(name: &str, span: Span, scope: Scope) -> Result<Part, &'static str> {
     if let Some(axis) = name.strip_prefix("matrix.").filter(|axis| !axis.is_empty()) {
         return match scope {
-            Scope::Run => Err("matrix values can only be used in targets".to_owned()),
+            Scope::Run => Err("matrix values can only be used in targets"),
             Scope::Target | Scope::Cluster => {
                 Ok(Part::Axis(Spanned { value: axis.to_owned(), span }))
             }
@@ -159,12 +158,11 @@ fn reference(name: &str, span: Span, scope: Scope) -> Result<Part, String> {
     if name == "cluster.index" {
         return match scope {
             Scope::Cluster => Ok(Part::ClusterIndex),
-            _ => Err("${cluster.index} can only be used in an entry of clusters".to_owned()),
+            _ => Err("${cluster.index} can only be used in an entry of clusters"),
         };
     }
     Err("use ${matrix.AXIS} in a target, or ${cluster.index} in a cluster; environment variables \
-         are not expanded; write $${ for a literal ${"
-        .to_owned())
+         are not expanded; write $${ for a literal ${")
 }
 
 #[cfg(test)]

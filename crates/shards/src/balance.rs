@@ -11,15 +11,15 @@ use std::cmp::Reverse;
 /// How many processes a job is assumed to have. Its real number may depend on its machine.
 pub const PROCESSES: usize = 8;
 
-/// How much it counts to keep long parallel specs together, against even sums. They are tried in this order.
+/// Weights of keeping long parallel specs together, against making the shards' sums even. Tried in this order.
 const WEIGHTS: [u64; 8] = [0, 1, 2, 4, 6, 8, 16, 64];
 
 /// Specs that stay in one shard. Times are in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
-    /// How long they keep one process busy.
+    /// How long the specs keep one process busy.
     pub parallel: u64,
-    /// How long they need the whole cluster.
+    /// How long the specs need the whole cluster.
     pub serial: u64,
 }
 
@@ -38,9 +38,9 @@ pub fn balance(work: &[Work], shards: usize) -> Vec<usize> {
     let shards = shards.max(1);
     let mut order: Vec<usize> = (0..work.len()).collect();
     order.sort_by_key(|&at| Reverse(work[at].sum()));
-    let parallel: u64 = work.iter().map(|it| it.parallel).sum();
-    let serial: u64 = work.iter().map(|it| it.serial).sum();
-    let longest = work.iter().map(|it| it.sum()).max().unwrap_or_default();
+    let parallel: u64 = work.iter().map(|group| group.parallel).sum();
+    let serial: u64 = work.iter().map(|group| group.serial).sum();
+    let longest = work.iter().map(|group| group.sum()).max().unwrap_or_default();
     let limit = longest.max((parallel / PROCESSES as u64 + serial) / shards as u64);
     let mut end = limit + limit / 50;
     loop {

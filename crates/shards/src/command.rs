@@ -14,7 +14,7 @@ use crate::Shard;
 pub struct CommandRecord {
     /// Tells it from all other tries.
     pub id: String,
-    /// The same for all tries of a command in one job.
+    /// A key that is equal for all tries of a command in one job.
     pub key: String,
     /// The shard of its job.
     pub shard: Option<Shard>,

@@ -33,9 +33,10 @@ impl Division {
             for &spec in specs {
                 let millis = u32::try_from(expect(&catalog.full_text(spec)).as_millis());
                 let millis = u64::from(millis.unwrap_or(u32::MAX).max(1));
-                match catalog.spec(spec).is_serial() {
-                    true => work.serial += millis,
-                    false => work.parallel += millis,
+                if catalog.spec(spec).is_serial() {
+                    work.serial += millis;
+                } else {
+                    work.parallel += millis;
                 }
             }
             work
@@ -48,7 +49,7 @@ impl Division {
         Self(parts)
     }
 
-    /// The same for a suite whose specs at some places have names that change.
+    /// Like [`Self::of`], for a suite whose specs at `places` have names that change.
     #[doc(hidden)]
     #[must_use]
     pub fn with_changing_names(
@@ -121,11 +122,10 @@ impl Division {
         let catalog = self.catalog(&whole.catalog, shard);
         let mut reports = Vec::new();
         for (planned, spec) in whole.dry_run.specs.iter().zip(&catalog.specs) {
-            let report = match planned.selection() == spec.selection {
-                true => planned.raw.to_vec(),
-                false => skipped(String::new())
-                    .report(&planned.raw)
-                    .map_err(serde_json::Error::custom)?,
+            let report = if planned.selection() == spec.selection {
+                planned.raw.to_vec()
+            } else {
+                skipped(String::new()).report(&planned.raw).map_err(serde_json::Error::custom)?
             };
             reports.push(serde_json::from_slice::<Box<RawValue>>(&report)?);
         }

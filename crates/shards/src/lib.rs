@@ -20,4 +20,5 @@ pub use division::changing_places;
 pub use record::{
     Divided, FORMAT, MERGED_JSON, Merged, Record, RecordError, SHARD_JSON, TargetRecord,
 };
-pub use shard::{LABEL, MOST_SHARDS, Shard, ShardError};
+#[allow(deprecated, reason = "a released name")]
+pub use shard::{LABEL, MAX_SHARDS, MOST_SHARDS, Shard, ShardError};

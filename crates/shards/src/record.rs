@@ -71,7 +71,7 @@ pub struct Merged {
     pub runs: Vec<String>,
 }
 
-/// Why one of these files cannot be used.
+/// Why the record of a shard or of a merged run cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     /// It is cut, or something else.

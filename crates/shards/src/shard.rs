@@ -7,7 +7,11 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 /// The most shards of a run: as many as a matrix of GitHub has jobs.
-pub const MOST_SHARDS: u32 = 256;
+pub const MAX_SHARDS: u32 = 256;
+
+/// The earlier name of [`MAX_SHARDS`].
+#[deprecated(note = "use `MAX_SHARDS`")]
+pub const MOST_SHARDS: u32 = MAX_SHARDS;
 
 /// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
 pub const LABEL: &str = "multibeam.dev/shard";
@@ -23,7 +27,7 @@ pub struct Shard {
 /// A text is not a shard.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "expected a shard such as 2/4, got {0:?} (hint: shards are counted from 1, and there are at most {MOST_SHARDS})"
+    "expected a shard such as 2/4, got {0:?} (hint: shards are counted from 1, and there are at most {MAX_SHARDS})"
 )]
 pub struct ShardError(String);
 
@@ -39,7 +43,7 @@ impl Shard {
         labels.get(LABEL)?.parse().ok()
     }
 
-    /// Its number, from 1.
+    /// The shard's number, from 1.
     #[must_use]
     pub fn number(self) -> u32 {
         self.number
@@ -51,7 +55,7 @@ impl Shard {
         self.count
     }
 
-    /// Why its results alone cannot be used for a certificate.
+    /// Why the shard's results alone cannot be used for a certificate.
     #[must_use]
     pub fn warning(self) -> String {
         format!("it is only shard {self} (hint: `multibeam merge` makes one run of all shards)")
@@ -64,7 +68,7 @@ impl FromStr for Shard {
     fn from_str(text: &str) -> Result<Self, ShardError> {
         let numbers = text.trim().split_once('/');
         match numbers.map(|(number, count)| (number.parse(), count.parse())) {
-            Some((Ok(number @ 1..), Ok(count @ ..=MOST_SHARDS))) if number <= count => {
+            Some((Ok(number @ 1..), Ok(count @ ..=MAX_SHARDS))) if number <= count => {
                 Ok(Self { count, number })
             }
             _ => Err(ShardError(text.to_owned())),

@@ -1,14 +1,14 @@
-//! Errors in sentences.
+//! Writes an error with its causes, for people.
 
 use std::error::Error;
 
-/// An error and its causes in one line. A cause is left out when the error already ends with it.
+/// An error and its causes in one line. A cause is left out when the text so far already has it.
 #[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
         let cause = cause.to_string();
-        if !text.ends_with(&cause) {
+        if !text.contains(cause.trim_end()) {
             text = format!("{text}: {cause}");
         }
     }

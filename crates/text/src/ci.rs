@@ -30,7 +30,7 @@ pub fn as_text(text: &str) -> Cow<'_, str> {
     )
 }
 
-/// Replaces one character of each command. `instead` is also told whether it is a command for beginning its line.
+/// Replaces one character of each CI command. `instead` also learns whether the command has to begin its line.
 pub(crate) fn rewrite(text: &str, instead: impl Fn(char, bool) -> String) -> Cow<'_, str> {
     let (mut out, mut done) = (String::new(), 0);
     for (at, begins_line) in commands(text) {
@@ -40,7 +40,7 @@ pub(crate) fn rewrite(text: &str, instead: impl Fn(char, bool) -> String) -> Cow
     if done == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[done..]) }
 }
 
-/// For each command, in order: where an ASCII character is that it needs, and whether that begins the line.
+/// For each CI command, in order: the position of an ASCII character that it needs, and whether that begins the line.
 pub(crate) fn commands(text: &str) -> Vec<(usize, bool)> {
     let (mut found, mut start) = (Vec::new(), 0);
     // Runners also end a line at a carriage return.
@@ -50,7 +50,9 @@ pub(crate) fn commands(text: &str) -> Vec<(usize, bool)> {
             let needed = match byte {
                 b'#' => second_hash(&line[at + 1..]).map(|next| at + 1 + next),
                 b':' if SECTIONS.iter().any(|word| line[..at].ends_with(word)) => Some(at),
-                0x1b if SEQUENCES.iter().any(|it| line[at + 1..].starts_with(it)) => Some(at),
+                0x1b if SEQUENCES.iter().any(|sequence| line[at + 1..].starts_with(sequence)) => {
+                    Some(at)
+                }
                 _ => None,
             };
             found.extend(needed.map(|at| (start + at, false)));
@@ -81,8 +83,9 @@ fn at_start(line: &str) -> Option<usize> {
     let mut chars = shown(line).skip_while(|(_, c)| c.is_whitespace());
     let (at, first) = chars.next().filter(|(_, c)| ":-+~^".contains(*c))?;
     let start: String = [first].into_iter().chain(chars.map(|(_, c)| c).take(3)).collect();
-    let followed =
-        |word, by: fn(char) -> bool| start.strip_prefix(word).is_some_and(|it| it.starts_with(by));
+    let followed = |word, by: fn(char) -> bool| {
+        start.strip_prefix(word).is_some_and(|rest| rest.starts_with(by))
+    };
     let is_indented = shown(line).next() != Some((at, first));
     let is_group =
         !is_indented && GROUPS.iter().any(|word| followed(*word, |c| c == ' ' || c == '\t'));

@@ -65,7 +65,7 @@ pub fn write(suites: &[Suite]) -> String {
 fn file(xml: &mut Xml, suites: &[Suite]) -> io::Result<()> {
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let counts = counts(suites.iter().flat_map(|suite| &suite.cases));
-    element(xml, "testsuites", &counts, |xml| suites.iter().try_for_each(|it| suite(xml, it)))
+    element(xml, "testsuites", &counts, |xml| suites.iter().try_for_each(|child| suite(xml, child)))
 }
 
 fn counts<'a>(cases: impl Iterator<Item = &'a Case> + Clone) -> Vec<(&'static str, String)> {
@@ -88,7 +88,7 @@ fn suite(xml: &mut Xml, suite: &Suite) -> io::Result<()> {
                 })
             })?;
         }
-        suite.cases.iter().try_for_each(|it| case(xml, it))
+        suite.cases.iter().try_for_each(|child| case(xml, child))
     })
 }
 

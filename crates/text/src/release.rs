@@ -157,7 +157,7 @@ impl Tag {
         Self::within(text).filter(|tag| tag.to_string() == text)
     }
 
-    /// Whether it is no alpha, beta, or release candidate.
+    /// Whether the tag is no alpha, beta, or release candidate.
     #[must_use]
     pub fn is_final(self) -> bool {
         self.stage == Stage::Final
@@ -165,8 +165,8 @@ impl Tag {
 
     fn within(version: &str) -> Option<Self> {
         let (numbers, suffix) = version.split_at(version.find(['-', '+']).unwrap_or(version.len()));
-        let release =
-            Release::parse(numbers).filter(|it| it.patch.is_some() && it.to_string() == numbers)?;
+        let release = Release::parse(numbers)
+            .filter(|release| release.patch.is_some() && release.to_string() == numbers)?;
         Some(Self {
             release,
             stage: suffix.strip_prefix('-').and_then(stage).unwrap_or(Stage::Final),

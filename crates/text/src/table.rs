@@ -32,7 +32,7 @@ impl Column {
         Self { right: Some(true), ..title.into() }
     }
 
-    /// The same column, at least this wide.
+    /// Makes the column at least this wide.
     #[must_use]
     pub fn at_least(self, least: usize) -> Self {
         Self { least, ..self }

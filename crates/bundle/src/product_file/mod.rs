@@ -59,8 +59,9 @@ pub struct Product {
 /// # Errors
 /// All mistakes in the file, and the warnings.
 pub fn parse(file_name: &str, bytes: &[u8]) -> Result<Parsed, Diagnostics> {
-    let read =
-        multibeam_document::parse(&FORMAT, file_name, bytes, |root, _| ProductFile::of(root));
+    let read = multibeam_document::parse(&FORMAT, file_name, bytes, |root, _| {
+        ProductFile::from_node(root)
+    });
     let (file, warnings) = read?;
     Ok(Parsed { file, warnings })
 }
@@ -93,17 +94,17 @@ impl ProductFile {
     }
 
     /// Reads everything that is valid. The rest has already been reported.
-    fn of(root: &Node) -> Self {
+    fn from_node(root: &Node) -> Self {
         let minor = |text: &str| Minor::of_directory(text);
         let qualifying = root.get("qualifying").map(Node::items).unwrap_or_default();
         let releases = entries(root, "releases")
-            .filter_map(|(key, node)| Some((minor(key)?, Changes::of(node))));
+            .filter_map(|(key, node)| Some((minor(key)?, Changes::from_node(node))));
         Self {
             qualifying: qualifying.iter().filter_map(Node::string).filter_map(minor).collect(),
-            common: Changes::of(root),
+            common: Changes::from_node(root),
             releases: releases.collect(),
             targets: entries(root, "targets")
-                .map(|(key, node)| (key.to_owned(), Changes::of(node)))
+                .map(|(key, node)| (key.to_owned(), Changes::from_node(node)))
                 .collect(),
         }
     }
@@ -134,7 +135,8 @@ fn entries<'a>(root: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, &'a 
 
 impl Changes {
     pub(crate) fn into_product(mut self) -> Product {
-        let fields = FIELDS.iter().filter_map(|it| Some((it.name, self.fields.remove(it.name)?)));
+        let fields =
+            FIELDS.iter().filter_map(|field| Some((field.name, self.fields.remove(field.name)?)));
         Product {
             fields: fields.collect(),
             directory: self.directory.unwrap_or_default(),
@@ -142,7 +144,7 @@ impl Changes {
         }
     }
 
-    fn of(node: &Node) -> Self {
+    fn from_node(node: &Node) -> Self {
         let text = |node: &Node, key| node.get(key).and_then(Node::string).map(str::to_owned);
         let product = node.get("product");
         let field = |info: &FieldInfo| Some((info.name, text(product?, info.name)?));

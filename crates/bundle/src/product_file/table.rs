@@ -224,10 +224,8 @@ pub(super) static FORMAT: Format = Format {
     shorter: "write values that releases and targets share only once, at the top",
 };
 
-// === impl FieldInfo ===
-
 impl FieldInfo {
-    /// Whether its value identifies a product. A type or a version does not.
+    /// Whether the field's value identifies a product. A type or a version does not.
     pub(super) fn is_telling(&self) -> bool {
         !matches!(self.kind, Kind::Type) && self.name != "version"
     }

@@ -88,7 +88,7 @@ fn fixture() -> &'static Run {
 }
 
 fn good() -> Bundle {
-    Bundle::of(&run_json(), &product_file(), fixture())
+    Bundle::from_run(&run_json(), &product_file(), fixture())
 }
 
 proptest! {
@@ -98,7 +98,7 @@ proptest! {
     fn what_is_bundled_is_verified(run in runs(), product in products()) {
         let file = parse("product.yaml", product.as_bytes());
         prop_assert!(file.is_ok(), "{}\n{product}", file.unwrap_err());
-        let bundle = Bundle::of(&run, &file.unwrap().file, fixture());
+        let bundle = Bundle::from_run(&run, &file.unwrap().file, fixture());
         let checked = bundle.verify();
         prop_assert_eq!(checked.verdict, Verdict::Verified, "{:#?}", found(&checked));
     }
@@ -115,10 +115,11 @@ proptest! {
         let name = if in_log { "e2e.log" } else { "junit_01.xml" };
         let text = bundle.text(name);
         let all = if in_log { blocks(&text) } else { cases(&text) };
-        let flip = |part: &str| match in_log {
-            true => other_heading(part, heading),
-            false => other_case(part, outcome),
-        };
+        let flip = |part: &str| if in_log {
+other_heading(part, heading)
+} else {
+other_case(part, outcome)
+};
         bundle.put(name, &changed(&text, all[which.index(all.len())], change, flip));
         let checked = bundle.verify();
         prop_assert_eq!(checked.verdict, Verdict::NotVerified, "{:#?}", found(&checked));

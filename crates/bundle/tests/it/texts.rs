@@ -13,7 +13,7 @@ fn facts(run: &Value) -> RunJson {
 }
 
 fn bundle(run: &Value) -> Bundle {
-    Bundle::of(run, &product_file(), &Fixture::good())
+    Bundle::from_run(run, &product_file(), &Fixture::good())
 }
 
 #[test]

@@ -15,7 +15,7 @@ use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 
 /// How long one URL may take, with all its redirects.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const URL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Requests for one URL: the bot gives up at the tenth redirect.
 const REQUESTS: usize = 10;

@@ -10,7 +10,7 @@ use multibeam_conformance::Minor;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 
-use super::client::{Client, PATIENCE, client, connector, follow};
+use super::client::{Client, URL_TIMEOUT, client, connector, follow};
 
 /// The address that Kubernetes' own tools use.
 const STABLE: &str = "https://dl.k8s.io/release/stable.txt";
@@ -24,21 +24,21 @@ const BODY_BYTES: usize = 4 << 10;
 /// When it is not known.
 pub(crate) async fn newest_release() -> Result<Minor, Error> {
     let connector = connector().or_fail(ErrorKind::Environment)?;
-    newest_over(connector, STABLE, PATIENCE).await
+    newest_over(connector, STABLE, URL_TIMEOUT).await
 }
 
 pub(super) async fn newest_over<C>(
     connector: C,
     url: &str,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Minor, Error>
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
     let client = client(connector);
-    let asked = tokio::time::timeout(patience, text(&client, url)).await;
+    let asked = tokio::time::timeout(timeout, text(&client, url)).await;
     let failed = |why: &dyn Display| Error::environment(format!("{url}: {why}"));
-    let late = |_| failed(&format_args!("no answer within {} s", patience.as_secs_f64()));
+    let late = |_| failed(&format_args!("no answer within {} s", timeout.as_secs_f64()));
     let text = asked.map_err(late)?.map_err(|why| failed(&why))?;
     let release = Minor::parse(text.trim());
     release.ok_or_else(|| failed(&format_args!("expected a release such as v1.37.4, got {text:?}")))

@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::client::PATIENCE;
+use super::client::URL_TIMEOUT;
 use super::newest::newest_over;
 use super::urls::ask_over;
 
@@ -77,11 +77,11 @@ fn head(status: &str, fields: &str) -> String {
 }
 
 /// The results for these paths of the server, with a time limit for each.
-async fn asked(paths: &[&str], patience: Duration) -> Vec<UrlAnswer> {
+async fn asked(paths: &[&str], timeout: Duration) -> Vec<UrlAnswer> {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
     let urls: Vec<String> = paths.iter().map(|path| format!("{server}{path}")).collect();
-    let mut online = ask_over(HttpConnector::new(), urls.iter().cloned().collect(), patience).await;
+    let mut online = ask_over(HttpConnector::new(), urls.iter().cloned().collect(), timeout).await;
     urls.iter().map(|url| online.answers.remove(url).unwrap()).collect()
 }
 
@@ -118,7 +118,7 @@ async fn redirects_of_every_kind_are_followed() {
             why: "the server says 404 Not Found".to_owned(),
         },
     ];
-    assert_eq!(asked(&paths, PATIENCE).await, expected);
+    assert_eq!(asked(&paths, URL_TIMEOUT).await, expected);
 }
 
 #[tokio::test]
@@ -129,14 +129,14 @@ async fn what_leads_nowhere_is_told_and_why() {
         ("/large", "too large"),
         ("/rubbish", "invalid"),
     ];
-    let answers = asked(&expected.map(|(path, _)| path), PATIENCE).await;
+    let answers = asked(&expected.map(|(path, _)| path), URL_TIMEOUT).await;
     for ((path, why), answer) in expected.iter().zip(answers) {
         let UrlAnswer::Failed(said) = answer else { panic!("{path}: {answer:?}") };
         assert!(said.contains(why), "{path}: {said}");
     }
     let port = ClosedPort::new();
     let nobody = format!("http://{}/", port.address());
-    let online = ask_over(HttpConnector::new(), [nobody.clone()].into(), PATIENCE).await;
+    let online = ask_over(HttpConnector::new(), [nobody.clone()].into(), URL_TIMEOUT).await;
     assert!(matches!(&online.answers[&nobody], UrlAnswer::Failed(_)), "{online:?}");
 }
 
@@ -151,8 +151,9 @@ async fn the_newest_release_is_what_kubernetes_says() {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
     let ask = async |path: &str| {
-        let patience = if path == "/release/silent" { Duration::from_millis(50) } else { PATIENCE };
-        newest_over(HttpConnector::new(), &format!("{server}{path}"), patience).await
+        let timeout =
+            if path == "/release/silent" { Duration::from_millis(50) } else { URL_TIMEOUT };
+        newest_over(HttpConnector::new(), &format!("{server}{path}"), timeout).await
     };
     assert_eq!(ask("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
     for (path, expected) in [

@@ -10,28 +10,28 @@ use multibeam_conformance::{Online, UrlAnswer};
 use multibeam_runner::Error;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
-use super::client::{Client, PATIENCE, client, connector, follow, text};
+use super::client::{Client, URL_TIMEOUT, client, connector, follow, text};
 
 /// Asks for each URL once, one after the other.
 ///
 /// # Errors
 /// When the system's certificates cannot be read.
 pub(crate) async fn ask(urls: BTreeSet<String>) -> std::io::Result<Online> {
-    Ok(ask_over(connector()?, urls, PATIENCE).await)
+    Ok(ask_over(connector()?, urls, URL_TIMEOUT).await)
 }
 
-/// The same over other connections, with a time limit for each URL.
-pub(super) async fn ask_over<C>(connector: C, urls: BTreeSet<String>, patience: Duration) -> Online
+/// Asks for each URL through `connector`, with a time limit for each.
+pub(super) async fn ask_over<C>(connector: C, urls: BTreeSet<String>, timeout: Duration) -> Online
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
     let client = client(connector);
     let mut online = Online::default();
     for url in urls {
-        let answer = match tokio::time::timeout(patience, answer(&client, &url)).await {
+        let answer = match tokio::time::timeout(timeout, answer(&client, &url)).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(why)) => UrlAnswer::Failed(why.to_string()),
-            Err(_) => UrlAnswer::Failed(format!("no answer within {} s", patience.as_secs_f64())),
+            Err(_) => UrlAnswer::Failed(format!("no answer within {} s", timeout.as_secs_f64())),
         };
         online.answers.insert(url, answer);
     }
@@ -45,9 +45,10 @@ where
 {
     let response = follow(client, &Method::HEAD, &escaped(url)).await?;
     let (status, kind) = (response.status(), text(&response, header::CONTENT_TYPE));
-    Ok(match status.is_client_error() || status.is_server_error() {
-        true => UrlAnswer::Refused { kind, why: format!("the server says {status}") },
-        false => UrlAnswer::ContentType(kind),
+    Ok(if status.is_client_error() || status.is_server_error() {
+        UrlAnswer::Refused { kind, why: format!("the server says {status}") }
+    } else {
+        UrlAnswer::ContentType(kind)
     })
 }
 

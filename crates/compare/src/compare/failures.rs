@@ -11,7 +11,7 @@ use crate::history::Steadiness;
 use crate::message::{cut, normalise, without_colours};
 
 /// How many bytes of a message are shown. The reports have all of it.
-const MOST_MESSAGE: usize = 4 << 10;
+const MAX_MESSAGE: usize = 4 << 10;
 
 /// What the specs of a group have in common: the targets where they fail and where they pass, and the
 /// message.
@@ -35,7 +35,7 @@ pub(super) fn groups(
     let mut explainer = Explainer::new(labels.iter().collect(), keys);
     let groups = kinds.into_iter().map(|((failing, passing, _), (message, specs))| {
         let decided = failing.or(&passing);
-        let undecided = Bits::of(table.size(), |at| !decided.has(at));
+        let undecided = Bits::from_fn(table.size(), |at| !decided.has(at));
         let explanation = explainer.explain(&failing, &passing);
         Group {
             explanation: explanation.map(|at| table.ids[at].clone()),
@@ -71,10 +71,8 @@ fn failing_spec(table: &Table<'_>, test: &Test<'_>) -> (String, String, FailingS
     let messages = said.len();
     let most = said.into_iter().max_by_key(|(text, (often, _))| (*often, Reverse(text.clone())));
     let (general, (_, own)) = most.unwrap_or_default();
-    let history = match table.earlier.is_empty() {
-        true => Vec::new(),
-        false => table.history(test, &test.failing),
-    };
+    let history =
+        if table.earlier.is_empty() { Vec::new() } else { table.history(test, &test.failing) };
     let found = FailingSpec {
         spec: test.name.to_owned(),
         other_names: test.other_names.iter().map(|name| (*name).to_owned()).collect(),
@@ -86,7 +84,7 @@ fn failing_spec(table: &Table<'_>, test: &Test<'_>) -> (String, String, FailingS
 }
 
 fn shown(message: &str) -> String {
-    let start = cut(message, MOST_MESSAGE);
+    let start = cut(message, MAX_MESSAGE);
     let rest = if start.len() < message.len() { "…" } else { "" };
     format!("{}{rest}", without_colours(start).trim_end())
 }
@@ -95,7 +93,7 @@ fn shown(message: &str) -> String {
 pub(super) fn unsteady(table: &Table<'_>) -> Vec<Unsteady> {
     let of = |test: &Test<'_>| {
         let history = table.history(test, &test.passing).into_iter();
-        let is_news = |it: &TargetHistory| !matches!(it.steadiness, Steadiness::Unknown);
+        let is_news = |history: &TargetHistory| !matches!(history.steadiness, Steadiness::Unknown);
         let history: Vec<TargetHistory> = history.filter(is_news).collect();
         (!history.is_empty()).then(|| Unsteady { spec: test.name.to_owned(), history })
     };

@@ -76,8 +76,8 @@ impl<'a> Table<'a> {
         });
         let past = past.collect();
         let tests = tests(&targets, &before);
-        let passed = |(_, it): &(&Run, &Target)| {
-            it.counted().filter(|it| it.failed() == Some(false)).count()
+        let passed = |(_, target): &(&Run, &Target)| {
+            target.counted().filter(|outcome| outcome.failed() == Some(false)).count()
         };
         let passed = [&targets, &before].map(|all| all.iter().map(passed).collect());
         Ok(Self { runs, earlier, targets, ids, past, passed, tests })
@@ -127,7 +127,8 @@ impl<'a> Table<'a> {
         let sum = all.map(|(((run, target), id), labels)| {
             let count =
                 |wanted| target.counted().filter(|outcome| outcome.failed() == wanted).count();
-            let interrupted = target.counted().filter(|it| **it == Outcome::Interrupted).count();
+            let interrupted =
+                target.counted().filter(|outcome| **outcome == Outcome::Interrupted).count();
             TargetSummary {
                 id: id.clone(),
                 run: run.id.clone(),

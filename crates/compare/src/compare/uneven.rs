@@ -8,7 +8,7 @@ use super::Uneven;
 use super::table::Table;
 use crate::bits::Bits;
 
-/// These specs, grouped by the targets where they have a result, the largest group first.
+/// Groups the specs that lack a result in some targets by the targets where they have one, the largest group first.
 pub(super) fn uneven(table: &Table<'_>) -> Vec<Uneven> {
     let mut by_targets: BTreeMap<Bits, Vec<String>> = BTreeMap::new();
     let mut any = Bits::none(table.size());

@@ -6,7 +6,7 @@ use super::term::Choice;
 use crate::bits::Bits;
 
 /// How many sets of targets are counted at most.
-const MOST_SETS: usize = 100_000;
+const MAX_SETS: usize = 100_000;
 
 /// The fraction of all possible sets of `size` out of `targets` targets that conditions with at most
 /// `terms` terms could explain. Near 0, a coincidence is unlikely. At 1, labels can explain any set, so an
@@ -19,7 +19,7 @@ pub(super) fn coincidence(
 ) -> Option<f64> {
     let mut sets: BTreeSet<Bits> = choices.iter().map(|choice| choice.on.clone()).collect();
     for _ in 1..terms {
-        if sets.len().checked_mul(choices.len())? > MOST_SETS {
+        if sets.len().checked_mul(choices.len())? > MAX_SETS {
             return None;
         }
         let longer = sets.iter().flat_map(|set| choices.iter().map(|more| set.and(&more.on)));
@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn unique_labels_explain_any_single_target() {
-        let choice = |at: usize| Choice { terms: Vec::new(), on: Bits::of(4, |i| i == at) };
+        let choice = |at: usize| Choice { terms: Vec::new(), on: Bits::from_fn(4, |i| i == at) };
         let named: Vec<Choice> = (0..4).map(choice).collect();
         assert_eq!(coincidence(&named, 1, 1, 4), Some(1.0));
         assert_eq!(coincidence(&named[..1], 1, 1, 4), Some(0.25));

@@ -19,10 +19,14 @@ use term::{Choice, choices};
 pub use term::{Term, Test};
 
 /// Most terms of a condition. More would describe single targets.
-pub const MOST_TERMS: usize = 3;
+pub const MAX_TERMS: usize = 3;
+
+/// The earlier name of [`MAX_TERMS`].
+#[deprecated(note = "use `MAX_TERMS`")]
+pub const MOST_TERMS: usize = MAX_TERMS;
 
 /// Most other conditions that are listed beside the best one.
-const MOST_ALSO: usize = 3;
+const MAX_ALSO: usize = 3;
 
 /// How many combinations are tried for a pattern of failures. A matrix of eight labels with five values
 /// each needs far fewer.
@@ -50,7 +54,7 @@ pub enum Explanation<T> {
         /// explain. Near 0, a coincidence is unlikely. `None` if it was not counted.
         coincidence: Option<f64>,
     },
-    /// No condition separates them, but one comes close.
+    /// No condition separates the failing from the passing targets, but one comes close.
     #[serde(rename_all = "camelCase")]
     Partly {
         /// The condition.
@@ -79,8 +83,6 @@ pub(crate) struct Explainer<'a> {
     known: BTreeMap<(Bits, Bits), Explanation<usize>>,
 }
 
-// === impl Explainer ===
-
 impl<'a> Explainer<'a> {
     /// An explainer for targets with these labels. Only those in `keys` can explain something.
     pub(crate) fn new(labels: Vec<&'a BTreeMap<String, String>>, keys: &'a [String]) -> Self {
@@ -97,7 +99,7 @@ impl<'a> Explainer<'a> {
 }
 
 impl<T> Explanation<T> {
-    /// The same explanation, with each target replaced by the result of `name`.
+    /// Replaces each target in the explanation by the result of `name`.
     pub(crate) fn map<U>(self, name: impl Fn(T) -> U) -> Explanation<U> {
         let names = |targets: Vec<T>| targets.into_iter().map(&name).collect();
         match self {
@@ -149,12 +151,16 @@ fn separated(
 ) -> Option<Explanation<usize>> {
     // Such a condition cannot have a term that is not true of every failing target. It does not need a term
     // if another one about the same label is true of fewer targets.
-    let covering: Vec<&Choice> = choices.iter().filter(|it| it.on.covers(failing)).collect();
-    let outdone = |it: &Choice| {
-        covering.iter().any(|o| it.on != o.on && it.on.covers(&o.on) && o.can_stand_for(it))
+    let covering: Vec<&Choice> =
+        choices.iter().filter(|choice| choice.on.covers(failing)).collect();
+    let outdone = |choice: &Choice| {
+        covering
+            .iter()
+            .any(|o| choice.on != o.on && choice.on.covers(&o.on) && o.can_stand_for(choice))
     };
-    let covering: Vec<&Choice> = covering.iter().copied().filter(|it| !outdone(it)).collect();
-    for terms in 1..=MOST_TERMS {
+    let covering: Vec<&Choice> =
+        covering.iter().copied().filter(|choice| !outdone(choice)).collect();
+    for terms in 1..=MAX_TERMS {
         let mut found = Vec::new();
         combine(&covering, terms, &mut Vec::new(), None, budget, &mut |chosen, on| {
             if on == failing {
@@ -163,7 +169,7 @@ fn separated(
         });
         if !found.is_empty() {
             let condition = found.remove(0);
-            found.truncate(MOST_ALSO);
+            found.truncate(MAX_ALSO);
             let of_values = condition.iter().any(|term| matches!(term.test, Test::OneOf(_)));
             let coincidence = (!of_values)
                 .then(|| {
@@ -212,7 +218,7 @@ fn spell(chosen: &[&Choice]) -> Vec<Condition> {
             let terms = choice.terms.iter().filter(is_new);
             terms.map(|term| begun.iter().chain([term]).cloned().collect::<Condition>())
         });
-        all = longer.take(MOST_ALSO + 1).collect();
+        all = longer.take(MAX_ALSO + 1).collect();
     }
     all
 }
@@ -229,7 +235,7 @@ struct Fit {
 }
 
 impl Fit {
-    fn of(on: &Bits, failing: &Bits, passing: &Bits) -> Self {
+    fn new(on: &Bits, failing: &Bits, passing: &Bits) -> Self {
         let number = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
         let (with, wrong) = (on.shared(failing), on.shared(passing));
         let youden = number(with * passing.len()).saturating_sub(number(wrong * failing.len()));
@@ -254,7 +260,7 @@ fn partly(
     for terms in 1..=2 {
         let before = best.as_ref().map(|(fit, _, _)| fit.against);
         combine(&choices, terms, &mut Vec::new(), None, &mut budget, &mut |chosen, on| {
-            let fit = Fit::of(on, failing, passing);
+            let fit = Fit::new(on, failing, passing);
             let is_worth_it = before.is_none_or(|b| fit.against.saturating_mul(WORTH_A_TERM) <= b);
             let is_better = best.as_ref().is_none_or(|(known, _, _)| fit.is_better_than(*known));
             if fit.youden > 0

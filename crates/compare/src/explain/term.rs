@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::bits::Bits;
 
 /// Most values in a term.
-const MOST_VALUES: usize = 4;
+const MAX_VALUES: usize = 4;
 
 /// A statement about a label.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -60,7 +60,7 @@ type Ranked = (usize, usize, Term, Bits);
 // === impl Choice ===
 
 impl Choice {
-    /// Whether it has a term about every label of the other one's terms.
+    /// Whether this choice has a term about every label that `other` has a term about.
     pub(super) fn can_stand_for(&self, other: &Self) -> bool {
         let knows = |key: &String| self.terms.iter().any(|own| own.key == *key);
         other.terms.iter().all(|term| knows(&term.key))
@@ -189,7 +189,7 @@ fn version(text: &str) -> Option<Vec<u64>> {
 fn list(values: &Values<'_>, of: &Bits, failing: &Bits, add: &mut impl FnMut(Test, Bits)) {
     let held = values.iter().filter(|(_, on)| on.shared(failing) > 0);
     let held: Vec<(&Option<&str>, &Bits)> = held.collect();
-    if !(2..=MOST_VALUES).contains(&held.len()) || held.iter().any(|(_, on)| on.len() < 2) {
+    if !(2..=MAX_VALUES).contains(&held.len()) || held.iter().any(|(_, on)| on.len() < 2) {
         return;
     }
     let names: Option<Vec<String>> =

@@ -34,8 +34,8 @@ fn keys(all: &[Labels]) -> Vec<String> {
 fn of(all: &[Labels], fails: impl Fn(usize) -> bool) -> Explanation<usize> {
     let keys = keys(all);
     let size = all.len();
-    let failing = Bits::of(size, &fails);
-    let passing = Bits::of(size, |index| !fails(index));
+    let failing = Bits::from_fn(size, &fails);
+    let passing = Bits::from_fn(size, |index| !fails(index));
     Explainer::new(all.iter().collect(), &keys).explain(&failing, &passing)
 }
 

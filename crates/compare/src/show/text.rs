@@ -7,10 +7,10 @@ use super::words::{self, count};
 use crate::compare::{Comparison, Group, TargetSummary};
 
 /// How many specs of a group are listed.
-const MOST_SPECS: usize = 20;
+const MAX_SPECS: usize = 20;
 
 /// How many groups of each kind are listed.
-const MOST_GROUPS: usize = 30;
+const MAX_GROUPS: usize = 30;
 
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 4;
@@ -42,11 +42,11 @@ pub fn lines(comparison: &Comparison) -> Vec<Line> {
     table(comparison, &mut out);
     out.push(Line::new());
     out.push(vec![(Tone::Bold, words::result(comparison))]);
-    for (group, number) in comparison.groups.iter().zip(1..).take(MOST_GROUPS) {
+    for (group, number) in comparison.groups.iter().zip(1..).take(MAX_GROUPS) {
         out.push(Line::new());
         one_group(group, number, &mut out);
     }
-    more(comparison.groups.len(), MOST_GROUPS, "group", "", &mut out);
+    more(comparison.groups.len(), MAX_GROUPS, "group", "", &mut out);
     unsteady(comparison, &mut out);
     uneven(comparison, &mut out);
     out
@@ -54,9 +54,10 @@ pub fn lines(comparison: &Comparison) -> Vec<Line> {
 
 /// The targets with their labels and counts.
 fn table(comparison: &Comparison, out: &mut Vec<Line>) {
-    let has = |of: fn(&TargetSummary) -> usize| comparison.targets.iter().any(|it| of(it) > 0);
+    let has =
+        |of: fn(&TargetSummary) -> usize| comparison.targets.iter().any(|target| of(target) > 0);
     let titles = ["passed", "failed", "skipped", "cancelled"];
-    let is_shown = [true, true, has(|it| it.skipped), has(|it| it.interrupted)];
+    let is_shown = [true, true, has(|target| target.skipped), has(|target| target.interrupted)];
     let shown = || (0..titles.len()).filter(|at| is_shown[*at]);
     let names = ["target"].into_iter().chain(comparison.labels.iter().map(String::as_str));
     let mut table =
@@ -99,7 +100,7 @@ fn one_group(group: &Group, number: usize, out: &mut Vec<Line>) {
         let text = format!("   {} fail together with the same message", count(specs, "spec"));
         out.push(vec![(Tone::Plain, text)]);
     }
-    for spec in group.specs.iter().take(MOST_SPECS) {
+    for spec in group.specs.iter().take(MAX_SPECS) {
         let state = spec.states.join("/");
         out.push(vec![(Tone::Bad, format!("   {state} ")), (Tone::Plain, spec.spec.clone())]);
         for part in words::history(spec) {
@@ -110,7 +111,7 @@ fn one_group(group: &Group, number: usize, out: &mut Vec<Line>) {
             out.push(vec![(Tone::Dim, text)]);
         }
     }
-    more(specs, MOST_SPECS, "spec", "   ", out);
+    more(specs, MAX_SPECS, "spec", "   ", out);
     let message = group.message.lines().filter(|line| !line.trim().is_empty());
     for line in message.take(MESSAGE_LINES) {
         out.push(vec![(Tone::Dim, format!("   | {}", line.trim_end()))]);
@@ -124,13 +125,13 @@ fn unsteady(comparison: &Comparison, out: &mut Vec<Line>) {
     out.push(Line::new());
     let number = count(comparison.unsteady.len(), "spec");
     out.push(vec![(Tone::Bold, format!("passing now, but not always: {number}"))]);
-    for spec in comparison.unsteady.iter().take(MOST_SPECS) {
+    for spec in comparison.unsteady.iter().take(MAX_SPECS) {
         out.push(vec![(Tone::Plain, format!("   {}", spec.spec))]);
         for part in words::unsteady(spec) {
             out.push(vec![(Tone::Dim, format!("     {part}"))]);
         }
     }
-    more(comparison.unsteady.len(), MOST_SPECS, "spec", "   ", out);
+    more(comparison.unsteady.len(), MAX_SPECS, "spec", "   ", out);
 }
 
 fn uneven(comparison: &Comparison, out: &mut Vec<Line>) {
@@ -139,7 +140,7 @@ fn uneven(comparison: &Comparison, out: &mut Vec<Line>) {
     }
     out.push(Line::new());
     out.push(vec![(Tone::Bold, "not run everywhere".to_owned())]);
-    for group in comparison.uneven.iter().take(MOST_GROUPS) {
+    for group in comparison.uneven.iter().take(MAX_GROUPS) {
         let number = count(group.specs.len(), "spec");
         let mut text = format!("   {number} only in {}", words::list(&group.ran));
         if group.absent.len() < group.ran.len() {
@@ -147,7 +148,7 @@ fn uneven(comparison: &Comparison, out: &mut Vec<Line>) {
         }
         out.push(vec![(Tone::Plain, text)]);
     }
-    more(comparison.uneven.len(), MOST_GROUPS, "group", "   ", out);
+    more(comparison.uneven.len(), MAX_GROUPS, "group", "   ", out);
 }
 
 fn more(there: usize, shown: usize, one: &str, indent: &str, out: &mut Vec<Line>) {

@@ -153,7 +153,7 @@ pub fn history(spec: &FailingSpec) -> Vec<String> {
     by_kind(&spec.history)
 }
 
-/// The same for a spec that passes now.
+/// How a spec that passes now did in earlier runs, with a part for each kind of history.
 pub(super) fn unsteady(spec: &Unsteady) -> Vec<String> {
     by_kind(&spec.history)
 }
@@ -167,9 +167,12 @@ fn by_kind(history: &[TargetHistory]) -> Vec<String> {
         }
     }
     kinds.sort();
-    let parts = kinds.into_iter().map(|(kind, targets)| match targets.len() == history.len() {
-        true => steadiness(kind),
-        false => format!("{} in {}", steadiness(kind), list(&targets)),
+    let parts = kinds.into_iter().map(|(kind, targets)| {
+        if targets.len() == history.len() {
+            steadiness(kind)
+        } else {
+            format!("{} in {}", steadiness(kind), list(&targets))
+        }
     });
     parts.collect()
 }

@@ -1,4 +1,4 @@
-//! Whether the known lists are outdated.
+//! Tells whether Kubernetes has a newer release than the known lists of conformance tests.
 
 use std::fmt;
 
@@ -44,7 +44,7 @@ pub fn outdated(today: Date, latest: Option<Minor>) -> Option<Outdated> {
     lacking(NEWEST, today, latest)
 }
 
-/// The same if `newest` is known.
+/// Like [`outdated`], for lists that reach up to the release `newest`.
 pub(super) fn lacking(newest: Minor, today: Date, latest: Option<Minor>) -> Option<Outdated> {
     let releases = i32::from(newest.minor.saturating_sub(NEWEST.minor).min(1000)) + 1;
     let due = NEWEST_CAME.saturating_add((releases * MONTHS).months()).saturating_sub(EARLY.days());

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use jiff::civil::Date;
+use multibeam_files::read_at_most;
 
 use super::{Catalog, Origin, Outdated, age, built_in};
 use crate::limits::SMALL_FILE;
@@ -102,9 +102,8 @@ impl Lists {
 
     /// A file that is damaged counts as missing, so it is made again.
     fn read(&self, release: Release) -> Option<Catalog> {
-        let mut bytes = Vec::new();
         let file = File::open(self.path(*self.kept.get(&release)?)).ok()?;
-        file.take(SMALL_FILE + 1).read_to_end(&mut bytes).ok()?;
+        let bytes = read_at_most(file, SMALL_FILE).ok()??;
         Catalog::parse(Origin::Binary(release.to_string()), &text::lossy(&bytes)).ok()
     }
 }

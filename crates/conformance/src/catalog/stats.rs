@@ -1,4 +1,4 @@
-//! Counts the tests of a list.
+//! Counts the tests in a list of conformance tests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,15 +21,15 @@ pub struct Stats {
 pub struct Counts {
     /// All tests.
     pub tests: usize,
-    /// Those that must run alone (`Serial`).
+    /// Tests that must run alone (`Serial`).
     pub serial: usize,
-    /// Those that take minutes (`Slow`).
+    /// Tests that take minutes (`Slow`).
     pub slow: usize,
-    /// Those that restart or evict what others use (`Disruptive`).
+    /// Tests that restart or evict what others use (`Disruptive`).
     pub disruptive: usize,
-    /// Those that cannot run on Windows nodes (`LinuxOnly`).
+    /// Tests that cannot run on Windows nodes (`LinuxOnly`).
     pub linux_only: usize,
-    /// Those that check a node (`NodeConformance`).
+    /// Tests that check a node (`NodeConformance`).
     pub node: usize,
     /// Seconds that all tests take one after the other.
     pub seconds: u64,
@@ -60,8 +60,6 @@ struct Sum {
     time: Duration,
     serial_time: Duration,
 }
-
-// === impl Sum ===
 
 impl Sum {
     fn add(&mut self, test: &Test, duration: Duration) {

@@ -40,7 +40,7 @@ impl Test {
         self.promoted().is_none_or(|promoted| promoted <= minor)
     }
 
-    /// The `sig-...` that it belongs to, or an empty string.
+    /// The `sig-...` that the test belongs to, or an empty string.
     #[must_use]
     pub fn sig(&self) -> &str {
         sig(&self.text)

@@ -29,8 +29,6 @@ enum Word {
     Unreadable,
 }
 
-// === impl Rest ===
-
 impl<'a> Rest<'a> {
     fn blanks(&mut self) {
         self.0 = self.0.trim_start_matches([' ', '\t']);
@@ -152,9 +150,10 @@ impl<'a> Rest<'a> {
             if self.0.is_empty() {
                 break;
             }
-            let word = match self.0.starts_with('"') {
-                true => self.quoted().map(|_| Word::Plain),
-                false => self.run_of(is_atom).map(word),
+            let word = if self.0.starts_with('"') {
+                self.quoted().map(|_| Word::Plain)
+            } else {
+                self.run_of(is_atom).map(word)
             };
             match word {
                 Some(Word::Encoded { empty }) => encoded |= !empty,
@@ -223,9 +222,10 @@ fn word(text: &str) -> Word {
     if charset.is_empty() || !is_encoded {
         return Word::Plain;
     }
-    match CHARSETS.iter().any(|known| known.eq_ignore_ascii_case(charset)) {
-        true => Word::Encoded { empty: text.is_empty() },
-        false => Word::Unreadable,
+    if CHARSETS.iter().any(|known| known.eq_ignore_ascii_case(charset)) {
+        Word::Encoded { empty: text.is_empty() }
+    } else {
+        Word::Unreadable
     }
 }
 

@@ -63,10 +63,11 @@ fn is_host(scheme: &str, host: &str) -> bool {
     if host.contains('[') {
         return false;
     }
-    let colon = match WEB.iter().any(|web| web.eq_ignore_ascii_case(scheme)) {
-        true => host.find(':'),
+    let colon = if WEB.iter().any(|web| web.eq_ignore_ascii_case(scheme)) {
+        host.find(':')
+    } else {
         // The URLs of some databases have several hosts with ports.
-        false => host.rfind(':'),
+        host.rfind(':')
     };
     colon.is_none_or(|at| is_port(&host[at..])) && is_name(host)
 }

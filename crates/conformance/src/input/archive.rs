@@ -2,22 +2,24 @@
 
 mod guard;
 
+use std::cell::Cell;
 use std::io::{self, BufReader, Read};
 use std::path::{Component, Path};
 
-use tar::{Archive, Entry, EntryType};
+use multibeam_files::{Counted, Entry, Gzip, read_head, skip_padding, walk_tar};
+use tar::EntryType;
 
 use super::collector::{Collector, Reading};
-use super::gzip::{Gzip, skip_padding};
 use super::{EntryFault, InputError};
 use crate::Evidence;
 use crate::evidence::FileKind;
-use guard::{CompressedBytes, Guard, Metered};
+use crate::limits::HEADERS;
+use guard::Guard;
 
 /// How much of an entry's name is shown in a message.
 const SHOWN: usize = 120;
 
-/// Two to this power is the memory that a zstd stream can use. The usual compression levels need less.
+/// The base-2 logarithm of the memory that a zstd stream may use. The usual compression levels need less.
 const ZSTD_WINDOW: u32 = 25;
 
 /// How many bytes are needed to recognise an archive: a block of a tar file.
@@ -31,11 +33,9 @@ enum Compression {
     Zstd,
 }
 
-// === impl Compression ===
-
 impl Compression {
     /// The compression according to the first bytes; `None` if it is not an archive.
-    fn of(head: &[u8]) -> Option<Self> {
+    fn from_head(head: &[u8]) -> Option<Self> {
         match head {
             [0x1f, 0x8b, ..] => Some(Self::Gzip),
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Self::Zstd),
@@ -69,61 +69,43 @@ pub(super) fn visit(
     shown: &str,
     visitor: Visitor<'_>,
 ) -> Result<bool, InputError> {
-    let mut head = Vec::new();
     let io = |source| InputError::Io { path: shown.to_owned(), source };
-    input.by_ref().take(HEAD).read_to_end(&mut head).map_err(io)?;
-    let Some(compression) = Compression::of(&head) else { return Ok(false) };
-    let passed = CompressedBytes::default();
-    let compressed = Metered::new(io::Cursor::new(head).chain(input), passed.clone());
+    let head = read_head(&mut input, HEAD).map_err(io)?;
+    let Some(compression) = Compression::from_head(&head) else { return Ok(false) };
+    let counter = &Cell::new(0);
+    let compressed = Counted(io::Cursor::new(head).chain(input), counter);
     match compression {
         // A plain archive is not decompressed, so the ratio is always 1.
         Compression::None => {
             // It has no checksum, so only its end mark shows that it was not cut between two files.
-            if walk(Guard::new(compressed, passed), shown, visitor)? == 0 {
+            if walk(Guard::new(compressed, counter), shown, visitor)? == 0 {
                 return Err(explain(io::Error::other("it is cut off"), shown));
             }
         }
         Compression::Gzip => {
-            walk(Guard::new(Gzip::new(BufReader::new(compressed)), passed), shown, visitor)?;
+            walk(Guard::new(Gzip::new(BufReader::new(compressed)), counter), shown, visitor)?;
         }
         Compression::Zstd => {
             let broken = |source| InputError::Archive { path: shown.to_owned(), source };
             let mut decoder = zstd::Decoder::new(compressed).map_err(broken)?;
             decoder.window_log_max(ZSTD_WINDOW).map_err(broken)?;
-            walk(Guard::new(decoder, passed), shown, visitor)?;
+            walk(Guard::new(decoder, counter), shown, visitor)?;
         }
     }
     Ok(true)
 }
 
-/// Gives the number of zeros behind the first block of the end mark.
-fn walk<R: Read>(guard: Guard<R>, shown: &str, visitor: Visitor<'_>) -> Result<usize, InputError> {
-    let budget = guard.budget();
-    let mut archive = Archive::new(guard);
-    let broken = |source| explain(source, shown);
-    let mut entries = archive.entries().map_err(broken)?;
-    loop {
-        // Long names in a header are read into memory, so its size is limited.
-        budget.begin_header();
-        let Some(entry) = entries.next() else { break };
-        let mut entry = entry.map_err(broken)?;
-        budget.end_header();
-        member(&mut entry, visitor, shown)?;
-        // Read the entry to its end, or else the rest would count as a header.
-        io::copy(&mut entry, &mut io::sink()).map_err(broken)?;
-    }
-    budget.end_header();
-    // The checksum of a compressed archive is only compared at the end of the stream.
-    skip_padding(archive.into_inner()).map_err(broken)
+/// Visits all entries, and returns the number of zeros behind the first block of the end mark.
+fn walk(mut input: impl Read, shown: &str, visitor: Visitor<'_>) -> Result<usize, InputError> {
+    walk_tar(&mut input, HEADERS, |entry| member(entry, visitor, shown).map_err(io::Error::other))
+        // The checksum of a compressed archive is only compared at the end of the stream.
+        .and_then(|()| skip_padding(input))
+        .map_err(|error| error.downcast().unwrap_or_else(|error| explain(error, shown)))
 }
 
-fn member<R: Read>(
-    entry: &mut Entry<'_, R>,
-    visitor: Visitor<'_>,
-    shown: &str,
-) -> Result<(), InputError> {
-    let bytes = entry.path_bytes().into_owned();
-    let name = String::from_utf8_lossy(&bytes).into_owned();
+/// Shows an entry to the visitor, unless it is of a kind or has a path that results never have.
+fn member(entry: Entry<'_>, visitor: Visitor<'_>, shown: &str) -> Result<(), InputError> {
+    let name = String::from_utf8_lossy(entry.path).into_owned();
     let refuse = |fault| {
         let entry = name.chars().take(SHOWN).collect();
         Err(InputError::Entry { path: shown.to_owned(), entry, fault })
@@ -141,10 +123,10 @@ fn member<R: Read>(
         return refuse(EntryFault::Path);
     }
     let inside = inside.join("/");
-    match entry.header().entry_type() {
+    match entry.kind {
         EntryType::Regular | EntryType::Continuous => {
-            let size = entry.size();
-            visitor(Some((&inside, size, entry))).map_err(|error| within(error, shown))
+            visitor(Some((&inside, entry.size, entry.content)))
+                .map_err(|error| within(error, shown))
         }
         EntryType::Directory | EntryType::XGlobalHeader => visitor(None),
         EntryType::Symlink | EntryType::Link => refuse(EntryFault::Link),

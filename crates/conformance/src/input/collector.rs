@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 use std::path::{Component, Path};
 
+use multibeam_files::{read_at_most, read_head};
+
 use super::InputError;
 use crate::Minor;
 use crate::catalog::{Catalog, CatalogError, Origin};
@@ -27,9 +29,9 @@ enum Role {
 /// Which JUnit files are read, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reading {
-    /// One in each place, and only if the bot can read it.
+    /// One JUnit file in each place, and only if the bot can read it.
     AsTheBot,
-    /// All of them, by the rules of Prow.
+    /// All JUnit files, by the rules of Prow.
     AllResults,
 }
 
@@ -49,7 +51,7 @@ pub(super) struct Collector {
 impl Role {
     /// The role of a file with this name. The bot ignores the case of the four names. Runs with other tools
     /// have JUnit files with other names.
-    fn of(name: &str) -> Option<Self> {
+    fn from_name(name: &str) -> Option<Self> {
         let lower = name.to_ascii_lowercase();
         match lower.as_str() {
             "product.yaml" => Some(Self::Product),
@@ -62,9 +64,9 @@ impl Role {
     }
 
     /// The role of a file that the user named.
-    fn of_bare(name: &str) -> Option<Self> {
+    fn from_bare(name: &str) -> Option<Self> {
         let ends = |end: &str| name.to_ascii_lowercase().ends_with(end);
-        Self::of(name).or_else(|| match () {
+        Self::from_name(name).or_else(|| match () {
             () if ends(".xml") => Some(Self::Junit),
             () if ends(".log") || ends(".txt") => Some(Self::Log),
             () => None,
@@ -103,7 +105,7 @@ impl Collector {
         let reading = self.reading;
         let of_bazel =
             (reading == Reading::AllResults && name == "test.xml").then_some(Role::Junit);
-        let role = Role::of(name).or(of_bazel).filter(|_| kind == FileKind::File);
+        let role = Role::from_name(name).or(of_bazel).filter(|_| kind == FileKind::File);
         let evidence = self.place(directory);
         evidence.files.push(ListedFile { name: name.to_owned(), kind, size });
         let Some(role) = role else { return Ok(()) };
@@ -154,7 +156,7 @@ impl Collector {
         let reading = self.reading;
         let evidence = self.place("");
         let path = evidence.path(name);
-        let Some(role) = Role::of_bare(name) else { return Err(InputError::Unknown { path }) };
+        let Some(role) = Role::from_bare(name) else { return Err(InputError::Unknown { path }) };
         if name_of(evidence, role).is_some() {
             return Err(InputError::Twice { path, what: role.name() });
         }
@@ -247,7 +249,7 @@ fn folder(absolute: &Path, below: &str) -> Option<(Minor, String)> {
     Some((Minor::of_directory(&names.next()?)?, product))
 }
 
-/// The same for a submission in a subdirectory. The closest directory with the name of a release is used.
+/// The release and the product of a submission in a subdirectory, from the closest directory named like a release.
 fn folder_above(path: &Path) -> Option<(Minor, String)> {
     let names: Vec<String> = path.iter().map(|name| name.to_string_lossy().into_owned()).collect();
     let above = names.len().checked_sub(1)?;
@@ -296,7 +298,7 @@ fn fill(
             read => evidence.log = Some((name, read)),
         },
         Role::Product => {
-            let read = match small(input).map_err(io)? {
+            let read = match read_at_most(input, SMALL_FILE).map_err(io)? {
                 Some(bytes) => Product::parse(&bytes),
                 None => Err(ProductError::Size),
             };
@@ -304,7 +306,7 @@ fn fill(
             evidence.product = Some((name, read)).filter(|_| !other);
         }
         Role::Required => {
-            let read = match small(input).map_err(io)? {
+            let read = match read_at_most(input, SMALL_FILE).map_err(io)? {
                 Some(bytes) => Catalog::parse(Origin::File(path), &text::lossy(&bytes)),
                 None => Err(CatalogError::Size),
             };
@@ -312,18 +314,10 @@ fn fill(
         }
         Role::Readme => {
             // The beginning of a long one is enough.
-            let mut bytes = Vec::new();
-            input.take(SMALL_FILE).read_to_end(&mut bytes).map_err(io)?;
+            let bytes = read_head(input, SMALL_FILE).map_err(io)?;
             let text = text::lossy(&bytes).into_owned();
             evidence.readme = Some((name, Readme { text }));
         }
     }
     Ok(())
-}
-
-/// All bytes; `None` if there are too many.
-fn small(input: impl Read) -> io::Result<Option<Vec<u8>>> {
-    let mut bytes = Vec::new();
-    input.take(SMALL_FILE + 1).read_to_end(&mut bytes)?;
-    Ok((bytes.len() as u64 <= SMALL_FILE).then_some(bytes))
 }

@@ -9,7 +9,6 @@ mod archive;
 mod collector;
 mod directory;
 mod error;
-pub(crate) mod gzip;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

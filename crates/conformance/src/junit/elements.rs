@@ -51,7 +51,7 @@ impl<R: Read> Elements<R> {
         self.xml.tag.name()
     }
 
-    /// The value of one of its attributes; empty if it has none.
+    /// The value of an attribute of the element that began last; empty if there is no such attribute.
     pub fn attribute(&self, name: &str) -> &str {
         self.xml.tag.text(name)
     }

@@ -33,13 +33,13 @@ pub struct SuiteFacts {
 pub struct Counted {
     /// All cases.
     pub tests: u64,
-    /// Those with a failure.
+    /// Cases with a failure.
     pub failures: u64,
-    /// Those with an error.
+    /// Cases with an error.
     pub errors: u64,
-    /// Those marked as pending.
+    /// Cases marked as pending.
     pub pending: u64,
-    /// Those that were skipped.
+    /// Cases that were skipped.
     pub skipped: u64,
 }
 
@@ -49,15 +49,15 @@ impl Junit {
     /// # Errors
     /// If the bot cannot read the file.
     pub fn read(input: impl Read) -> Result<Self, JunitError> {
-        Self::of(JunitReader::new(input))
+        Self::from_reader(JunitReader::new(input))
     }
 
     /// Reads a file that the bot never sees, and keeps all of its cases.
     pub(crate) fn tolerant(input: impl Read) -> Result<Self, JunitError> {
-        Self::of(JunitReader::tolerant(input))
+        Self::from_reader(JunitReader::tolerant(input))
     }
 
-    fn of(mut reader: JunitReader<impl Read>) -> Result<Self, JunitError> {
+    fn from_reader(mut reader: JunitReader<impl Read>) -> Result<Self, JunitError> {
         let mut junit = Self::default();
         let mut kept = 0;
         while let Some(item) = reader.next_item()? {
@@ -129,13 +129,13 @@ impl SuiteFacts {
 // === impl Case ===
 
 impl Case {
-    /// Whether it is a conformance test for the bot.
+    /// Whether the case is a conformance test for the bot.
     #[must_use]
     pub fn is_conformance(&self) -> bool {
         self.name.contains(CONFORMANCE)
     }
 
-    /// Whether it is a spec, and not a node of the suite itself.
+    /// Whether the case is a spec, and not a node of the suite itself.
     #[must_use]
     pub fn is_spec(&self) -> bool {
         is_spec(&self.name)

@@ -6,8 +6,6 @@ use std::io::Read;
 use super::JunitError;
 use super::xml::{Until, Xml};
 
-// === impl Xml ===
-
 impl<R: Read> Xml<R> {
     /// Skips an instruction whose `<?` has been read. Checks the version and encoding in `<?xml ...?>`.
     pub(super) fn instruction(&mut self) -> Result<(), JunitError> {

@@ -32,8 +32,6 @@ pub(super) struct Keeper {
     kept: usize,
 }
 
-// === impl Keeper ===
-
 impl Keeper {
     /// An element of a failed case begins.
     pub(super) fn begin(&mut self, element: &str) {

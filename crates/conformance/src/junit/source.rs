@@ -16,8 +16,6 @@ pub(super) struct Source<R> {
     line: u64,
 }
 
-// === impl Source ===
-
 impl<R: Read> Source<R> {
     pub(super) fn new(input: R) -> Self {
         Self { input, buffer: vec![0; BUFFER].into(), at: 0, end: 0, line: 1 }

@@ -11,8 +11,6 @@ const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 /// Most bytes of a reference. A number can begin with many zeros.
 const REFERENCE: usize = 4 << 10;
 
-// === impl Xml ===
-
 impl<R: Read> Xml<R> {
     /// Reads a text up to its end. Values of attributes go to the end of the tag's text, other texts to the keeper.
     pub(super) fn text(&mut self, until: Until) -> Result<(), JunitError> {

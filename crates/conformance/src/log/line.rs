@@ -14,8 +14,6 @@ pub(super) struct Lines<R> {
     number: u64,
 }
 
-// === impl Lines ===
-
 impl<R: Read> Lines<R> {
     pub(super) fn new(input: R) -> Self {
         let input = BufReader::with_capacity(BUFFER, input);

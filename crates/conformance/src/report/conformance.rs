@@ -160,8 +160,9 @@ pub fn stats_text(
 
 fn row(name: &str, of: &Counts) -> impl Iterator<Item = String> {
     let tests = [of.tests, of.serial, of.slow, of.disruptive, of.linux_only, of.node];
-    let minutes = [of.seconds, of.serial_seconds].map(|it| format!("{:.1}", it as f64 / 60.0));
-    [name.to_owned()].into_iter().chain(tests.map(|it| it.to_string())).chain(minutes)
+    let minutes =
+        [of.seconds, of.serial_seconds].map(|seconds| format!("{:.1}", seconds as f64 / 60.0));
+    [name.to_owned()].into_iter().chain(tests.map(|count| count.to_string())).chain(minutes)
 }
 
 /// Prints the same as JSON.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{not_checked, outdated, verdict};
 use crate::catalog::{Origin, Outdated};
 use crate::rules::{Finding, Info, Rule, Status};
-use crate::verify::{Checked, Claim, Verdict};
+use crate::{Checked, Claim, Verdict};
 
 /// The number of this format.
 const FORMAT: u32 = 1;

@@ -13,7 +13,8 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
 }
 
 fn suite(checked: &Checked) -> Suite {
-    let outdated = checked.outdated.iter().map(|it| ("outdated".to_owned(), it.to_string()));
+    let outdated =
+        checked.outdated.iter().map(|outdated| ("outdated".to_owned(), outdated.to_string()));
     let cases = checked.outcomes.iter().map(|outcome| case(outcome, checked)).collect();
     Suite { name: printable(&checked.place), properties: outdated.collect(), cases }
 }

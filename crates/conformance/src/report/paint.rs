@@ -19,8 +19,6 @@ pub(super) enum Role {
     Quiet,
 }
 
-// === impl Paint ===
-
 impl Paint {
     /// Text without escape sequences.
     pub const PLAIN: Self = Self { color: false };

@@ -7,7 +7,7 @@ use multibeam_text::{Column, Table, shorten};
 use super::paint::{Paint, Role, printable};
 use super::{not_checked, outdated, outdated_text, verdict};
 use crate::rules::{Finding, Level, Outcome, Rule, Status};
-use crate::verify::{Checked, ClaimSource, Verdict};
+use crate::{Checked, ClaimSource, Verdict};
 
 /// How many findings of a rule are shown. The other formats have all of them.
 const SHOWN: usize = 10;

@@ -1,11 +1,11 @@
-//! What the rules check.
+//! The input of all rules for a conformance submission: its files, its release, and the required tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::catalog::{Catalog, Test};
 use crate::evidence::{Evidence, Kind};
 use crate::junit::Case;
-use crate::verify::{Claim, Request};
+use crate::request::{Claim, Request};
 use crate::{Minor, Release};
 
 /// Why rules that only apply to submissions are not checked.
@@ -24,8 +24,6 @@ pub(crate) struct Context<'a> {
     /// The conformance cases of the JUnit file, by the name that the bot compares.
     pub(crate) cases: BTreeMap<String, Vec<&'a Case>>,
 }
-
-// === impl Context ===
 
 impl<'a> Context<'a> {
     pub(crate) fn new(

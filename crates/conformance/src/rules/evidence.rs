@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::spec_text::without_lists;
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::catalog::SIG;
 use crate::junit::Junit;
 use crate::log::{Log, LoggedOutcome};
@@ -20,7 +22,7 @@ struct Ran {
 /// Specs that ran, by their text.
 type Specs = BTreeMap<String, Ran>;
 
-/// Both files, and their names.
+/// The log and the JUnit file, with their names.
 struct Both<'a> {
     junit: &'a Junit,
     junit_file: String,
@@ -99,9 +101,10 @@ fn names(context: &Context<'_>, both: &Both<'_>, ran: &Specs, sink: &mut Sink) {
             found.push(Finding::at(both.junit_file.clone(), ran.line, message));
         }
     });
-    let known: BTreeSet<&str> = match only_in_log.is_empty() {
-        true => BTreeSet::new(),
-        false => context.cases.keys().map(|name| without_lists(name)).collect(),
+    let known: BTreeSet<&str> = if only_in_log.is_empty() {
+        BTreeSet::new()
+    } else {
+        context.cases.keys().map(|name| without_lists(name)).collect()
     };
     sink.check(Rule::LogInJunit, |found| {
         for (text, line) in only_in_log {

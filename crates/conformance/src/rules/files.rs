@@ -1,14 +1,15 @@
-//! The files that are there, and their directory.
+//! Rules for which files a conformance submission has, and for its directory.
 
-use super::context::RESULTS_ONLY;
-use super::{Context, Finding, Rule, Sink};
+use super::context::{Context, RESULTS_ONLY};
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::Minor;
 use crate::evidence::FileKind;
 
 /// The files of a submission.
 const SUBMISSION: [&str; 4] = ["README.md", "PRODUCT.yaml", "e2e.log", "junit_01.xml"];
 
-/// Those of them that a run writes.
+/// The files of a submission that a run writes.
 const RESULTS: [&str; 2] = ["e2e.log", "junit_01.xml"];
 
 pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {

@@ -1,6 +1,8 @@
-//! e2e.log: how it ends, and which versions it names.
+//! Rules for the e2e.log of a conformance submission: how it ends, and which versions it names.
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::Minor;
 use crate::log::{Component, Log};
 

@@ -1,18 +1,20 @@
-//! The fields of PRODUCT.yaml.
+//! Rules for the fields in the PRODUCT.yaml of a conformance submission.
 
 use std::collections::BTreeSet;
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::product::{
     Field, FieldValue, OPTIONAL, Product, REQUIRED, TYPES, has_host, is_email, is_url,
     other_graphic, other_scheme,
 };
-use crate::verify::{Online, UrlAnswer};
+use crate::request::{Online, UrlAnswer};
 
 /// The fields with a URL.
 const URLS: [&str; 4] = ["website_url", "repo_url", "documentation_url", "product_logo_url"];
 
-/// Those of them that must lead to web pages.
+/// The fields whose URLs must lead to web pages.
 const PAGES: [&str; 3] = ["website_url", "repo_url", "documentation_url"];
 
 /// Rules that need the content of the file.
@@ -147,9 +149,10 @@ fn online(context: &Context<'_>, product: &Product, file: &str, sink: &mut Sink)
     let Some(online) = &context.request.online else {
         let reason = "this needs the network (--online)";
         sink.not_checked(&[Rule::ProductContentType], reason);
-        return match elsewhere.is_empty() {
-            true => sink.not_checked(&[Rule::ProductReachable], reason),
-            false => sink.check(Rule::ProductReachable, |found| *found = elsewhere),
+        return if elsewhere.is_empty() {
+            sink.not_checked(&[Rule::ProductReachable], reason)
+        } else {
+            sink.check(Rule::ProductReachable, |found| *found = elsewhere)
         };
     };
     content_types(online, product, file, sink);

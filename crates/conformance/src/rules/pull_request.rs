@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::Minor;
 
 /// What every title must contain, in upper or lower case. The bot ignores pull requests without it.

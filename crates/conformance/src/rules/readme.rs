@@ -1,6 +1,8 @@
-//! README.md: how to reproduce the results.
+//! Checks the README.md of a conformance submission, which says how to reproduce the results.
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 
 /// Fewer words cannot explain how to create a cluster and run a suite on it.
 const WORDS: usize = 20;

@@ -1,8 +1,10 @@
-//! Whether the release can still be certified.
+//! Checks whether the Kubernetes release of a submission can still be certified.
 
 use std::collections::BTreeSet;
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::Minor;
 
 /// The newest release qualifies, and this many before it.

@@ -1,4 +1,4 @@
-//! The table of all rules.
+//! The table of all rules that a conformance submission is checked against.
 
 use std::fmt;
 
@@ -206,8 +206,6 @@ rules! {
         "e2e.log and junit_01.xml have the same results",
         "submit e2e.log and junit_01.xml from the same run";
 }
-
-// === impl Rule ===
 
 impl Rule {
     /// The rule with this name.

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use multibeam_model::spec_text::without_lists;
 
-use super::{Context, Finding, Rule, Sink};
+use super::context::Context;
+use super::outcome::{Finding, Sink};
+use super::table::Rule;
 use crate::catalog::Test;
 use crate::junit::{Case, CaseState, Counted, Header, Junit, SuiteFacts};
 

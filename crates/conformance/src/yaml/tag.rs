@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 
-use super::Value;
+use super::{Value, YamlError};
 
 /// The prefix of YAML's own tags.
 const OWN: &str = "tag:yaml.org,2002:";
@@ -22,12 +22,18 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// Reads a scalar; `implicit` means that it has neither a tag nor quotes.
-pub(super) fn scalar(tag: Option<&str>, text: String, implicit: bool) -> Result<Value, String> {
+pub(super) fn scalar(
+    tag: Option<&str>,
+    text: String,
+    implicit: bool,
+    line: u64,
+) -> Result<Value, YamlError> {
+    let invalid = |message| YamlError { line, message };
     let Some(kind) = tag.and_then(|tag| tag.strip_prefix(OWN)) else {
         // Unknown tags have no meaning.
         return Ok(Value::Scalar { text, plain: implicit && tag.is_none() });
     };
-    let is_so = match kind {
+    let is_valid = match kind {
         "null" => is_null(&text),
         "bool" => is_boolean(&text),
         "int" => is_number(&text) && !text.contains('.'),
@@ -36,17 +42,18 @@ pub(super) fn scalar(tag: Option<&str>, text: String, implicit: bool) -> Result<
         "merge" => return Ok(Value::Scalar { plain: text == MERGE, text }),
         "binary" => {
             let lines: String = text.lines().collect();
-            let bytes =
-                BASE64.decode(lines).map_err(|_| "a !!binary that is not base64".to_owned())?;
+            let bytes = BASE64
+                .decode(lines)
+                .map_err(|_| invalid("a !!binary that is not base64".to_owned()))?;
             let text = String::from_utf8_lossy(&bytes).into_owned();
             return Ok(Value::Scalar { text, plain: false });
         }
         _ => return Ok(Value::Scalar { text, plain: false }),
     };
-    if is_so {
+    if is_valid {
         Ok(Value::Scalar { text, plain: true })
     } else {
-        Err(format!("{text:?} is not a valid !!{kind}"))
+        Err(invalid(format!("{text:?} is not a valid !!{kind}")))
     }
 }
 

@@ -1,4 +1,4 @@
-//! What changes: between runs and between releases.
+//! How the tests' coverage of the Kubernetes API changes between runs, and between releases.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +27,15 @@ pub struct Change {
 pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
     let mut sides: BTreeMap<&str, [Option<&Coverage>; 2]> = BTreeMap::new();
     for (side, coverage) in [before, after].into_iter().enumerate() {
-        for it in coverage {
-            sides.entry(&it.operation).or_default()[side] = Some(it);
+        for row in coverage {
+            sides.entry(&row.operation).or_default()[side] = Some(row);
         }
     }
     let change = |(operation, sides): (&str, [Option<&Coverage>; 2])| {
         let uses = |of: fn(&Coverage) -> bool| sides.map(|side| side.is_some_and(of));
         let differ = |[before, after]: [bool; 2]| (before != after).then_some(after);
-        let conformance = differ(uses(|it| it.conformance));
-        let gained = conformance.or_else(|| differ(uses(|it| it.tested)))?;
+        let conformance = differ(uses(|side| side.conformance));
+        let gained = conformance.or_else(|| differ(uses(|side| side.tested)))?;
         Some(Change {
             operation: operation.to_owned(),
             gained,
@@ -49,13 +49,13 @@ pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
 /// The stable operations that a release added, and that need a conformance test.
 #[must_use]
 pub fn new(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
-    coverage.iter().filter(|it| it.since == release && it.is_eligible()).collect()
+    coverage.iter().filter(|row| row.since == release && row.is_eligible()).collect()
 }
 
 /// New operations that fail the gate: they need a conformance test now, and have none.
 #[must_use]
 pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
-    new(coverage, release).into_iter().filter(|it| !it.conformance && !it.pending).collect()
+    new(coverage, release).into_iter().filter(|row| !row.conformance && !row.pending).collect()
 }
 
 /// What a release did for the conformance tests of stable operations.
@@ -66,23 +66,23 @@ pub struct Progress {
     pub release: Minor,
     /// Operations that it added.
     pub new: i64,
-    /// Those of them that a test covers that the same release promoted.
+    /// New operations that are covered by a test that the same release promoted.
     pub covered: i64,
-    /// Those of them that an older test covers.
+    /// New operations that an older test covers.
     pub covered_by_old_tests: i64,
-    /// Those of them that a test of a later release covers.
+    /// New operations that a test of a later release covers.
     pub covered_later: i64,
     /// Older operations that it left without a test.
     pub old_debt: i64,
     /// Older operations that a test of this release covered first.
     pub old_debt_paid: i64,
-    /// Those of the new ones that no test covers until today.
+    /// New operations that no test covers until today.
     pub still_untested: i64,
     /// Conformance tests that it promoted.
     pub new_tests: i64,
     /// All operations up to this release.
     pub total: i64,
-    /// Those of them that a test covered by then.
+    /// Operations up to this release that a test covered by then.
     pub total_tested: i64,
 }
 
@@ -96,7 +96,7 @@ impl Store {
             "select r.release as number, p.* from progress p join releases r on r.name = p.release order by 1",
         )?;
         let rows = read.query_map([], |row| {
-            let mut it = Progress {
+            let mut figures = Progress {
                 covered_later: 0,
                 old_debt: 0,
                 release: release(row.get("number")?),
@@ -109,10 +109,10 @@ impl Store {
                 total: row.get("total_endpoints")?,
                 total_tested: row.get("total_tested_endpoints")?,
             };
-            let open = it.new - it.covered - it.covered_by_old_tests;
-            it.covered_later = open - it.still_untested;
-            it.old_debt = it.total - it.total_tested - open;
-            Ok(it)
+            let open = figures.new - figures.covered - figures.covered_by_old_tests;
+            figures.covered_later = open - figures.still_untested;
+            figures.old_debt = figures.total - figures.total_tested - open;
+            Ok(figures)
         })?;
         Ok(rows.collect::<Result<_, _>>()?)
     }

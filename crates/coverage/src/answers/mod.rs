@@ -33,7 +33,7 @@ pub struct Run {
     pub name: String,
     /// The release of the API server.
     pub release: Minor,
-    /// How many requests they have.
+    /// How many requests the logs have.
     pub requests: u64,
     /// When the first one arrived.
     pub begins: String,
@@ -79,16 +79,14 @@ pub struct Coverage {
     pub tests: u64,
 }
 
-// === impl Coverage ===
-
 impl Coverage {
-    /// Whether it is stable and part of Kubernetes.
+    /// Whether the operation is stable and part of Kubernetes.
     #[must_use]
     pub fn is_stable(&self) -> bool {
         self.level == "stable" && !self.custom
     }
 
-    /// Whether it needs a conformance test.
+    /// Whether the operation needs a conformance test.
     #[must_use]
     pub fn is_eligible(&self) -> bool {
         self.is_stable() && self.not_eligible.is_none()

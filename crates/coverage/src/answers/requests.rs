@@ -1,4 +1,4 @@
-//! Who sent which requests.
+//! Asks the database of audit logs who sent which requests to the API server.
 
 use rusqlite::params;
 use serde::Serialize;

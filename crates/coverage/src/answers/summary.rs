@@ -12,13 +12,13 @@ use super::{Coverage, Scope};
 pub struct Counts {
     /// All.
     pub operations: usize,
-    /// Those that a suite uses.
+    /// Operations that a suite uses.
     pub tested: usize,
-    /// Those that a conformance test uses.
+    /// Operations that a conformance test uses.
     pub conformance: usize,
-    /// Those that a suite uses, or another program for one of its tests.
+    /// Operations that a suite uses, or another program for one of its tests.
     pub tested_with_helpers: usize,
-    /// Those that a conformance test uses, or another program for one.
+    /// Operations that a conformance test uses, or another program for one.
     pub conformance_with_helpers: usize,
 }
 
@@ -59,13 +59,13 @@ impl Counts {
     /// Counts some operations.
     pub fn of<'a>(coverage: impl IntoIterator<Item = &'a Coverage>) -> Self {
         let mut counts = Self::default();
-        for it in coverage {
+        for row in coverage {
             counts.operations += 1;
-            counts.tested += usize::from(it.tested);
-            counts.conformance += usize::from(it.conformance);
-            counts.tested_with_helpers += usize::from(it.tested || it.credited);
+            counts.tested += usize::from(row.tested);
+            counts.conformance += usize::from(row.conformance);
+            counts.tested_with_helpers += usize::from(row.tested || row.credited);
             counts.conformance_with_helpers +=
-                usize::from(it.conformance || it.credited_conformance);
+                usize::from(row.conformance || row.credited_conformance);
         }
         counts
     }
@@ -75,11 +75,11 @@ impl Counts {
 #[must_use]
 pub fn summary(scope: Scope, coverage: &[Coverage]) -> Summary {
     let level =
-        |level: &str| Counts::of(coverage.iter().filter(|it| it.level == level && !it.custom));
+        |level: &str| Counts::of(coverage.iter().filter(|row| row.level == level && !row.custom));
     let parts = |name: fn(&Coverage) -> &str| {
         let mut parts: BTreeMap<&str, Vec<&Coverage>> = BTreeMap::new();
-        for it in coverage.iter().filter(|it| it.is_stable()) {
-            parts.entry(name(it)).or_default().push(it);
+        for row in coverage.iter().filter(|row| row.is_stable()) {
+            parts.entry(name(row)).or_default().push(row);
         }
         let part = |(name, of): (&str, Vec<&Coverage>)| Part {
             name: if name.is_empty() { "(discovery)" } else { name }.to_owned(),
@@ -88,13 +88,13 @@ pub fn summary(scope: Scope, coverage: &[Coverage]) -> Summary {
         parts.into_iter().map(part).collect()
     };
     Summary {
-        eligible: Counts::of(coverage.iter().filter(|it| it.is_eligible())),
+        eligible: Counts::of(coverage.iter().filter(|row| row.is_eligible())),
         stable: level("stable"),
         beta: level("beta"),
         alpha: level("alpha"),
-        custom: Counts::of(coverage.iter().filter(|it| it.custom)),
-        categories: parts(|it| &it.category),
-        kinds: parts(|it| &it.kind),
+        custom: Counts::of(coverage.iter().filter(|row| row.custom)),
+        categories: parts(|row| &row.category),
+        kinds: parts(|row| &row.kind),
         scope,
     }
 }

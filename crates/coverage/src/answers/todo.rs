@@ -61,7 +61,7 @@ mod tests {
         let store = Store::empty().unwrap();
         let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
         let all = store.coverage(&scope).unwrap();
-        let of = |name: &str| todo(all.iter().find(|it| it.operation == name).expect(name));
+        let of = |name: &str| todo(all.iter().find(|row| row.operation == name).expect(name));
         for (name, expected) in [
             ("getAppsAPIGroup", "ask for /apis/apps/"),
             ("readCoreV1NamespacedPod", "create a Pod, and read it by its name"),

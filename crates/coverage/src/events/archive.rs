@@ -1,12 +1,16 @@
 //! Finds the logs in tar and zip archives. Nothing is written to a disk.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use multibeam_conformance::limits::HEADERS;
+use multibeam_files::walk_tar;
 use zip::ZipArchive;
 
 use super::open::{Input, open};
@@ -73,16 +77,12 @@ fn has_events(begin: &[u8]) -> bool {
     SIGNS.iter().any(|sign| memchr::memmem::find(begin, sign.as_bytes()).is_some())
 }
 
-fn tar_files(input: Input, give: &mut Give<'_>) -> io::Result<()> {
-    let mut archive = tar::Archive::new(input);
-    for entry in archive.entries()? {
-        let mut entry = entry?;
-        if entry.header().entry_type().is_file() && entry.size() > 0 {
-            let path = entry.path()?.into_owned();
-            give(&path, &mut entry)?;
-        }
-    }
-    to_checksum(&mut archive.into_inner())
+fn tar_files(mut input: Input, give: &mut Give<'_>) -> io::Result<()> {
+    walk_tar(&mut input, HEADERS, |entry| {
+        let path = Path::new(OsStr::from_bytes(entry.path));
+        if entry.kind.is_file() && entry.size > 0 { give(path, entry.content) } else { Ok(()) }
+    })?;
+    to_checksum(&mut input)
 }
 
 /// Reads the rest of a stream, because its checksum is only compared at its end.

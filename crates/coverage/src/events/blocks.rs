@@ -1,4 +1,4 @@
-//! Cuts a log into blocks of whole lines.
+//! Cuts an audit log into blocks of whole lines, so that several threads can parse it.
 
 use std::io::{self, Read};
 
@@ -20,7 +20,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Whether it has a line that is much longer than usual blocks.
+    /// Whether the block has a line that is much longer than usual blocks.
     pub(super) fn is_large(&self) -> bool {
         self.text.len() > 4 * BLOCK
     }

@@ -114,7 +114,7 @@ impl Reader<'_> {
             .entry(agent)
             .or_insert_with(|| !is_test(text) && !text.contains(UNDERTAKER));
         let namespaces = if *helps { [record.account(), namespace(&path)] } else { [None; 2] };
-        let namespaces = namespaces.map(|it| names.number(it.unwrap_or_default()));
+        let namespaces = namespaces.map(|name| names.number(name.unwrap_or_default()));
         let key = Key { agent, namespaces, scheduled, target };
         let keys = &mut self.digest.keys;
         let key = *self.known.entry(key).or_insert_with(|| {

@@ -1,4 +1,4 @@
-//! Finds the events in lines.
+//! Finds the events in the lines of an API server's audit log.
 
 use std::borrow::Cow;
 
@@ -52,7 +52,8 @@ pub(crate) fn events<'a>(
 pub fn reduce(body: &[u8]) -> Result<String, Problem> {
     let mut lines = String::new();
     let found = events(body, &mut FastPath::default(), |record| {
-        let addresses = record.source_ips.map(|it| serde_json::from_str::<Vec<String>>(it.get()));
+        let addresses =
+            record.source_ips.map(|list| serde_json::from_str::<Vec<String>>(list.get()));
         let mut event = json!({
             "apiVersion": "audit.k8s.io/v1",
             "auditID": record.audit_id,

@@ -31,13 +31,13 @@ use open::{BEGIN, Input, begin};
 pub use record::Problem;
 pub(crate) use record::Record;
 
-/// More threads than this would wait for the one that reads.
+/// The most threads that parse events. More would only wait for the thread that reads.
 const THREADS: usize = 8;
 
 /// How many blocks and answers wait for each thread.
 const WAITING: usize = 2;
 
-/// Brings one event on each line, if that is not so.
+/// Converts a log to one event on each line, unless it has that form already.
 fn lines(input: Input) -> io::Result<Input> {
     let (begin, input) = begin(input)?;
     let depth = elements::depth(&begin);

@@ -3,7 +3,7 @@
 use std::io::{self, BufReader, Read};
 
 use encoding_rs_io::DecodeReaderBytes;
-use multibeam_conformance::internal::Gzip;
+use multibeam_files::{Gzip, read_head};
 
 /// How much of the beginning of a log decides its form.
 pub(super) const BEGIN: usize = 64 << 10;
@@ -25,8 +25,7 @@ pub(super) fn open(input: Input) -> io::Result<(Vec<u8>, Input)> {
 
 /// Unpacks a log if it is packed.
 pub(super) fn unpack(mut input: Input) -> io::Result<Input> {
-    let mut magic = Vec::new();
-    Read::by_ref(&mut input).take(4).read_to_end(&mut magic)?;
+    let magic = read_head(&mut input, 4)?;
     let kind = <[u8; 4]>::try_from(magic.as_slice()).unwrap_or_default();
     let whole = BufReader::with_capacity(BEGIN, io::Cursor::new(magic).chain(input));
     let other = |name: &str| {

@@ -45,24 +45,25 @@ fn field<T: DeserializeOwned>(fields: &Fields<'_>, key: &str) -> Option<T> {
 }
 
 /// The event of an entry of GKE.
-pub(super) fn of_google(fields: &Fields<'_>) -> Option<Value> {
-    let it: Payload = field(fields, "protoPayload")?;
-    let is_kubernetes = it.service_name == "k8s.io" || it.method_name.starts_with("io.k8s.");
-    let (method, verb) = it.method_name.rsplit_once('.').filter(|_| is_kubernetes)?;
+pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
+    let payload: Payload = field(fields, "protoPayload")?;
+    let is_kubernetes =
+        payload.service_name == "k8s.io" || payload.method_name.starts_with("io.k8s.");
+    let (method, verb) = payload.method_name.rsplit_once('.').filter(|_| is_kubernetes)?;
     let (uri, object) = match method {
-        "io.k8s" => (format!("/{}", it.resource_name.trim_start_matches('/')), Value::Null),
-        _ => resource(method, verb, &it.resource_name)?,
+        "io.k8s" => (format!("/{}", payload.resource_name.trim_start_matches('/')), Value::Null),
+        _ => resource(method, verb, &payload.resource_name)?,
     };
-    let id = field(fields, "operation").map(|it: Operation| it.id);
+    let id = field(fields, "operation").map(|operation: Operation| operation.id);
     Some(json!({
         "auditID": id.or_else(|| field(fields, "insertId"))?,
         "verb": verb,
         "requestURI": uri,
         "objectRef": object,
-        "responseStatus": (verb == "create" && it.status.code == 0).then(|| json!({"code": 201})),
-        "user": {"username": it.authentication_info.principal_email},
-        "sourceIPs": [it.request_metadata.caller_ip],
-        "userAgent": it.request_metadata.caller_supplied_user_agent,
+        "responseStatus": (verb == "create" && payload.status.code == 0).then(|| json!({"code": 201})),
+        "user": {"username": payload.authentication_info.principal_email},
+        "sourceIPs": [payload.request_metadata.caller_ip],
+        "userAgent": payload.request_metadata.caller_supplied_user_agent,
         "requestReceivedTimestamp": field::<String>(fields, "timestamp").unwrap_or_default(),
     }))
 }
@@ -97,7 +98,7 @@ fn resource(method: &str, verb: &str, name: &str) -> Option<(String, Value)> {
 }
 
 /// The event of a row of the tables AKSAudit and AKSAuditAdmin.
-pub(super) fn of_azure(fields: &Fields<'_>) -> Option<Value> {
+pub(super) fn from_azure(fields: &Fields<'_>) -> Option<Value> {
     let text = |key| field::<String>(fields, key);
     // Azure's client prints objects as text.
     let object = |key| match text(key) {

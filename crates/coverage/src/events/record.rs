@@ -83,8 +83,6 @@ pub(crate) struct ObjectRef<'a> {
     pub(crate) name: Cow<'a, str>,
 }
 
-// === impl Record ===
-
 impl Record<'_> {
     /// Whether this is an audit event, and not one of the other things that logs contain.
     pub(crate) fn is_event(&self) -> bool {

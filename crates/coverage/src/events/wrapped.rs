@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::error::Category;
 use serde_json::value::RawValue;
 
-use super::providers::{Fields, of_azure, of_google};
+use super::providers::{Fields, from_azure, from_google};
 use super::record::{Problem, Record};
 
 /// The keys of lists: of webhooks, of CloudWatch and its subscriptions and queries, of Azure's Event Hubs, and of
@@ -84,14 +84,15 @@ fn event(json: &str, take: &mut Take<'_>) -> Result<(), Problem> {
 }
 
 fn object(fields: &Fields<'_>, depth: usize, take: &mut Take<'_>) -> Result<(), Problem> {
-    if let Some(converted) = of_google(fields).or_else(|| of_azure(fields)) {
+    if let Some(converted) = from_google(fields).or_else(|| from_azure(fields)) {
         return event(&converted.to_string(), take);
     }
     // A row of CloudWatch Logs Insights is a list of its fields.
     if let (Some(name), Some(content)) = (fields.get("field"), fields.get("value")) {
         return if name.get() == "\"@message\"" { value(content, depth, take) } else { Ok(()) };
     }
-    let is_of_audit = fields.get("apiVersion").is_none_or(|it| it.get().contains("audit.k8s.io"));
+    let is_of_audit =
+        fields.get("apiVersion").is_none_or(|version| version.get().contains("audit.k8s.io"));
     let inner = LISTS.iter().chain(&WRAPPERS).find_map(|key| fields.get(*key));
     value(inner.filter(|_| is_of_audit).ok_or(Problem::Other)?, depth, take)
 }

@@ -144,7 +144,7 @@ mod tests {
         assert_eq!(lengths, expected);
         for (minor, of_apisnoop) in [(37, 971), (38, 951)] {
             let all = built_in(Minor::new(1, minor));
-            assert_eq!(all.iter().filter(|it| !it.deprecated).count(), of_apisnoop);
+            assert_eq!(all.iter().filter(|operation| !operation.deprecated).count(), of_apisnoop);
         }
         assert_eq!(releases().first(), Some(&Minor::new(1, 25)));
         assert!(built_in(Minor::new(1, 24)).is_empty());
@@ -157,8 +157,9 @@ mod tests {
             .map(|release| {
                 let all = built_in(release);
                 let levels = Levels::of(all.iter().map(|operation| operation.path.as_str()));
-                let is_stable =
-                    |it: &&Operation| !it.deprecated && levels.level(&it.path) == Level::Stable;
+                let is_stable = |operation: &&Operation| {
+                    !operation.deprecated && levels.level(&operation.path) == Level::Stable
+                };
                 all.iter().filter(is_stable).count()
             })
             .collect();
@@ -170,8 +171,8 @@ mod tests {
     fn what_the_table_leaves_out_follows_from_the_path() {
         let all = built_in(Minor::new(1, 36));
         let of = |name: &str| {
-            let it = all.iter().find(|operation| operation.name == name).expect(name);
-            format!("{} {} {}", it.category, it.object.join("/"), it.action)
+            let found = all.iter().find(|operation| operation.name == name).expect(name);
+            format!("{} {} {}", found.category, found.object.join("/"), found.action)
         };
         for (name, expected) in [
             ("listCoreV1NamespacedPod", "core /v1/Pod list"),

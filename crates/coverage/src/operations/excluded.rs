@@ -56,7 +56,7 @@ mod tests {
     fn each_release_has_a_list() {
         let lengths = |minor| {
             let all = excluded(Minor::new(1, minor));
-            let pending = all.iter().filter(|it| it.pending).count();
+            let pending = all.iter().filter(|entry| entry.pending).count();
             (all.len() - pending, pending)
         };
         for (minor, expected) in [

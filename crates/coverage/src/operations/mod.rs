@@ -93,7 +93,7 @@ impl Method {
 
 impl Level {
     /// The level that the name of a version tells.
-    fn of_version(version: &str) -> Self {
+    fn from_version(version: &str) -> Self {
         match version {
             version if version.contains("alpha") => Self::Alpha,
             version if version.contains("beta") => Self::Beta,
@@ -122,7 +122,7 @@ impl Levels {
     pub fn of<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
         let mut groups = BTreeMap::new();
         for (group, version) in paths.into_iter().filter_map(group_version) {
-            let Some(level) = version.map(Level::of_version) else { continue };
+            let Some(level) = version.map(Level::from_version) else { continue };
             let best = groups.entry(group.to_owned()).or_insert(level);
             *best = level.max(*best);
         }
@@ -133,7 +133,7 @@ impl Levels {
     #[must_use]
     pub fn level(&self, path: &str) -> Level {
         match group_version(path) {
-            Some((_, Some(version))) => Level::of_version(version),
+            Some((_, Some(version))) => Level::from_version(version),
             Some((group, None)) => self.0.get(group).copied().unwrap_or(Level::Stable),
             None => Level::Stable,
         }

@@ -19,7 +19,7 @@ const OWN: [&str; 3] = [
 ];
 
 /// How many paths a description may have. Kubernetes has about 600, and each custom resource up to six.
-const MOST_PATHS: usize = 50_000;
+const MAX_PATHS: usize = 50_000;
 
 /// How long a path may be.
 const PATH_BYTES: usize = 1 << 10;
@@ -172,19 +172,19 @@ impl<'de> Visitor<'de> for Paths {
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         let mut paths = BTreeMap::new();
         while let Some((path, text)) = map.next_entry::<String, &RawValue>()? {
-            if paths.len() == MOST_PATHS
-                || path.len() > PATH_BYTES
-                || text.get().len() > ENTRY_BYTES
+            if paths.len() == MAX_PATHS || path.len() > PATH_BYTES || text.get().len() > ENTRY_BYTES
             {
                 return Err(A::Error::custom(format_args!(
-                    "expected at most {MOST_PATHS} paths of {PATH_BYTES} bytes, with {ENTRY_BYTES} bytes about each"
+                    "expected at most {MAX_PATHS} paths of {PATH_BYTES} bytes, with {ENTRY_BYTES} bytes about each"
                 )));
             }
             paths.insert(path, text);
         }
         for (path, text) in paths {
             let entries: Path = serde_json::from_str(text.get()).map_err(A::Error::custom)?;
-            for (method, entry) in entries.all().filter_map(|(method, it)| Some((method, it?))) {
+            for (method, entry) in
+                entries.all().filter_map(|(method, entry)| Some((method, entry?)))
+            {
                 // The scale of a custom resource is an object of Kubernetes.
                 if entry.is_own() && !path.ends_with("/scale") {
                     self.defined.insert(group(&path).to_owned());
@@ -199,10 +199,12 @@ impl<'de> Visitor<'de> for Paths {
 }
 
 impl Entry {
-    /// Whether it answers with an object that Kubernetes defines.
+    /// Whether the operation answers with an object that Kubernetes defines.
     fn is_own(&self) -> bool {
-        let mut objects =
-            self.responses.values().filter_map(|it| it.schema.as_ref()?.reference.as_deref());
+        let mut objects = self
+            .responses
+            .values()
+            .filter_map(|response| response.schema.as_ref()?.reference.as_deref());
         objects.any(|object| OWN.iter().any(|own| object.starts_with(own)))
     }
 }
@@ -255,7 +257,14 @@ mod tests {
     fn custom_resources_of_a_cluster_are_told_apart() {
         let found = Description::parse(CLUSTER.as_bytes()).unwrap();
         assert_eq!(found.release, Some(Minor::new(1, 36)));
-        let of = |it: &Operation| (it.name.clone(), it.category.clone(), it.custom, it.deprecated);
+        let of = |operation: &Operation| {
+            (
+                operation.name.clone(),
+                operation.category.clone(),
+                operation.custom,
+                operation.deprecated,
+            )
+        };
         let expected = [
             ("listCoreV1NamespacedPod", "core", false, false),
             ("listFreshV1Thing", "fresh", false, false),
@@ -277,7 +286,7 @@ mod tests {
 
     #[test]
     fn a_description_has_limits() {
-        let many: Vec<String> = (0..=MOST_PATHS).map(|n| format!("\"/{n}\":{{}}")).collect();
+        let many: Vec<String> = (0..=MAX_PATHS).map(|n| format!("\"/{n}\":{{}}")).collect();
         let long = format!("\"/a\":{{\"get\":{{\"tags\":[{}\"\"]}}}}", "\"\",".repeat(ENTRY_BYTES));
         for paths in [many.join(","), long, format!("\"{}\":{{}}", "/a".repeat(PATH_BYTES))] {
             let error = Description::parse(format!("{{\"paths\":{{{paths}}}}}").as_bytes());

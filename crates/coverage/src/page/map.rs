@@ -32,7 +32,7 @@ pub(super) fn map(own: &[&Coverage]) -> Markup {
                         @for part in level.chunk_by(|a, b| a.category == b.category) {
                             div.part {
                                 (head(&part[0].category, part))
-                                div { @for (it, row) in part.iter().zip(&mut rows) { (operation(it, row)) } }
+                                div { @for (covered, row) in part.iter().zip(&mut rows) { (operation(covered, row)) } }
                             }
                         }
                     }
@@ -52,8 +52,8 @@ fn head(name: &str, within: &[&Coverage]) -> Markup {
     html! { button type="button" tabindex="-1" title=(title) { span { (name) } } }
 }
 
-fn operation(it: &Coverage, row: usize) -> Markup {
-    let ((state, word), name) = (state(it), visible(&it.operation));
+fn operation(covered: &Coverage, row: usize) -> Markup {
+    let ((state, word), name) = (state(covered), visible(&covered.operation));
     html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (word) } { span { (name) } } }
 }
 
@@ -65,7 +65,7 @@ fn figures(own: &[&Coverage]) -> Markup {
             tr {
                 th scope="row" { (within[0].level) ", " (visible(name)) }
                 td.number { (within.len()) }
-                @for (_, word) in STATES { td.number { (within.iter().filter(|it| state(it).1 == word).count()) } }
+                @for (_, word) in STATES { td.number { (within.iter().filter(|row| state(row).1 == word).count()) } }
             }
         }
     };

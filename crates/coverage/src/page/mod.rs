@@ -14,12 +14,12 @@ use releases::releases;
 /// Writes the page. All that the map shows is also in the table.
 #[must_use]
 pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> String {
-    let mut own: Vec<&Coverage> = coverage.iter().filter(|it| !it.custom).collect();
-    own.sort_by_key(|it| {
+    let mut own: Vec<&Coverage> = coverage.iter().filter(|row| !row.custom).collect();
+    own.sort_by_key(|row| {
         (
-            rank(it),
-            &it.category,
-            Reverse([it.conformance, it.tested, it.credited, it.is_eligible()]),
+            rank(row),
+            &row.category,
+            Reverse([row.conformance, row.tested, row.credited, row.is_eligible()]),
         )
     });
     let scope = match &summary.scope.run {
@@ -65,14 +65,14 @@ fn operations(own: &[&Coverage]) -> Markup {
         Column::Text("Since"),
     ];
     let rows = html! {
-        @for (at, it) in own.iter().enumerate() {
+        @for (at, row) in own.iter().enumerate() {
             tr id={ "o" (at) } tabindex="-1" {
-                th scope="row" { (visible(&it.operation)) }
-                td { (badge(state(it).0, state(it).1)) }
-                td.number { (it.tests) }
-                td { (it.method) " " (visible(&it.path)) }
-                td { (it.level) }
-                td { (it.since) }
+                th scope="row" { (visible(&row.operation)) }
+                td { (badge(state(row).0, state(row).1)) }
+                td.number { (row.tests) }
+                td { (row.method) " " (visible(&row.path)) }
+                td { (row.level) }
+                td { (row.since) }
             }
         }
     };
@@ -97,11 +97,11 @@ mod tests {
         let coverage = store.coverage(&scope).unwrap();
         let page = page(&summary(scope, &coverage), &coverage, &store.progress().unwrap());
         assert!(coverage.len() > 900);
-        for it in &coverage {
-            let in_table = format!("<th scope=\"row\">{}</th>", it.operation);
-            let in_map = format!("title=\"{}: ", it.operation);
-            assert_eq!(page.matches(&in_table).count(), 1, "{}", it.operation);
-            assert_eq!(page.matches(&in_map).count(), 1, "{}", it.operation);
+        for row in &coverage {
+            let in_table = format!("<th scope=\"row\">{}</th>", row.operation);
+            let in_map = format!("title=\"{}: ", row.operation);
+            assert_eq!(page.matches(&in_table).count(), 1, "{}", row.operation);
+            assert_eq!(page.matches(&in_map).count(), 1, "{}", row.operation);
         }
         for part in page.split("href=\"#").skip(1) {
             let target = part.split('"').next().unwrap();

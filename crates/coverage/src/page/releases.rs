@@ -24,30 +24,30 @@ pub(super) fn releases(progress: &[Progress]) -> Markup {
 }
 
 /// The sizes of the [`PARTS`].
-fn parts(it: &Progress) -> [i64; 4] {
-    let now = it.covered + it.covered_by_old_tests + it.old_debt_paid;
-    [it.total_tested - now, now, it.old_debt, it.covered_later + it.still_untested]
+fn parts(row: &Progress) -> [i64; 4] {
+    let now = row.covered + row.covered_by_old_tests + row.old_debt_paid;
+    [row.total_tested - now, now, row.old_debt, row.covered_later + row.still_untested]
 }
 
 fn chart(progress: &[Progress]) -> Markup {
-    let most = progress.iter().map(|it| it.total).fold(1, i64::max);
+    let most = progress.iter().map(|release| release.total).fold(1, i64::max);
     let top = |sum: i64| LINE + HEIGHT - sum * HEIGHT / most;
     html! {
         p { "A release counts as covering an operation if it promoted a conformance test that uses it in the logs." }
         p.key { @for (state, word) in PARTS { (badge(state, word)) " " } }
         div.progress role="img" aria-label="Covered operations by release. The table below has the figures." {
-            @for it in progress {
+            @for row in progress {
                 svg height=(HEIGHT + 2 * LINE) {
-                    @let sizes = parts(it);
+                    @let sizes = parts(row);
                     @for (at, (state, word)) in PARTS.iter().enumerate() {
                         @let below: i64 = sizes[..at].iter().sum();
                         @let y = top(below + sizes[at]);
                         rect class=(state.class()) width="100%" y=(y) height=(top(below) - y) {
-                            title { (it.release) ", " (word) ": " (sizes[at]) }
+                            title { (row.release) ", " (word) ": " (sizes[at]) }
                         }
                     }
-                    text x="50%" y=(top(it.total) - 6) { (100 * it.total_tested / it.total.max(1)) "%" }
-                    text x="50%" y=(HEIGHT + 2 * LINE - 5) { (it.release) }
+                    text x="50%" y=(top(row.total) - 6) { (100 * row.total_tested / row.total.max(1)) "%" }
+                    text x="50%" y=(HEIGHT + 2 * LINE - 5) { (row.release) }
                 }
             }
         }
@@ -68,12 +68,12 @@ fn figures(progress: &[Progress]) -> Markup {
         Column::Number("Old debt"),
     ];
     let rows = html! {
-        @for it in progress {
+        @for row in progress {
             tr {
-                th scope="row" { (it.release) }
+                th scope="row" { (row.release) }
                 @for number in [
-                    it.new, it.covered, it.covered_by_old_tests, it.covered_later, it.still_untested,
-                    it.old_debt_paid, it.total, it.total_tested, it.old_debt,
+                    row.new, row.covered, row.covered_by_old_tests, row.covered_later, row.still_untested,
+                    row.old_debt_paid, row.total, row.total_tested, row.old_debt,
                 ] { td.number { (number) } }
             }
         }

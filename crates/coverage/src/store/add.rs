@@ -1,4 +1,4 @@
-//! Adding audit logs.
+//! Adds the requests in audit logs to the database of API coverage.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub struct Log {
 pub struct Added {
     /// The audit events in the logs.
     pub events: u64,
-    /// The requests behind them that the store did not have.
+    /// The requests in the logs that the store did not have.
     pub requests: u64,
     /// The files that were read.
     pub files: usize,
@@ -170,7 +170,7 @@ impl Store {
         let change = self.change()?;
         let (run, known) = run(&change, &log.run)?;
         let (added, tally, witness, times) = Default::default();
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let mut adding = Adding { change, run, operations, added, seen, tally, witness, times };
         fill(&router, &mut adding)?;
         let added = adding.end(log, known, may_borrow)?;
@@ -239,7 +239,7 @@ impl Adding<'_> {
         Ok(())
     }
 
-    /// Stores it all. `known` is the release of the earlier logs of the run.
+    /// Stores all that was counted. `known` is the release of the earlier logs of the run.
     fn end(
         mut self,
         log: &Log,

@@ -20,14 +20,14 @@ pub enum Outdated {
     Operations {
         /// The release.
         release: Minor,
-        /// The one whose operations are used.
+        /// The earlier release whose operations are used.
         earlier: Minor,
     },
     /// The operations are known, but not which of them need no conformance test.
     Exceptions {
         /// The release.
         release: Minor,
-        /// The one whose list is used.
+        /// The earlier release whose list is used.
         earlier: Minor,
     },
 }

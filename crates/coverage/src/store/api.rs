@@ -79,29 +79,29 @@ fn add<'a>(
          returning id",
     )?;
     let mut serve = database.prepare("insert or replace into served values (?, ?, ?)")?;
-    for it in operations {
-        let [group, version, kind] = &it.object;
+    for served in operations {
+        let [group, version, kind] = &served.object;
         let operation: i64 = write.query_row(
             params![
-                it.method.name(),
-                it.path,
-                it.name,
-                it.category,
+                served.method.name(),
+                served.path,
+                served.name,
+                served.category,
                 group,
                 version,
                 kind,
-                it.action,
-                it.deprecated,
-                it.custom,
-                it.description
+                served.action,
+                served.deprecated,
+                served.custom,
+                served.description
             ],
             |row| row.get(0),
         )?;
-        serve.execute(params![id, operation, levels.level(&it.path).to_string()])?;
+        serve.execute(params![id, operation, levels.level(&served.path).to_string()])?;
     }
     let mut write = database.prepare("insert into exclusions values (?, ?, ?, ?, ?)")?;
-    for it in excluded(release) {
-        write.execute(params![id, it.operation, it.pending, it.reason, it.link])?;
+    for entry in excluded(release) {
+        write.execute(params![id, entry.operation, entry.pending, entry.reason, entry.link])?;
     }
     Ok(())
 }
@@ -121,7 +121,7 @@ pub(super) fn router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Route
         .iter()
         .filter_map(|(id, method, path)| Some((*id, Method::named(method)?, path.as_str())))
         .collect();
-    let router = Router::of(known.iter().map(|(_, method, path)| (*method, *path)));
+    let router = Router::from_routes(known.iter().map(|(_, method, path)| (*method, *path)));
     Ok((known.iter().map(|(id, ..)| *id).collect(), router))
 }
 

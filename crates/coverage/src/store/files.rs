@@ -1,4 +1,4 @@
-//! Which files belong to a log.
+//! Finds the files that belong to an audit log, such as its rotated parts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,21 +44,23 @@ pub(super) fn files(paths: &[PathBuf]) -> Result<Files, StoreError> {
 }
 
 fn has_content(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|it| it.is_file() && it.len() > 0)
+    fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0)
 }
 
 /// Whether a file has the name of an audit log, or of an archive with some.
 pub(super) fn seems_a_log(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let endings = [".log", ".json", ".csv", ".tar", ".zip", ".xz", ".bz2", ".7z"];
-    name.contains("audit") && !name.contains("policy") && endings.iter().any(|it| name.contains(it))
+    name.contains("audit")
+        && !name.contains("policy")
+        && endings.iter().any(|ending| name.contains(ending))
 }
 
 /// The files that a log was rotated to, and then the log itself. API servers put the time before its ending
 /// (`audit-2026-12-18T17-39-43.549.log`), and logrotate puts a number after it (`audit.log.1`).
 pub(super) fn with_rotated(log: &Path) -> Vec<PathBuf> {
     let [name, stem] =
-        [log.file_name(), log.file_stem()].map(|it| it.unwrap_or_default().to_string_lossy());
+        [log.file_name(), log.file_stem()].map(|part| part.unwrap_or_default().to_string_lossy());
     let is_rotated = |path: &PathBuf| {
         let other = path.file_name().unwrap_or_default().to_string_lossy();
         let goes_on = |begin: &str, form: &str| {
@@ -68,8 +70,9 @@ pub(super) fn with_rotated(log: &Path) -> Vec<PathBuf> {
         let is_numbered = name.ends_with(".log") && (goes_on(&name, ".0") || goes_on(&name, "-0"));
         (is_numbered || goes_on(&stem, "-0000-00-00T")) && path.is_file()
     };
-    let beside = log.parent().and_then(|it| fs::read_dir(it).ok()).into_iter().flatten().flatten();
-    let mut found: Vec<PathBuf> = beside.map(|it| it.path()).filter(is_rotated).collect();
+    let beside =
+        log.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten().flatten();
+    let mut found: Vec<PathBuf> = beside.map(|entry| entry.path()).filter(is_rotated).collect();
     found.sort();
     found.push(log.to_owned());
     found

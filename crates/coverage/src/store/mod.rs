@@ -1,4 +1,4 @@
-//! The database: opening it, and what can go wrong.
+//! The SQLite database of API coverage: opening it, and what can go wrong.
 
 mod add;
 mod age;
@@ -36,7 +36,7 @@ const APPLICATION: i64 = 0x4d62_636f;
 const FORMAT: i64 = 2;
 
 /// How long to wait for another program that writes to the same store.
-const PATIENCE: Duration = Duration::from_secs(600);
+const BUSY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// What tests used of the API.
 #[derive(Debug)]
@@ -101,7 +101,7 @@ pub enum StoreError {
         run: String,
         /// Its release.
         known: String,
-        /// That of the log.
+        /// The release of the log.
         found: Minor,
     },
     /// There is no such run.
@@ -170,9 +170,9 @@ impl Store {
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let database = Connection::open_with_flags(path, flags)?;
-        database.busy_timeout(PATIENCE)?;
+        database.busy_timeout(BUSY_TIMEOUT)?;
         check(&database, path)?;
-        Ok(Self::of(database, None))
+        Ok(Self::from_connection(database, None))
     }
 
     /// A store in memory with the operations that are built in, and without logs.
@@ -180,7 +180,7 @@ impl Store {
     /// # Errors
     /// When there is not enough memory.
     pub fn empty() -> Result<Self, StoreError> {
-        let mut store = Self::of(Connection::open_in_memory()?, None);
+        let mut store = Self::from_connection(Connection::open_in_memory()?, None);
         store.prepare(Path::new(""))?;
         Ok(store)
     }
@@ -191,10 +191,10 @@ impl Store {
     /// When the file is something else, or cannot be written.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let directory =
-            File::open(path.with_file_name(".")).ok().filter(|it| it.lock_shared().is_ok());
+            File::open(path.with_file_name(".")).ok().filter(|folder| folder.lock_shared().is_ok());
         let database = Connection::open(path)?;
-        database.busy_timeout(PATIENCE)?;
-        let mut store = Self::of(database, directory);
+        database.busy_timeout(BUSY_TIMEOUT)?;
+        let mut store = Self::from_connection(database, directory);
         store.unused = store.prepare(path)?.map(|version| (path.to_owned(), version));
         // An earlier writer may not have been able to end it.
         let mode: String =
@@ -203,7 +203,7 @@ impl Store {
         Ok(store)
     }
 
-    fn of(database: Connection, directory: Option<File>) -> Self {
+    fn from_connection(database: Connection, directory: Option<File>) -> Self {
         Self { database, unused: None, directory, is_shared: false, may_borrow: false }
     }
 

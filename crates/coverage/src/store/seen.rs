@@ -32,7 +32,7 @@ impl Hasher for Same {
 #[derive(Debug, Default)]
 struct Minute {
     requests: HashSet<u64, BuildHasherDefault<Same>>,
-    /// Those of them that the database lacks, as it keeps them.
+    /// The requests that the database still lacks, in its encoding.
     new: Vec<u8>,
     is_used: bool,
 }
@@ -48,8 +48,8 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// For adding to a run. The requests of all other runs are known as well.
-    pub(super) fn of(run: i64) -> Self {
+    /// Prepares to add requests to a run. The requests of all other runs are known as well.
+    pub(super) fn new(run: i64) -> Self {
         Self { run, minutes: BTreeMap::new(), new: 0 }
     }
 
@@ -115,7 +115,7 @@ mod tests {
         let database = Connection::open_in_memory().unwrap();
         database.execute_batch(super::super::TABLES).unwrap();
         for is_new in [true, false] {
-            let mut seen = Seen::of(1);
+            let mut seen = Seen::new(1);
             for request in 0..3 * TURN as u64 {
                 let minute = (request / (TURN as u64 / 8)).cast_signed();
                 let request = request.wrapping_mul(0x9e37_79b9_7f4a_7c15);

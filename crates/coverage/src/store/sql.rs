@@ -1,4 +1,4 @@
-//! Queries of users.
+//! Runs users' own SQL queries against the database of API coverage.
 
 use std::path::Path;
 

@@ -8,7 +8,7 @@ use crate::names::{Map, Names};
 use crate::spec;
 
 /// How many different texts or counts are kept in memory.
-const MOST: usize = 100_000;
+const MAX_IN_MEMORY: usize = 100_000;
 
 /// Requests that were counted, but not yet stored.
 #[derive(Debug, Default)]
@@ -60,7 +60,7 @@ impl Tally {
 
     /// Whether it is time to store the counts.
     pub(super) fn is_full(&self) -> bool {
-        self.names.len() > MOST || self.counts.len() > MOST
+        self.names.len() > MAX_IN_MEMORY || self.counts.len() > MAX_IN_MEMORY
     }
 
     /// Stores the counts for a run, and begins anew. `operations` are the ids behind the answers of the router.
@@ -84,7 +84,8 @@ impl Tally {
                 Some(known) => *known,
                 None => *agents.entry(key.agent).or_insert(ids.agent(text)?),
             };
-            let owner = key.namespaces.iter().map(|it| owners[it]).find(|owner| *owner != 0);
+            let owner =
+                key.namespaces.iter().map(|namespace| owners[namespace]).find(|owner| *owner != 0);
             let spec = match (spec, key.scheduled) {
                 (0, 0) => owner.unwrap_or_default(),
                 (0, scheduled) => ids.spec(self.names.text(scheduled))?,
@@ -124,8 +125,8 @@ impl Tally {
     fn owners(&self, database: &Connection, run: i64) -> rusqlite::Result<Map<u32, i64>> {
         let mut read =
             database.prepare("select spec from owners where run = ? and namespace = ?")?;
-        let mut owners: Map<u32, i64> =
-            self.counts.keys().flat_map(|key| key.namespaces).map(|it| (it, 0)).collect();
+        let namespaces = self.counts.keys().flat_map(|key| key.namespaces);
+        let mut owners: Map<u32, i64> = namespaces.map(|namespace| (namespace, 0)).collect();
         for (namespace, owner) in &mut owners {
             let found = read.query_row(params![run, self.names.text(*namespace)], |row| row.get(0));
             *owner = found.optional()?.unwrap_or_default();

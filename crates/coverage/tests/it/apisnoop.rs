@@ -41,7 +41,7 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
 
     let mut differ = Vec::new();
     for [operation, _, level, _, used] in rows {
-        let found = all.iter().find(|it| it.operation == operation).expect(operation);
+        let found = all.iter().find(|row| row.operation == operation).expect(operation);
         assert_eq!(
             [found.tested, found.conformance],
             [used != "none", used == "conformance"],
@@ -62,6 +62,6 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
     ];
     assert_eq!(differ, expected);
     let summary = summary(scope, &all);
-    let figures = |it: Counts| [it.operations, it.tested, it.conformance];
+    let figures = |counts: Counts| [counts.operations, counts.tested, counts.conformance];
     assert_eq!([summary.stable, summary.eligible].map(figures), [[527, 365, 331], [451, 344, 327]]);
 }

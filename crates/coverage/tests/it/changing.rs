@@ -140,7 +140,7 @@ fn a_new_release_borrows_operations_until_it_is_described() {
         let all = store.coverage(&store.scope(Some(release), None).unwrap()).unwrap();
         (
             all.len(),
-            all.into_iter().filter(|it| it.tested).map(|it| it.operation).collect::<Vec<_>>(),
+            all.into_iter().filter(|row| row.tested).map(|row| row.operation).collect::<Vec<_>>(),
         )
     };
     assert_eq!(tested(&store).1, ["listCoreV1PodForAllNamespaces"]);

@@ -29,11 +29,11 @@ fn answers(store: &Store) -> String {
 
 /// A row of the table AKSAudit.
 fn row(event: &str, object: fn(&Value) -> Value) -> Value {
-    let it: Value = serde_json::from_str(event).unwrap();
+    let event: Value = serde_json::from_str(event).unwrap();
     json!({
-        "AuditId": it["auditID"], "Verb": it["verb"], "RequestUri": it["requestURI"], "UserAgent": it["userAgent"],
-        "ObjectRef": object(&it["objectRef"]), "ResponseStatus": object(&it["responseStatus"]),
-        "User": "None", "RequestReceivedTime": it["requestReceivedTimestamp"], "TableName": "PrimaryResult",
+        "AuditId": event["auditID"], "Verb": event["verb"], "RequestUri": event["requestURI"], "UserAgent": event["userAgent"],
+        "ObjectRef": object(&event["objectRef"]), "ResponseStatus": object(&event["responseStatus"]),
+        "User": "None", "RequestReceivedTime": event["requestReceivedTimestamp"], "TableName": "PrimaryResult",
     })
 }
 
@@ -44,39 +44,46 @@ fn all_exports_say_what_the_log_says() {
         let mut all = events();
         all.extend((0..more).map(|id| event(100 + id, &suite("a"), "list", "/api/v1/pods", "")));
         let all: Vec<&str> = all.iter().map(|line| line.trim_end()).collect();
-        let each = |form: &dyn Fn(&str) -> Value| Value::from_iter(all.iter().map(|it| form(it)));
+        let each =
+            |form: &dyn Fn(&str) -> Value| Value::from_iter(all.iter().map(|event| form(event)));
         let lines =
-            |form: &dyn Fn(&str) -> String| all.iter().map(|it| form(it)).collect::<String>();
+            |form: &dyn Fn(&str) -> String| all.iter().map(|event| form(event)).collect::<String>();
         let aws = each(
-            &|it| json!({"logStreamName": "kube-apiserver-audit-1", "timestamp": 1, "message": it}),
+            &|event| json!({"logStreamName": "kube-apiserver-audit-1", "timestamp": 1, "message": event}),
         );
-        let azure = |it: &str| json!({"category": "kube-audit", "properties": {"log": it, "stream": "stdout"}});
-        let fields = |it: &str| json!([{"field": "@timestamp", "value": "1"}, {"field": "@message", "value": it}]);
+        let azure = |event: &str| json!({"category": "kube-audit", "properties": {"log": event, "stream": "stdout"}});
+        let fields = |event: &str| json!([{"field": "@timestamp", "value": "1"}, {"field": "@message", "value": event}]);
         let documents = [
             json!({"events": aws, "searchedLogStreams": []}),
             json!({"results": each(&fields), "statistics": {"recordsMatched": 1}, "status": "Complete"}),
             json!({"records": each(&azure)}),
-            each(&|it| it.into()),
-            each(&|it| json!({"Category": "kube-audit", "log_s": it})),
-            each(&|it| row(it, |object| object.to_string().into())),
+            each(&|event| event.into()),
+            each(&|event| json!({"Category": "kube-audit", "log_s": event})),
+            each(&|event| row(event, |object| object.to_string().into())),
         ];
         let forms = [
-            lines(&|it| format!("control-0.example.com {it}\n")),
-            lines(&|it| format!("[pod/kube-apiserver-a/kube-apiserver] {it}\n")),
-            lines(&|it| format!("2026-12-20T02:00:01Z {{job=\"audit\"}} {it}\r\n")),
-            lines(&|it| format!("EVENTS\t1\tstream\t{it}\t1766196001000\n")),
+            lines(&|event| format!("control-0.example.com {event}\n")),
+            lines(&|event| format!("[pod/kube-apiserver-a/kube-apiserver] {event}\n")),
+            lines(&|event| format!("2026-12-20T02:00:01Z {{job=\"audit\"}} {event}\r\n")),
+            lines(&|event| format!("EVENTS\t1\tstream\t{event}\t1766196001000\n")),
             all.join("\t"),
-            lines(&|it| format!("{}\n", azure(it))),
-            lines(&|it| format!("{:#}\n", azure(it))),
-            lines(&|it| format!("{}\n", json!({"properties": json!({"log": it}).to_string()}))),
-            lines(&|it| format!("{}\n", json!({"log": format!("{it}\n"), "stream": "stdout"}))),
-            lines(&|it| format!("{}\n", row(it, Value::clone))),
-            lines(&|it| {
-                json!({"messageType": "DATA_MESSAGE", "logEvents": [{"message": it}]}).to_string()
+            lines(&|event| format!("{}\n", azure(event))),
+            lines(&|event| format!("{:#}\n", azure(event))),
+            lines(&|event| {
+                format!("{}\n", json!({"properties": json!({"log": event}).to_string()}))
+            }),
+            lines(&|event| {
+                format!("{}\n", json!({"log": format!("{event}\n"), "stream": "stdout"}))
+            }),
+            lines(&|event| format!("{}\n", row(event, Value::clone))),
+            lines(&|event| {
+                json!({"messageType": "DATA_MESSAGE", "logEvents": [{"message": event}]})
+                    .to_string()
             }),
         ];
         let (plain, expected) = add_bytes(all.join("\n").as_bytes());
-        let documents = documents.iter().flat_map(|it| [format!("{it}"), format!("{it:#}")]);
+        let documents =
+            documents.iter().flat_map(|document| [format!("{document}"), format!("{document:#}")]);
         for text in documents.chain(forms) {
             let (added, store) = add_bytes(text.as_bytes());
             assert_eq!((added.requests, added.problems), (plain.requests, 0), "{}", &text[..300]);
@@ -148,15 +155,16 @@ fn entries_of_gke_name_their_operations() {
             },
         })
     };
-    let entries = cases.iter().enumerate().map(|(id, it)| entry(id, it.0, it.1, &suite(it.2)));
+    let entries =
+        cases.iter().enumerate().map(|(id, case)| entry(id, case.0, case.1, &suite(case.2)));
     let entries =
         Value::from_iter(entries.chain([entry(99, "core.v1.pods.patch", pod, "kubectl")]));
     let (added, store) = add_bytes(format!("{entries:#}").as_bytes());
     assert_eq!((added.requests, added.problems), (cases.len() as u64 + 1, 0));
     let query = "select coalesce(endpoint, 'none'), coalesce(credited_to, test) from audit_event
                  where endpoint is not test";
-    let helper =
-        ["patchCoreV1NamespacedPod", "createCoreV1Namespace"].map(|it| Cell::Text(it.to_owned()));
+    let helper = ["patchCoreV1NamespacedPod", "createCoreV1Namespace"]
+        .map(|name| Cell::Text(name.to_owned()));
     assert_eq!(store.query(query).unwrap().rows, [helper]);
 }
 

@@ -35,7 +35,7 @@ fn schedule() -> Schedule {
     let turn = |spec: Option<&str>, process, seconds: [i64; 2]| Turn {
         spec: spec.map(str::to_owned),
         process: [0, process],
-        period: seconds.map(|it| it * SECOND),
+        period: seconds.map(|second| second * SECOND),
     };
     Schedule {
         run: "20260101-000000-ab12".to_owned(),
@@ -86,7 +86,7 @@ fn requests_are_credited_where_it_is_certain_whatever_the_clocks_say() {
     for ahead in [0, 15, -15, 3600] {
         assert_eq!(
             credited(schedule(), ahead),
-            REQUESTS.map(|it| it.4.map(str::to_owned)),
+            REQUESTS.map(|request| request.4.map(str::to_owned)),
             "{ahead}"
         );
     }
@@ -94,7 +94,7 @@ fn requests_are_credited_where_it_is_certain_whatever_the_clocks_say() {
 
 #[test]
 fn no_spec_is_known_to_be_alone_where_one_was_lost() {
-    let mut expected = REQUESTS.map(|it| it.4.map(str::to_owned));
+    let mut expected = REQUESTS.map(|request| request.4.map(str::to_owned));
     expected[10] = Some(String::new());
     assert_eq!(credited(Schedule { with_losses: [0].into(), ..schedule() }, 0), expected);
 }

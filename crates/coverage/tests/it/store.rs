@@ -73,8 +73,8 @@ fn requests_of_helpers_count_apart() {
     assert_eq!(scope.release, RELEASE);
     let all = store.coverage(&scope).unwrap();
     let of = |name: &str| {
-        let it = all.iter().find(|it| it.operation == name).unwrap();
-        [it.tested, it.conformance, it.credited, it.credited_conformance]
+        let row = all.iter().find(|row| row.operation == name).unwrap();
+        [row.tested, row.conformance, row.credited, row.credited_conformance]
     };
     for (name, expected) in [
         ("createCoreV1NamespacedPod", [true, true, false, false]),
@@ -93,18 +93,20 @@ fn requests_of_helpers_count_apart() {
     assert_eq!((stable.tested_with_helpers, stable.conformance_with_helpers), (6, 4));
 
     let touches = store.touches(&scope, Used::Test("kubectl SHOULD")).unwrap();
-    let by: Vec<_> =
-        touches.iter().map(|it| (it.operation.as_str(), it.by.as_deref(), it.requests)).collect();
+    let by: Vec<_> = touches
+        .iter()
+        .map(|touch| (touch.operation.as_str(), touch.by.as_deref(), touch.requests))
+        .collect();
     let kubectl = ("createCoreV1NamespacedConfigMap", Some("kubectl"), 1);
     assert_eq!(by, [("createCoreV1Namespace", None, 1), kubectl]);
-    assert!(touches.iter().all(|it| it.test == OTHER), "{touches:?}");
+    assert!(touches.iter().all(|touch| touch.test == OTHER), "{touches:?}");
     assert_eq!(store.touches(&scope, Used::Operation("createcorev1namespace")).unwrap().len(), 2);
     let error = store.touches(&scope, Used::Operation("NamespacedPodE")).unwrap_err().to_string();
     assert!(error.contains("createCoreV1NamespacedPodEviction"), "{error}");
 
     let unmatched = store.unmatched(&scope).unwrap();
     let reasons: Vec<_> =
-        unmatched.iter().map(|it| (it.request.as_str(), it.reason.as_str())).collect();
+        unmatched.iter().map(|row| (row.request.as_str(), row.reason.as_str())).collect();
     assert_eq!(
         reasons,
         [
@@ -187,7 +189,7 @@ fn the_gate_asks_for_tests_of_new_operations() {
     });
     let failing = |coverage| gate(coverage, Minor::new(1, 34)).len();
     assert_eq!(failing(&before), failing(&after) + 1);
-    let group = after.iter().find(|it| it.operation == "getResourceAPIGroup").unwrap();
+    let group = after.iter().find(|row| row.operation == "getResourceAPIGroup").unwrap();
     assert_eq!(group.since, Minor::new(1, 34), "it is older, but was not stable");
     let changes = changes(&before, &after);
     assert_eq!(changes.len(), 1);
@@ -203,8 +205,8 @@ fn a_new_test_can_be_watched() {
     let old = "/api/v1/namespaces/a/pods";
     let first = mine(1, "create", old) + &mine(2, "list", old) + &event(3, "x", "list", "/api", "");
     let told = |news: Vec<News>| -> Vec<String> {
-        let text = |it| match it {
-            News::Uses(it) => format!("{} {}", it.operation, it.tested),
+        let text = |item| match item {
+            News::Uses(item) => format!("{} {}", item.operation, item.tested),
             News::Unmatched(request, _) => request,
             News::Deprecated(name) => format!("{name} is deprecated"),
         };

@@ -112,7 +112,7 @@ impl<'de> Deserialize<'de> for HumanDuration {
 // === impl ParseDurationError ===
 
 impl ParseDurationError {
-    /// How to write it.
+    /// How to write a duration.
     pub fn hint(&self) -> &str {
         &self.hint
     }

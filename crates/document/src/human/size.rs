@@ -88,7 +88,7 @@ impl<'de> Deserialize<'de> for ByteSize {
 // === impl ParseSizeError ===
 
 impl ParseSizeError {
-    /// How to write it.
+    /// How to write a size.
     pub fn hint(&self) -> &str {
         &self.hint
     }

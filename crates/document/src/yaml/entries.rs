@@ -1,7 +1,8 @@
 //! Entries of mappings: duplicate keys, and merging with `<<`.
 
-use super::node::{Entry, Kind, Node, Span, Spanned};
+use super::node::{Entry, Kind, Node, Spanned};
 use crate::diagnostic::{Code, Sink};
+use crate::place::Span;
 use crate::render::quote;
 
 /// The key that copies the entries of another mapping, from YAML 1.1.

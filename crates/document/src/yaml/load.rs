@@ -6,10 +6,11 @@ use saphyr_parser::{Event, Parser, ScalarStyle, Span as RawSpan, Tag};
 
 use super::entries::{MERGE, insert, merge};
 use super::hint::{stray, syntax_hint};
-use super::node::{Entry, Kind, Node, Pos, Span, Spanned};
+use super::node::{Entry, Kind, Node, Spanned};
 use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES, NODE_BYTES};
 use crate::diagnostic::{Code, Sink};
 use crate::format::Format;
+use crate::place::{Pos, Span};
 use crate::render::quote;
 
 /// Reads one YAML document. Returns `None` if the text is not YAML, has no content, or exceeds a
@@ -54,8 +55,6 @@ struct Frame {
     key: Option<Option<Spanned<String>>>,
     is_map: bool,
 }
-
-// === impl Loader ===
 
 impl Loader<'_, '_, '_> {
     fn run(&mut self) -> Result<(), Stop> {

@@ -9,4 +9,6 @@ mod load;
 mod node;
 
 pub use load::load;
-pub use node::{Entry, Kind, Node, Pos, Span, Spanned};
+pub use node::{Entry, Kind, Node, Spanned};
+
+pub use crate::place::{Pos, Span};

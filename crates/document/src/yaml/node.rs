@@ -1,22 +1,6 @@
 //! The tree. Scalars keep their text as it was written, so that `1.30` stays `1.30`.
 
-/// A position in the file: line and column (in characters), both from 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pos {
-    /// Line, from 1.
-    pub line: usize,
-    /// Column in characters, from 1.
-    pub column: usize,
-}
-
-/// A piece of the file, between two positions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Span {
-    /// Its first character.
-    pub start: Pos,
-    /// The character after its last one.
-    pub end: Pos,
-}
+use crate::place::{Pos, Span};
 
 /// A value and where it was written.
 #[derive(Debug, Clone)]
@@ -65,19 +49,6 @@ pub struct Entry {
     /// Whether it was copied from another mapping with `<<`.
     pub merged: bool,
 }
-
-// === impl Span ===
-
-impl Span {
-    /// A single character.
-    #[must_use]
-    pub fn at(line: usize, column: usize) -> Span {
-        let start = Pos { line, column };
-        Span { start, end: Pos { line, column: column + 1 } }
-    }
-}
-
-// === impl Node ===
 
 impl Node {
     /// The value of a key of a mapping.
@@ -134,7 +105,7 @@ impl Node {
         if is_integer(text) { text.parse().ok() } else { None }
     }
 
-    /// Whether it is null: `null`, `~`, or no text at all.
+    /// Whether the node is null: `null`, `~`, or no text at all.
     #[must_use]
     pub fn is_null(&self) -> bool {
         self.plain().is_some_and(is_null)
@@ -148,7 +119,7 @@ impl Node {
         }
     }
 
-    /// What this is, in words, for "expected X, found Y".
+    /// What the node is, in words, for "expected X, found Y".
     pub fn describe(&self) -> &'static str {
         match &self.kind {
             Kind::List(_) => "a list",

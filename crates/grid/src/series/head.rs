@@ -1,4 +1,4 @@
-//! What became of a run as a whole.
+//! The head of a column in the history of tests: what became of that run as a whole.
 
 use super::{Common, Row};
 use crate::results::{Column, End, Filled, Sign};
@@ -44,13 +44,13 @@ pub enum RunState {
 // === impl Head ===
 
 impl Head<'_> {
-    /// Whether its results count for the tests.
+    /// Whether the run's results count for the tests.
     #[must_use]
     pub fn counts(&self) -> bool {
         !matches!(self.state, RunState::Broken(_))
     }
 
-    /// Whether it is shown as failed, as on its own page, although it is inconclusive for a gate.
+    /// Whether the run is shown as failed, as on its own page, although it is inconclusive for a gate.
     pub(crate) fn ended_failed(&self) -> bool {
         self.column.end == End::Failed && self.failed > 0
     }

@@ -1,4 +1,4 @@
-//! What the results of one test say about it.
+//! Judges a test by its results over many runs, such as whether it fails steadily or is flaky.
 
 use multibeam_reader::trend::{Judgement, Mark, Rules, Seen, Trend, judge, marks};
 
@@ -51,7 +51,7 @@ pub(super) struct Judge<'a> {
 // === impl State ===
 
 impl State {
-    /// Whether it fails steadily.
+    /// Whether the test fails steadily.
     #[must_use]
     pub fn is_steady(self) -> bool {
         matches!(self, Self::Steady { .. })

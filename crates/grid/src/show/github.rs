@@ -9,14 +9,14 @@ use super::words;
 use crate::digest::{Digest, Kind, Verdict};
 
 /// How many annotations of one level GitHub shows for a step.
-const MOST: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
 /// An error for each test that has begun to fail steadily, a warning for each that may have, and the verdict.
 #[must_use]
 pub fn write(digest: &Digest) -> String {
     let mut out = String::new();
     for (kind, level) in [(Kind::Failing, "error"), (Kind::New, "warning")] {
-        for (target, test) in digest.tests(kind).take(MOST) {
+        for (target, test) in digest.tests(kind).take(MAX_ANNOTATIONS) {
             let title = property(&visible(&format!("{}: {}", target.name, test.test)));
             let text = format!("{}\n{}", words::test(test), test.message);
             let _ = writeln!(out, "::{level} title={title}::{}", data(&visible(&text)));

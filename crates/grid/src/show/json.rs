@@ -1,4 +1,4 @@
-//! Writes a grid as JSON.
+//! Writes the grid, which is the history of tests over many runs, as JSON.
 
 use std::collections::BTreeMap;
 

@@ -13,7 +13,7 @@ use crate::series::Series;
 #[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     let suites = grid.series.iter().zip(&digest.targets).map(|(series, news)| {
-        let decides = digest.deciding().any(|it| it.name == news.name);
+        let decides = digest.deciding().any(|target| target.name == news.name);
         Suite { name: series.name.clone(), cases: cases(series, news, decides), ..Suite::default() }
     });
     junit::write(&Vec::from_iter(suites))
@@ -35,14 +35,16 @@ fn cases(series: &Series<'_>, news: &TargetNews, decides: bool) -> Vec<Case> {
     });
     let tests = series.tests.iter().filter_map(|row| {
         let newest = series.newest()?;
-        let entry = news.tests.iter().find(|it| it.test == row.name);
+        let entry = news.tests.iter().find(|entry| entry.test == row.name);
         let outcome = match row.sign(newest) {
-            _ if !news.stale && entry.is_some_and(|it| it.kind == Kind::Failing) => Outcome::Failed,
+            _ if !news.stale && entry.is_some_and(|entry| entry.kind == Kind::Failing) => {
+                Outcome::Failed
+            }
             Sign::Nothing => return None,
             sign if sign < Sign::Passed || news.unclear.is_some() => Outcome::Skipped,
             _ => Outcome::Passed,
         };
-        let said = entry.map(|it| (words::test(it), it.message.as_str()));
+        let said = entry.map(|entry| (words::test(entry), entry.message.as_str()));
         Some(case(row.name, row.seconds(newest), outcome, said))
     });
     whole.into_iter().chain(tests).collect()

@@ -11,13 +11,13 @@ use crate::digest::{Cause, Digest, Kind, TargetNews};
 const MESSAGE_LINES: usize = 8;
 
 /// How many tests of each kind are listed. GitHub refuses a summary of more than 1 MiB.
-const MOST: usize = 100;
+const MAX_TESTS: usize = 100;
 
 /// All news. Text from results is in code spans and blocks, where Markdown has no effect.
 #[must_use]
 pub fn write(digest: &Digest) -> String {
     let mut out = format!("## {}\n\n", capital(&words::verdict(digest)));
-    for cause in digest.causes.iter().take(MOST) {
+    for cause in digest.causes.iter().take(MAX_TESTS) {
         one_cause(&mut out, cause);
     }
     targets(&mut out, &digest.targets);
@@ -27,11 +27,11 @@ pub fn write(digest: &Digest) -> String {
             continue;
         }
         let _ = writeln!(out, "### {}\n", words::heading(kind));
-        for (target, test) in all.iter().take(MOST) {
+        for (target, test) in all.iter().take(MAX_TESTS) {
             let said = code(&words::test(test));
             let _ = writeln!(out, "- {} in {}: {said}", code(&test.test), code(&target.name));
         }
-        if let Some(more) = all.len().checked_sub(MOST).filter(|more| *more > 0) {
+        if let Some(more) = all.len().checked_sub(MAX_TESTS).filter(|more| *more > 0) {
             let _ = writeln!(out, "- and {more} more");
         }
         out.push('\n');
@@ -45,12 +45,12 @@ fn one_cause(out: &mut String, cause: &Cause) {
     let what = count(cause.tests.len(), "test");
     let how = if cause.steady { "steadily" } else { "for the first time" };
     let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
-    let explanation = cause.explanation.as_deref().map(|it| format!(": {}", code(it)));
+    let explanation = cause.explanation.as_deref().map(|text| format!(": {}", code(text)));
     let _ = writeln!(out, "### {what} {fails} {how}{}\n", explanation.unwrap_or_default());
     if let Some(support) = &cause.support {
         let _ = writeln!(out, "{}.\n", code(support));
     }
-    for test in cause.tests.iter().take(MOST) {
+    for test in cause.tests.iter().take(MAX_TESTS) {
         let _ = writeln!(out, "- {}", code(test));
     }
     out.push('\n');

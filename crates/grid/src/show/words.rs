@@ -19,7 +19,7 @@ pub fn date(nanos: i64) -> String {
 #[must_use]
 pub fn verdict(digest: &Digest) -> String {
     let failing = digest.tests(Kind::Failing);
-    let mut tests: Vec<&str> = failing.map(|(_, it)| it.test.as_str()).collect();
+    let mut tests: Vec<&str> = failing.map(|(_, entry)| entry.test.as_str()).collect();
     tests.sort_unstable();
     tests.dedup();
     match (digest.verdict, tests.len()) {

@@ -5,6 +5,7 @@ use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use multibeam_files::AtomicFile;
 use oci_spec::distribution::Reference;
 use serde_json::{Value, json};
 
@@ -66,11 +67,11 @@ impl Folder {
         self.write(INDEX_FILE, &mut index.to_string().as_bytes())
     }
 
-    /// Writes all of it to an archive, which replaces an older one when it is whole.
+    /// Writes the layout to an archive, which replaces an older one when it is whole.
     pub(super) fn pack(&self, archive: &Path) -> Result<(), ImageError> {
         let new = self.scratch.path().join("archive.tar");
-        let pack = || -> io::Result<()> {
-            let mut builder = tar::Builder::new(BufWriter::new(File::create_new(&new)?));
+        let pack = |file: &mut File| -> io::Result<()> {
+            let mut builder = tar::Builder::new(BufWriter::new(file));
             builder.mode(tar::HeaderMode::Deterministic);
             let mut names = vec!["oci-layout".to_owned(), INDEX_FILE.to_owned()];
             let mut blobs = Vec::new();
@@ -82,15 +83,12 @@ impl Folder {
             for name in names.iter().filter(|name| self.path.join(name).is_file()) {
                 builder.append_path_with_name(self.path.join(name), name)?;
             }
-            let mut file = builder.into_inner()?;
-            file.flush()?;
-            file.get_ref().sync_all()?;
-            fs::rename(&new, archive)
+            builder.into_inner()?.flush()
         };
-        pack().map_err(ImageError::write(archive))
+        AtomicFile::new(archive, new).synced().write_with(pack).map_err(ImageError::write(archive))
     }
 
-    /// Ends its use, and returns its path.
+    /// Removes the temporary files, and returns the path of the layout.
     pub(super) fn close(self) -> PathBuf {
         self.path
     }
@@ -99,12 +97,7 @@ impl Folder {
     fn write(&self, name: &str, content: &mut dyn Read) -> Result<(), ImageError> {
         let new = self.scratch.path().join(self.next.fetch_add(1, Ordering::Relaxed).to_string());
         let path = self.path.join(name);
-        let mut write = || -> io::Result<()> {
-            let mut file = File::create_new(&new)?;
-            io::copy(content, &mut file)?;
-            file.sync_all()?;
-            fs::rename(&new, &path)
-        };
-        write().map_err(ImageError::write(&path))
+        let copy = |file: &mut File| io::copy(content, file).map(drop);
+        AtomicFile::new(&path, new).synced().write_with(copy).map_err(ImageError::write(&path))
     }
 }

@@ -28,7 +28,7 @@ pub struct Mirroring<'a> {
     pub images: &'a [String],
     /// A folder or archive that has them. Without one, they come from their registries.
     pub from: Option<&'a Path>,
-    /// Where they go.
+    /// Where the images go.
     pub to: &'a MirrorTarget,
     /// Only images for these platforms, such as `linux/amd64`. Without any, for all.
     pub platforms: &'a [String],
@@ -116,7 +116,7 @@ pub async fn mirror(
     mirror_with(&RegistryAccess::from_environment(), what, on_event).await
 }
 
-/// The same as [`mirror`], with other settings for registries than those of this process.
+/// Like [`mirror`], with other settings for registries than those of this process.
 ///
 /// # Errors
 /// As for [`mirror`].
@@ -143,7 +143,8 @@ pub async fn mirror_as(
     let mut by_registry: BTreeMap<String, Vec<PlannedCopy>> = BTreeMap::new();
     let mut taken = BTreeMap::new();
     for one in planned {
-        if let Some(other) = taken.insert(&one.to, &one.image).filter(|it| **it != one.image) {
+        if let Some(other) = taken.insert(&one.to, &one.image).filter(|other| **other != one.image)
+        {
             let (first, second, name) = (other.clone(), one.image.clone(), one.to.clone());
             return Err(ImageError::SameName { first, second, name });
         }
@@ -174,7 +175,7 @@ async fn copy_all(
     let platforms: Vec<Platform> = platforms.collect::<Result<_, _>>()?;
     let scratch = Scratch::new(&what.cache.join("mirror"))?;
     let mut source = match what.from {
-        Some(path) => Source::of(Layout::open(path, scratch.path())?),
+        Some(path) => Source::from_layout(Layout::open(path, scratch.path())?),
         None => Source::Registries(BTreeMap::new()),
     };
     let mut target = Target::open(access, what.to)?;
@@ -225,14 +226,14 @@ pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
 
 /// Where images come from.
 enum Source {
-    /// With the manifests of its images, by their whole names.
+    /// An OCI layout, with the manifests of its images, by their whole names.
     Layout(Layout, BTreeMap<String, Digest>),
-    /// Those that were asked before, by host.
+    /// The registries that were asked before, by host.
     Registries(BTreeMap<String, Registry>),
 }
 
 impl Source {
-    fn of(layout: Layout) -> Self {
+    fn from_layout(layout: Layout) -> Self {
         // Of two images with one name, the first counts.
         let named = layout.images().iter().rev().flat_map(|image| {
             let names = image.names.iter().filter_map(|name| names::image(name).ok());

@@ -1,4 +1,4 @@
-//! Sending images to a registry.
+//! A registry as the destination of mirrored images.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

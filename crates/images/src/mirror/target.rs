@@ -51,7 +51,7 @@ impl MirrorTarget {
         names::registry(text).map(Self::Registry)
     }
 
-    /// Whether it is in this registry.
+    /// Whether the mirror is in this registry.
     pub(super) fn is_at(&self, registry: &str) -> bool {
         matches!(self, Self::Registry(mirror) if mirror.split('/').next() == Some(registry))
     }

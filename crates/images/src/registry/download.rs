@@ -1,4 +1,4 @@
-//! Downloading blobs.
+//! Downloads blobs, such as the layers of an image, from a container registry.
 
 use std::io::SeekFrom;
 use std::path::Path;

@@ -112,7 +112,7 @@ impl Fault {
     }
 
     /// An answer with an error. `has_logins` says whether its server takes any.
-    pub(super) fn of_status(
+    pub(super) fn from_status(
         code: u16,
         retry_after: Option<Duration>,
         text: &str,

@@ -26,7 +26,7 @@ pub(super) struct Login {
     pub(super) password: String,
 }
 
-/// The logins to one registry. Without one, it is asked as everybody.
+/// The logins to one registry. Without one, requests are anonymous.
 pub(super) struct Logins {
     /// By the path that they are for. Podman has logins for parts of a registry; the whole is `""`.
     by_path: BTreeMap<String, Login>,
@@ -46,7 +46,7 @@ impl Logins {
     }
 
     /// The login with the longest path that a repository is in.
-    pub(super) fn of(&self, repository: &str) -> Option<&Login> {
+    pub(super) fn for_repository(&self, repository: &str) -> Option<&Login> {
         let folders = repository.rmatch_indices('/').map(|(end, _)| &repository[..end]);
         [repository].into_iter().chain(folders).chain([""]).find_map(|path| self.by_path.get(path))
     }

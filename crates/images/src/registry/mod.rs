@@ -74,9 +74,10 @@ impl Registry {
             return Ok(None);
         };
         if let Some(expected) = image.digest().or(announced.as_deref()) {
-            let found = match expected.starts_with("sha512:") {
-                true => format!("sha512:{}", hex::encode(Sha512::digest(&bytes))),
-                false => Digest::of(&bytes).to_string(),
+            let found = if expected.starts_with("sha512:") {
+                format!("sha512:{}", hex::encode(Sha512::digest(&bytes)))
+            } else {
+                Digest::from_content(&bytes).to_string()
             };
             if found != expected {
                 let (what, expected) = (image.whole(), expected.to_owned());

@@ -79,7 +79,8 @@ impl Session {
 
     /// What is wrong with the stored login to a repository, if anything.
     pub(super) fn login_problem(&self, repository: &str) -> &'static str {
-        let lacking = self.logins.get().filter(|logins| logins.of(repository).is_none());
+        let lacking =
+            self.logins.get().filter(|logins| logins.for_repository(repository).is_none());
         lacking.map_or("", |logins| logins.problem)
     }
 
@@ -116,7 +117,7 @@ impl Session {
             let base = Url::parse(&format!("{scheme}://{host}/v2/"))
                 .map_err(|error| Fault::new(Kind::Other, error))?;
             let response =
-                self.http.send(&Method::GET, base.clone(), &base, None, &|it| it).await?;
+                self.http.send(&Method::GET, base.clone(), &base, None, &|request| request).await?;
             Ok::<_, Fault>((base, response))
         };
         let may_be_plain = self.access.allows_plain_http(&self.host);
@@ -147,7 +148,7 @@ impl Session {
         let is_own = response.url().origin() == base.origin();
         let asks = is_own && response.status() == StatusCode::UNAUTHORIZED;
         if asks {
-            self.state().challenge = Some(Challenge::of(response));
+            self.state().challenge = Some(Challenge::from_response(response));
         }
         asks
     }
@@ -157,7 +158,8 @@ impl Session {
         base: &Url,
         scope: Scope<'_>,
     ) -> Result<Option<HeaderValue>, Fault> {
-        let login = self.logins().await.and_then(|logins| logins.of(scope.repository()));
+        let login =
+            self.logins().await.and_then(|logins| logins.for_repository(scope.repository()));
         let challenge = self.state().challenge.clone();
         let Some(Challenge::Bearer { realm, service }) = challenge else {
             return basic(login);
@@ -167,9 +169,12 @@ impl Session {
             Some(token) => token,
             None => {
                 let token = self.token(base, &realm, service.as_deref(), scope, login).await;
-                let token = token.map_err(|fault| match realm.origin() == base.origin() {
-                    true => fault,
-                    false => fault.at(&format!("its logins are checked by {}", host_of(&realm))),
+                let token = token.map_err(|fault| {
+                    if realm.origin() == base.origin() {
+                        fault
+                    } else {
+                        fault.at(&format!("its logins are checked by {}", host_of(&realm)))
+                    }
                 })?;
                 self.state().tokens.insert(scope.texts(), token.clone());
                 token
@@ -223,18 +228,19 @@ impl Session {
         let wait = header(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
         let is_own = url.origin() == own.origin();
         // Storage services repeat the signature of a URL in their errors.
-        let mut text = match is_own {
-            true => said(&body(response, SHORT_ANSWER).await.unwrap_or_default()),
-            false => String::new(),
+        let mut text = if is_own {
+            said(&body(response, SHORT_ANSWER).await.unwrap_or_default())
+        } else {
+            String::new()
         };
-        let login = scope.and_then(|scope| self.logins.get()?.of(scope.repository()));
+        let login = scope.and_then(|scope| self.logins.get()?.for_repository(scope.repository()));
         let state = self.state();
         let secrets = login.into_iter().flat_map(|login| [&login.encoded, &login.password]);
         for secret in state.tokens.values().chain(secrets).filter(|secret| !secret.is_empty()) {
             text = text.replace(secret.as_str(), "***");
         }
         let has_logins = is_own && state.challenge.is_some();
-        let fault = Fault::of_status(code, wait.map(Duration::from_secs), &text, has_logins);
+        let fault = Fault::from_status(code, wait.map(Duration::from_secs), &text, has_logins);
         redirected(fault, &url, own)
     }
 
@@ -275,10 +281,12 @@ impl<'a> Scope<'a> {
 // === impl Challenge ===
 
 impl Challenge {
-    fn of(response: &Response) -> Self {
+    fn from_response(response: &Response) -> Self {
         let values = response.headers().get_all(WWW_AUTHENTICATE).iter();
-        let parsed = values.filter_map(|it| http_auth::parse_challenges(it.to_str().ok()?).ok());
-        let mut bearers = parsed.flatten().filter(|it| it.scheme.eq_ignore_ascii_case("bearer"));
+        let parsed =
+            values.filter_map(|value| http_auth::parse_challenges(value.to_str().ok()?).ok());
+        let mut bearers =
+            parsed.flatten().filter(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"));
         let bearer = bearers.find_map(|challenge| {
             let value = |name: &str| {
                 let found = challenge.params.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));

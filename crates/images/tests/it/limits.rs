@@ -66,7 +66,7 @@ async fn assert_archive_refused(bytes: &[u8], expected: &str) {
 async fn layers_beyond_the_limits_are_refused() {
     let deep = |top: usize, depth| format!("{top}/{}x", "a/".repeat(depth));
     let deep_ones: Vec<String> = (0..20).map(|top| deep(top, 2000)).collect();
-    let deep_ones: Vec<(&str, &[u8])> = deep_ones.iter().map(|it| (&**it, &b""[..])).collect();
+    let deep_ones: Vec<(&str, &[u8])> = deep_ones.iter().map(|path| (&**path, &b""[..])).collect();
     let mut extended = header(EntryType::XHeader, "x", 1 << 19);
     extended.extend(format!("{} a={}\n", 1 << 19, "b".repeat((1 << 19) - 10)).bytes());
     extended.extend(header(EntryType::Regular, "x", 0));

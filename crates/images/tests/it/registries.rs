@@ -203,7 +203,7 @@ async fn a_token_is_renewed_and_neither_it_nor_the_login_gets_anywhere_else() {
     front.fail("/blobs/", Fault::Answer(401, challenge, String::new()));
     assert_works(&user.pull(&front.registry()).await.unwrap());
     let basic = format!("Basic {LOGIN}");
-    assert_eq!(front.authorizations().iter().filter(|it| **it == basic).count(), 2);
+    assert_eq!(front.authorizations().iter().filter(|header| **header == basic).count(), 2);
     assert_eq!(store.authorizations(), [""; 0]);
     front.fail("/manifests/", status(403, &format!("not with t0ken, sesame, or {LOGIN}")));
     assert_says(user.pull(&front.registry()).await, "status 403, not with ***, ***, or *** (hint");
@@ -265,7 +265,7 @@ async fn a_download_begins_anew_after_a_refused_range_but_not_for_ever() {
         let before = store.asked().len();
         assert_works(&user.pull(&front.registry()).await.unwrap());
         let ranges = store.asked().split_off(before);
-        assert_eq!(ranges.iter().filter(|it| it.contains(" from ")).count(), 1, "{ranges:?}");
+        assert_eq!(ranges.iter().filter(|range| range.contains(" from ")).count(), 1, "{ranges:?}");
     }
     for _ in 0..20 {
         store.fail("/blobs/", Fault::Cut(100));

@@ -155,7 +155,7 @@ fn answer(
     let mut state = state.lock().unwrap();
     state.asked.push(from.map_or(path.to_owned(), |from| format!("{path} from {from}")));
     state.authorizations.extend(authorization.clone());
-    let token = authorization.and_then(|it| it.strip_prefix("Bearer ").map(str::to_owned));
+    let token = authorization.and_then(|header| header.strip_prefix("Bearer ").map(str::to_owned));
     let fault = state.faults.iter().position(|(part, _)| path.contains(part.as_str()));
     let fault = fault.map(|index| state.faults.remove(index).1);
     let mut headers = String::new();

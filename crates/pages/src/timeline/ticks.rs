@@ -1,4 +1,4 @@
-//! The time axis.
+//! The ticks on the time axis of a timeline.
 
 use std::time::Duration;
 
@@ -13,20 +13,20 @@ const STEPS: [u64; 19] = [
 ];
 
 /// How many ticks fit on a narrow window, on a wide one or at the second scale, and at the third.
-const MOST: [u64; 3] = [6, 24, 96];
+const MAX_TICKS: [u64; 3] = [6, 24, 96];
 
 /// The ticks up to `end` in seconds, each with its level: the first is always shown.
 fn ticks(end: Duration) -> Vec<(u64, usize)> {
     let end = end.as_secs();
     let fits = |most: u64| STEPS.into_iter().find(|step| end / step < most).unwrap_or(end.max(1));
-    let coarse = fits(MOST[0]);
+    let coarse = fits(MAX_TICKS[0]);
     // A finer step has to meet all ticks of the coarser one.
     let finer = |above: u64, most| {
         let mut steps = STEPS.into_iter().filter(|step| above.is_multiple_of(*step));
         steps.find(|step| end / step < most).unwrap_or(above)
     };
-    let middle = finer(coarse, MOST[1]);
-    let fine = finer(middle, MOST[2]);
+    let middle = finer(coarse, MAX_TICKS[1]);
+    let fine = finer(middle, MAX_TICKS[2]);
     let level = |at: u64| match at {
         at if at.is_multiple_of(coarse) => 0,
         at if at.is_multiple_of(middle) => 1,
@@ -90,7 +90,7 @@ mod tests {
         for end in [0, 1, 7, 59, 60, 523, 3_599, 7_260, 40_000, 400_000, 90_000_000, 9_000_000_000]
         {
             let ticks = ticks(Duration::from_secs(end));
-            for (level, most) in MOST.into_iter().enumerate() {
+            for (level, most) in MAX_TICKS.into_iter().enumerate() {
                 let shown = ticks.iter().filter(|(_, at)| *at <= level).count() as u64;
                 assert!((1..=most).contains(&shown), "{end}: {shown} of level {level}");
             }

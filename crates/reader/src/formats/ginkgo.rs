@@ -67,7 +67,7 @@ pub(crate) fn collect(report: impl Read, content: &mut Content) -> Result<(), Fi
     added.and_then(|()| add_suites(content, &suites))
 }
 
-/// The same, and shows each spec to an observer.
+/// Adds what a report says, and shows each spec to an observer.
 pub(crate) fn observe(
     report: impl Read,
     content: &mut Content,

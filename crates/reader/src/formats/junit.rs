@@ -132,7 +132,8 @@ impl<R: Read> Reader<'_, R> {
         match time::parse(text) {
             // Tools that do not know the time write the year 1 or 1970.
             Some(time) if time.0 > time::AHEAD => {
-                self.content.started = Some(self.content.started.map_or(time, |it| it.min(time)));
+                self.content.started =
+                    Some(self.content.started.map_or(time, |earlier| earlier.min(time)));
             }
             None if !text.trim().is_empty() && !std::mem::replace(&mut self.warned.0, true) => {
                 self.content
@@ -184,7 +185,7 @@ impl<R: Read> Reader<'_, R> {
         let outcome = match (case.failure, case.skipped, case.unknown) {
             (Some((state, message)), ..) => Outcome::Failed {
                 state,
-                message: message::of_failure(&name, &message, &case.printed.failure.text),
+                message: message::from_failure(&name, &message, &case.printed.failure.text),
             },
             // Ginkgo lists the specs that were not selected, too. Only one that skipped itself says why.
             (_, Some(why), _)
@@ -219,8 +220,8 @@ impl<R: Read> Reader<'_, R> {
         test.unread_time = test.took.is_none().then(|| time.into());
         test.printed = (case.printed != Printed::default()).then(|| Box::new(case.printed));
         let has_retries =
-            self.suites.first().is_none_or(|it| !WITHOUT_RETRIES.contains(&&*it.name));
-        let suite = self.suites.last_mut().filter(|it| has_retries && it.succeeded.is_none());
+            self.suites.first().is_none_or(|suite| !WITHOUT_RETRIES.contains(&&*suite.name));
+        let suite = self.suites.last_mut().filter(|suite| has_retries && suite.succeeded.is_none());
         let scope = suite.map(|suite| {
             self.classes += 1;
             *suite.classes.entry(class).or_insert(self.classes)

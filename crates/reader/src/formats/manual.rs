@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use multibeam_conformance::limits::FAILURE_TEXT;
+use multibeam_files::read_at_most;
 use multibeam_model::SpecState;
 use serde::Deserialize;
 use serde_json::Value;
@@ -42,10 +43,8 @@ struct Others {
 
 /// Reads a file, and says whether it has statuses of its own. Such a file may be an inventory without any test.
 pub(crate) fn read(input: impl Read, content: &mut Content) -> Result<bool, FileError> {
-    let mut text = String::new();
-    if input.take(MANUAL + 1).read_to_string(&mut text)? as u64 > MANUAL {
-        return Err(FileError::Limit { most: MANUAL, what: "bytes" });
-    }
+    let too_large = FileError::Limit { most: MANUAL, what: "bytes" };
+    let text = std::io::read_to_string(&*read_at_most(input, MANUAL)?.ok_or(too_large)?)?;
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
         with_snippet: false,
@@ -79,8 +78,9 @@ fn add(
         return below.try_for_each(|item| add(item, &name, content, others));
     }
     let Details { failure, error, output, system_out } = item.details.unwrap_or_default();
-    let message = [failure, error, output, system_out].into_iter().find(|it| !it.is_null());
-    let message = message.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
+    let message = [failure, error, output, system_out].into_iter().find(|value| !value.is_null());
+    let message =
+        message.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
     let message =
         multibeam_text::cut(message.as_deref().unwrap_or_default(), FAILURE_TEXT).to_owned();
     let outcome = match item.status.unwrap_or_default().to_lowercase().as_str() {

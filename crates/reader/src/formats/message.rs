@@ -23,7 +23,7 @@ const FRAMES: [&str; 7] =
     ["=== RUN ", "=== PAUSE ", "=== CONT ", "=== NAME ", "--- FAIL: ", "--- PASS: ", "--- SKIP: "];
 
 /// The message of a failed test with this name. If its `message` says nothing, it is taken from the text.
-pub(crate) fn of_failure(name: &str, message: &str, text: &str) -> String {
+pub(crate) fn from_failure(name: &str, message: &str, text: &str) -> String {
     let said = message.trim().trim_end_matches('.');
     let said = said.strip_prefix(name).unwrap_or(said).trim_start();
     if !EMPTY.iter().any(|empty| empty.eq_ignore_ascii_case(said)) {

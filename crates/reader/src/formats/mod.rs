@@ -14,12 +14,13 @@ pub(crate) mod prow;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use multibeam_files::read_head;
 use multibeam_results::layout::{LOG, REPORT};
 
 /// How many bytes tell the format.
 const HEAD: u64 = 16 << 10;
 
-/// The same, if Go lists the modules that it downloads before its first event.
+/// How many bytes tell the format if Go lists the modules that it downloads before its first event.
 const LONG_HEAD: u64 = 1 << 20;
 
 /// What a file is.
@@ -45,7 +46,7 @@ pub(crate) enum Format {
 pub(crate) fn may_be_results(name: &str) -> bool {
     let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
     let endings = ["xml", "json", "jsonl", "ndjson", "out", "log", "txt", "trx", "tap"];
-    endings.iter().any(|it| it.eq_ignore_ascii_case(ending)) || is_packed_junit(name)
+    endings.iter().any(|known| known.eq_ignore_ascii_case(ending)) || is_packed_junit(name)
 }
 
 fn is_packed_junit(name: &str) -> bool {
@@ -71,10 +72,10 @@ pub(crate) fn open<R: Read>(
 ) -> io::Result<(Format, impl BufRead + use<R>)> {
     let mut input =
         DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
-    let mut head = Vec::with_capacity(HEAD as usize);
-    input.by_ref().take(HEAD).read_to_end(&mut head)?;
-    if String::from_utf8_lossy(&head).lines().nth_back(1).is_some_and(|it| it.starts_with("go: ")) {
-        input.by_ref().take(LONG_HEAD - HEAD).read_to_end(&mut head)?;
+    let mut head = read_head(&mut input, HEAD)?;
+    let is_download = |line: &str| line.starts_with("go: ");
+    if String::from_utf8_lossy(&head).lines().nth_back(1).is_some_and(is_download) {
+        head.extend(read_head(&mut input, LONG_HEAD - HEAD)?);
     }
     let format = format(
         &name.to_ascii_lowercase(),

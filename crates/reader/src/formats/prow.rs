@@ -4,6 +4,7 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
+use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
 use multibeam_results::build::Build;
 use serde_json::{Map, Value};
@@ -24,11 +25,8 @@ pub(crate) struct Files {
 
 impl Files {
     pub(crate) fn add(&mut self, format: &Format, input: impl Read) -> Result<(), FileError> {
-        let mut bytes = Vec::new();
-        input.take(BUILD_FILE + 1).read_to_end(&mut bytes)?;
-        if bytes.len() as u64 > BUILD_FILE {
-            return Err(FileError::Limit { most: BUILD_FILE, what: "bytes" });
-        }
+        let too_large = FileError::Limit { most: BUILD_FILE, what: "bytes" };
+        let bytes = read_at_most(input, BUILD_FILE)?.ok_or(too_large)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let time = serde_json::from_str::<Map<String, Value>>(&text)?.remove("timestamp");
         let file = if *format == Format::Started { &mut self.started } else { &mut self.finished };
@@ -36,7 +34,7 @@ impl Files {
         Ok(())
     }
 
-    /// Adds what they say to a target and its run, and gives what they say about its end.
+    /// Adds what Prow's files say to a target and its run, and returns what they say about the target's end.
     pub(crate) fn conclude(self, path: &Path, target: &mut TargetRun, run: &mut Run) -> Stated {
         let files = [&self.started, &self.finished].map(Option::as_ref);
         let [started, finished] = files.map(|file| file.map(|(bytes, _)| bytes.as_slice()));

@@ -68,7 +68,7 @@ fn a_pass_is_a_retry_only_in_the_same_suite() {
         <testcase name='b'><failure message='no'/><rerunFailure/></testcase>";
     check(&suite(surefire), &["s.a R", "s.b: no"], End::Failed);
     let run = read(&[("junit.xml", &suite(surefire))]);
-    assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|it| it.attempts)), [3, 2]);
+    assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|test| test.attempts)), [3, 2]);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_parent_only_repeats_the_failure_below_it() {
     let failed = |names: &[&str]| -> String {
         names
             .iter()
-            .map(|it| format!("<testcase name='{it}'><failure message='no'/></testcase>"))
+            .map(|name| format!("<testcase name='{name}'><failure message='no'/></testcase>"))
             .collect()
     };
     let cases = failed(&["TestA", "TestA/b", "TestA/b/c", "TestAB", "GET /a", "GET /a/b"]);

@@ -31,7 +31,7 @@ fn read(files: &[(&str, &str)]) -> Run {
 
 /// The tests that count, each with the letter for its outcome, or the message of its failure.
 fn tests(target: &TargetRun) -> Vec<String> {
-    let counted = target.tests.iter().filter(|it| it.role == Role::Test || it.has_failed());
+    let counted = target.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
     let line = |test: &multibeam_reader::Test| match &test.outcome {
         Outcome::Passed => format!("{} P", test.name),
         Outcome::Flaked => format!("{} R", test.name),

@@ -14,8 +14,10 @@ const JUNIT: &str = "<testsuite><testcase name='a'/></testsuite>";
 fn runs(paths: &[&str]) -> (Vec<String>, Vec<Warning>) {
     let home = tree(&Vec::from_iter(paths.iter().map(|path| (*path, JUNIT))));
     let found = find(home.path()).unwrap();
-    let places =
-        found.places.iter().map(|it| format!("{} {} {}", it.target, it.run, it.files.len()));
+    let places = found
+        .places
+        .iter()
+        .map(|place| format!("{} {} {}", place.target, place.run, place.files.len()));
     (places.collect(), found.warnings)
 }
 
@@ -133,7 +135,7 @@ fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
     zip(&path, "junit.xml", JUNIT.as_bytes());
     let mut bytes = std::fs::read(&path).unwrap();
     // Where the central directory has the size of the file.
-    let at = bytes.windows(4).position(|it| it == b"PK\x01\x02").unwrap() + 24;
+    let at = bytes.windows(4).position(|magic| magic == b"PK\x01\x02").unwrap() + 24;
     for (size, is_limit) in [(5_u32, false), (1 << 31, true)] {
         bytes[at..at + 4].copy_from_slice(&size.to_le_bytes());
         std::fs::write(&path, &bytes).unwrap();
@@ -142,7 +144,10 @@ fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
             failed = content.read_to_end(&mut Vec::new()).is_err();
         });
         assert!(failed || read.is_err(), "{size}");
-        assert_eq!(read.is_err_and(|it| it.to_string().contains("after decompression")), is_limit);
+        assert_eq!(
+            read.is_err_and(|error| error.to_string().contains("after decompression")),
+            is_limit
+        );
     }
 }
 

@@ -48,7 +48,7 @@ fn nine_of_ten_failures_have_the_true_cause_and_none_a_false_one() {
                 .as_array()
                 .unwrap()
                 .iter()
-                .any(|it| title.starts_with(it.as_str().unwrap()))
+                .any(|start| title.starts_with(start.as_str().unwrap()))
         };
         for failed in fault["failures"].as_array().unwrap() {
             // Such a spec also fails without the fault.
@@ -96,7 +96,7 @@ fn a_fault_that_was_mended_before_a_spec_began_is_not_its_cause() {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["unrelated"] != true)
+        .find(|failure| failure["unrelated"] != true)
         .unwrap()
         .clone();
     assert!(title(&failed, &fault["cluster"]).is_some());

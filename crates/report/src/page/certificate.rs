@@ -1,4 +1,4 @@
-//! Whether the results prove conformance.
+//! The section of a run's page that says whether the results prove conformance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ const NOT_YET: &str = "Not yet. The run has not ended.";
 const NOT_ENOUGH: &str = "These results are not enough to decide.";
 
 /// How many mistakes of a kind are listed.
-const MOST_FINDINGS: usize = 100;
+const MAX_FINDINGS: usize = 100;
 
 /// The tag of conformance tests.
 const CONFORMANCE: &str = "[Conformance]";
@@ -30,8 +30,10 @@ struct Proof<'a> {
 pub(super) fn is_wanted(run: &Run) -> bool {
     let summary = &run.summary;
     let is_other_mode = summary.mode.as_ref().is_some_and(|mode| mode.warning().is_some());
-    let is_unasked =
-        summary.not_certifiable.iter().any(|it| it.contains("does not ask for a certified run"));
+    let is_unasked = summary
+        .not_certifiable
+        .iter()
+        .any(|reason| reason.contains("does not ask for a certified run"));
     let is_asked =
         run.commands.is_some() && !is_other_mode && !is_unasked && summary.rerun_of.is_none();
     is_asked || run.targets.iter().any(has_most_tests)
@@ -42,16 +44,19 @@ fn has_most_tests(target: &Target) -> bool {
     let specs = target.reported.outcomes.specs.iter();
     let ran =
         specs.filter(|(name, outcome)| name.contains(CONFORMANCE) && outcome.failed().is_some());
-    target.certificate.as_ref().is_some_and(|it| ran.count() * 2 > it.required)
+    target.certificate.as_ref().is_some_and(|certificate| ran.count() * 2 > certificate.required)
 }
 
-/// The same for a run that was not made for a certificate.
+/// The section on conformance for a run that was not made for a certificate.
 pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return section(run, links);
     }
-    let problems = run.targets.iter().flat_map(|it| &it.certificate).flat_map(|it| &it.problems);
-    let has_failed = |it: &&Problem| it.findings.iter().any(|it| links.contains_key(it.as_str()));
+    let certificates = run.targets.iter().flat_map(|target| &target.certificate);
+    let problems = certificates.flat_map(|certificate| &certificate.problems);
+    let has_failed = |problem: &&Problem| {
+        problem.findings.iter().any(|finding| links.contains_key(finding.as_str()))
+    };
     html! {
         p { "This run has only a part of the required tests. " code { "multibeam verify" } " lists what is missing." }
         @for problem in problems.filter(has_failed) { (one(None, problem, false, links)) }
@@ -113,9 +118,11 @@ fn proof<'a>(
     certificate: &'a Certificate,
     has_ended: bool,
 ) -> Proof<'a> {
-    let failed: BTreeSet<&String> = target.reported.failures.iter().map(|it| &it.name).collect();
-    let is_final =
-        |problem: &&Problem| has_ended || problem.findings.iter().any(|it| failed.contains(it));
+    let failed: BTreeSet<&String> =
+        target.reported.failures.iter().map(|failure| &failure.name).collect();
+    let is_final = |problem: &&Problem| {
+        has_ended || problem.findings.iter().any(|finding| failed.contains(finding))
+    };
     let answer = (has_ended || !failed.is_empty()).then_some(certificate.answer);
     Proof {
         name,
@@ -160,19 +167,21 @@ fn nothing() -> Certificate {
 /// The answer for the whole run.
 fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
     let of = |answer: Option<Answer>| -> Vec<String> {
-        targets.iter().filter(|it| it.answer == answer).map(|it| it.name.to_owned()).collect()
+        let matching = targets.iter().filter(|target| target.answer == answer);
+        matching.map(|target| target.name.to_owned()).collect()
     };
-    let [yes, unknown, no] = [Answer::Yes, Answer::Unknown, Answer::No].map(|it| of(Some(it)));
+    let [yes, unknown, no] =
+        [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| of(Some(answer)));
     let open = of(None);
     if yes.len() == targets.len() {
-        return match run.summary.for_certificate().not_certifiable.is_empty()
-            || run.commands.is_none()
+        return if run.summary.for_certificate().not_certifiable.is_empty() || run.commands.is_none()
         {
-            true => (State::Passed, "Yes. All required tests passed.".to_owned()),
-            false => (
+            (State::Passed, "Yes. All required tests passed.".to_owned())
+        } else {
+            (
                 State::Flaky,
                 "All required tests passed, but something else prevents a certificate.".to_owned(),
-            ),
+            )
         };
     }
     if unknown.len() == targets.len() {
@@ -215,11 +224,11 @@ fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_
                 @if !problem.counts { span.muted { " does not prevent a certificate" } }
             }
             ul.problems {
-                @for finding in problem.findings.iter().take(MOST_FINDINGS) {
+                @for finding in problem.findings.iter().take(MAX_FINDINGS) {
                     li { (linked(finding, links)) }
                 }
-                @if number > MOST_FINDINGS {
-                    li { "and " (number - MOST_FINDINGS) " more; " code { "multibeam verify" } " lists all" }
+                @if number > MAX_FINDINGS {
+                    li { "and " (number - MAX_FINDINGS) " more; " code { "multibeam verify" } " lists all" }
                 }
             }
             @if !problem.advice.is_empty() { p.muted { "What to do: " (prose(&problem.advice)) } }

@@ -1,4 +1,4 @@
-//! What failed, by cause.
+//! The section of a run's page that lists what failed, by cause.
 
 mod details;
 mod evidence;
@@ -10,7 +10,7 @@ use multibeam_compare::message::cut;
 use multibeam_compare::{Comparison, FailingSpec, Group, compare};
 use multibeam_pages::{Markup, PreEscaped, State, badge, card, code, facts, filter, html, visible};
 
-use super::room::Room;
+use super::budget::Budget;
 use super::words::{clock, count, list, prose};
 use super::{id, is_incomplete};
 use crate::causes::{Cause, Kind};
@@ -19,13 +19,13 @@ use crate::moments::moments;
 use crate::timeline::sessions;
 
 /// How many causes have a card of their own. More of them are not a help.
-const MOST_CAUSES: usize = 100;
+const MAX_CAUSES: usize = 100;
 
 /// How many known causes are named at the top of the page.
 const LISTED: usize = 10;
 
 /// How many tests are named that needed several attempts.
-const MOST_RETRIED: usize = 100;
+const MAX_RETRIED: usize = 100;
 
 /// With no more failures than this, the details of each are open.
 const OPEN: usize = 2;
@@ -47,30 +47,30 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
     let comparisons = by_name(comparison.as_ref());
     let all = || causes.iter().flat_map(|cause| &cause.members);
     let names: usize = all().map(|member| member.name.len() + AROUND_NAME).sum();
-    let mut room = Room::new(all().map(|member| member.failures.len()).sum(), others + names);
+    let mut budget = Budget::new(all().map(|member| member.failures.len()).sum(), others + names);
     let mut last = 0;
-    let mut shown = |cause: &Cause<'_>, room: &mut Room, shown_message: Option<&str>| {
+    let mut shown = |cause: &Cause<'_>, budget: &mut Budget, shown_message: Option<&str>| {
         let all = cause.members.iter().map(|member| {
             last += 1;
             let failing = comparisons.get(member.name).copied();
-            details::member(run, shown_message, member, failing, (&id(last), members <= OPEN), room)
-                .0
+            let is_open = members <= OPEN;
+            details::member(run, shown_message, member, failing, (&id(last), is_open), budget).0
         });
         PreEscaped(all.collect::<String>())
     };
     let mut cards = Vec::new();
-    for (cause, number) in causes.iter().zip(1..).take(MOST_CAUSES) {
-        let is_shared = cause.is_one_message && cause.members.len() > 1 && room.is_left();
+    for (cause, number) in causes.iter().zip(1..).take(MAX_CAUSES) {
+        let is_shared = cause.is_one_message && cause.members.len() > 1 && budget.is_left();
         let shown_message = is_shared.then_some(cause.first().message.as_str());
         let about = about(run, cause, shown_message);
-        room.took(about.0.len());
-        let content = html! { (about) div.failures { (shown(cause, &mut room, shown_message)) } };
+        budget.took(about.0.len());
+        let content = html! { (about) div.failures { (shown(cause, &mut budget, shown_message)) } };
         let heading = format!("{number}. {}", heading(cause));
         cards.push(card(&format!("cause-{number}"), state(cause.kind), &heading, &content));
     }
-    if let Some(rest) = causes.get(MOST_CAUSES..).filter(|rest| !rest.is_empty()) {
+    if let Some(rest) = causes.get(MAX_CAUSES..).filter(|rest| !rest.is_empty()) {
         let content =
-            html! { div.failures { @for cause in rest { (shown(cause, &mut room, None)) } } };
+            html! { div.failures { @for cause in rest { (shown(cause, &mut budget, None)) } } };
         cards.push(card("other-causes", State::Failed, &count(rest.len(), "more group"), &content));
     }
     html! {
@@ -79,7 +79,7 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
         (filter("find", "Show only failures with", ".failure"))
         @for card in &cards { div data-group="" { (card) } }
         (retried(run))
-        @if !room.is_left() {
+        @if !budget.is_left() {
             p { "The page has no room for the details of all failures. They are in the e2e.log of each target." }
         }
     }
@@ -87,8 +87,9 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
 
 /// The known causes, each with a link to its failures. They come first among the causes.
 pub(super) fn known(causes: &[Cause<'_>]) -> Markup {
-    let known =
-        Vec::from_iter(causes.iter().take_while(|it| it.known.is_some()).take(LISTED).zip(1..));
+    let known = Vec::from_iter(
+        causes.iter().take_while(|cause| cause.known.is_some()).take(LISTED).zip(1..),
+    );
     html! {
         @if !known.is_empty() {
             ul.problems aria-label="Known causes" {
@@ -101,14 +102,15 @@ pub(super) fn known(causes: &[Cause<'_>]) -> Markup {
 /// The tests that needed several attempts.
 fn retried(run: &Run) -> Markup {
     let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
-    let names =
-        BTreeSet::from_iter(specs.filter(|(_, it)| **it == Outcome::Flaked).map(|(name, _)| name));
+    let names = BTreeSet::from_iter(
+        specs.filter(|(_, outcome)| **outcome == Outcome::Flaked).map(|(name, _)| name),
+    );
     html! {
         @if !names.is_empty() {
             p { (count(names.len(), "flaky test")) " passed after a failed attempt:" }
             ul {
-                @for name in names.iter().take(MOST_RETRIED) { li { (visible(cut(name, 500))) } }
-                @if names.len() > MOST_RETRIED { li { "and " (names.len() - MOST_RETRIED) " more" } }
+                @for name in names.iter().take(MAX_RETRIED) { li { (visible(cut(name, 500))) } }
+                @if names.len() > MAX_RETRIED { li { "and " (names.len() - MAX_RETRIED) " more" } }
             }
         }
     }
@@ -165,13 +167,13 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
             let own = cause
                 .members
                 .iter()
-                .filter(|member| member.failures.iter().any(|it| it.0 == index));
+                .filter(|member| member.failures.iter().any(|failure| failure.0 == index));
             cause_of.extend(own.map(|member| (member.name, number)));
         }
         for session in sessions(&run.summary.targets[index], &target.reported.ran) {
             let ran = || session.lanes.iter().flat_map(|lane| lane.ran.iter().copied());
-            for it in moments(ran()) {
-                let then = ran().filter(|ran| (it.from..=it.to).contains(&ran.to));
+            for moment in moments(ran()) {
+                let then = ran().filter(|ran| (moment.from..=moment.to).contains(&ran.to));
                 let reasons: BTreeSet<&usize> =
                     then.filter_map(|ran| cause_of.get(ran.name.as_str())).collect();
                 if reasons.len() < 2 {
@@ -180,10 +182,10 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
                 lines.push(format!(
                     "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {} different ways. Most of its other specs passed.",
                     session.cluster,
-                    clock(it.from),
-                    clock(it.to),
-                    it.failed,
-                    it.ended,
+                    clock(moment.from),
+                    clock(moment.to),
+                    moment.failed,
+                    moment.ended,
                     reasons.len()
                 ));
             }
@@ -227,7 +229,7 @@ fn first_line(message: &str) -> String {
             lines.next().map_or(first.to_owned(), |value| format!("{first}: {value}"))
         }
         // Eventually and Consistently say what they were waiting for in the next lines.
-        first if ["Timed out after ", "Failed after "].iter().any(|it| first.starts_with(it)) => {
+        first if first.starts_with("Timed out after ") || first.starts_with("Failed after ") => {
             [first].into_iter().chain(lines.take(4)).collect::<Vec<_>>().join(" ")
         }
         first => first.to_owned(),
@@ -275,7 +277,7 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
 /// How each failure compares with other targets and earlier runs, by each of its names.
 fn by_name(comparison: Option<&Comparison>) -> BTreeMap<&str, (&Group, &FailingSpec)> {
     let mut found = BTreeMap::new();
-    for group in comparison.iter().flat_map(|it| &it.groups) {
+    for group in comparison.iter().flat_map(|compared| &compared.groups) {
         for spec in &group.specs {
             for name in spec.other_names.iter().chain([&spec.spec]) {
                 found.entry(name.as_str()).or_insert((group, spec));

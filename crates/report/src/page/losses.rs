@@ -7,7 +7,7 @@ use super::words::{clock, count, prose};
 use crate::input::Run;
 
 /// How many lost attempts are listed for each target.
-const MOST: usize = 200;
+const MAX_LOSSES: usize = 200;
 
 pub(super) fn section(run: &Run) -> Markup {
     let targets = run.summary.targets.iter();
@@ -42,7 +42,7 @@ fn one(run: &Run, target: &TargetJson) -> Markup {
 fn lost(run: &Run, target: &TargetJson) -> Markup {
     let number = target.lost_attempts.len();
     let rows = html! {
-        @for lost in target.lost_attempts.iter().take(MOST) {
+        @for lost in target.lost_attempts.iter().take(MAX_LOSSES) {
             tr {
                 th scope="row" { @for spec in &lost.specs { (visible(spec)) " " } }
                 td {
@@ -56,9 +56,10 @@ fn lost(run: &Run, target: &TargetJson) -> Markup {
             }
         }
     };
-    let caption = match number > MOST {
-        true => format!("{}: {number} lost attempts, the first {MOST} of them", target.name),
-        false => format!("{}: {}", target.name, count(number, "lost attempt")),
+    let caption = if number > MAX_LOSSES {
+        format!("{}: {number} lost attempts, the first {MAX_LOSSES} of them", target.name)
+    } else {
+        format!("{}: {}", target.name, count(number, "lost attempt"))
     };
     let columns = ["Specs", "What became of them", "When (UTC)", "Process", "Worker", "Why"]
         .map(Column::Text);

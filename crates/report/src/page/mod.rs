@@ -1,10 +1,10 @@
-//! Writes the page.
+//! Writes the HTML page of a run.
 
+mod budget;
 mod certificate;
 mod failures;
 mod losses;
 mod plugins;
-mod room;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -28,7 +28,7 @@ use words::{clock_with_date, count, list, span};
 const STYLE: &str = include_str!("style.css");
 
 /// How many failures are linked to. Each link in a chart repeats the name of its spec.
-const MOST_LINKS: usize = 500;
+const MAX_LINKS: usize = 500;
 
 /// Links to the parts of the page that are about a failure, by its name.
 type Links<'a> = BTreeMap<&'a str, String>;
@@ -39,28 +39,29 @@ pub fn page(run: &Run) -> String {
     page_with_plugins(run, &[])
 }
 
-/// The same for a run with these plugins in each of its targets.
+/// Like [`page`], for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
     page_with_triage(run, plugins, &Triage::default())
 }
 
-/// The same for a run whose failures were looked into.
+/// Like [`page`], for a run whose failures were looked into.
 #[doc(hidden)]
 #[must_use]
 pub fn page_with_triage(run: &Run, plugins: &[Vec<PluginJson>], triage: &Triage) -> String {
     let run = &*run.with_ends();
     let causes = causes(run);
     let mut links = Links::new();
-    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MOST_LINKS) {
+    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MAX_LINKS) {
         // If it has several causes in several targets, the first one is linked.
         links.entry(member.name).or_insert_with(|| format!("#{}", id(number)));
     }
     let summary = &run.summary;
     let (name, losses, none) = (&name(run), losses::section(run), html! {});
-    let (first, last) = match certificate::is_wanted(run) {
-        true => (certificate::section(run, &links), none),
-        false => (none, certificate::aside(run, &links)),
+    let (first, last) = if certificate::is_wanted(run) {
+        (certificate::section(run, &links), none)
+    } else {
+        (none, certificate::aside(run, &links))
     };
     let times = times::section(run, &links);
     let triage = triage::section(summary, triage);
@@ -87,8 +88,8 @@ fn name(run: &Run) -> String {
     if !["", "run"].contains(&summary.name.as_str()) {
         return summary.name.clone();
     }
-    let suite = run.targets.iter().find_map(|it| it.reported.suite.as_ref());
-    let suite = suite.map(|it| it.suite_description.as_str()).filter(|it| !it.is_empty());
+    let suite = run.targets.iter().find_map(|target| target.reported.suite.as_ref());
+    let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
     let targets = match &summary.targets[..] {
         [one] => list(&one.clusters),
         all => count(all.len(), "target"),
@@ -113,7 +114,7 @@ fn title(run: &Run, causes: &[Cause<'_>]) -> String {
     }
 }
 
-/// Whether it has ended, and did not pass.
+/// Whether the run has ended, and did not pass.
 fn is_incomplete(run: &Run) -> bool {
     run.summary.verdict.is_some_and(|verdict| verdict != Verdict::Passed)
 }

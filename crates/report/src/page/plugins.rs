@@ -7,7 +7,7 @@ use multibeam_results::plugins::{PLUGINS, PluginJson};
 use super::state;
 use crate::input::Run;
 
-/// `plugins` has those of each target. Without any, the section is empty.
+/// Lists the plugins of each target. Without any, the section is empty.
 pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
     if plugins.iter().all(Vec::is_empty) {
         return html! {};

@@ -1,4 +1,4 @@
-//! The targets in numbers, and what ran there.
+//! The section of a run's page with the targets in numbers, and what ran there.
 
 use std::time::Duration;
 

@@ -24,8 +24,8 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
     for spec in passing {
         outcomes.add((*spec).to_owned(), Outcome::Passed);
     }
-    let all = failing.iter().map(|it| (it, How::Failed));
-    let all = all.chain(passing.iter().map(|it| (it, How::Passed)));
+    let all = failing.iter().map(|name| (name, How::Failed));
+    let all = all.chain(passing.iter().map(|name| (name, How::Passed)));
     let ran = all.zip(0..).map(|((name, how), at)| Ran {
         name: (*name).to_owned(),
         position: at,

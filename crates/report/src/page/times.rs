@@ -1,4 +1,4 @@
-//! When everything ran, and why it took so long.
+//! The section of a run's page that shows when everything ran, and why it took so long.
 
 mod chart;
 mod plan;
@@ -19,7 +19,7 @@ use crate::timeline::{Phases, Session, sessions, waited_for};
 const PAUSE: i64 = 600_000_000_000;
 
 /// How many specs are listed that decided how long the run took.
-const MOST: usize = 10;
+const MAX_SPECS: usize = 10;
 
 /// A session and its target.
 struct One<'a> {
@@ -75,7 +75,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
 /// A session whose times include those of its lost attempts.
 fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
     let lost = session.lanes.iter().flat_map(|lane| &lane.lost);
-    for Loss { from, to } in lost.filter_map(|it| run.timeline.lost_attempts.get(&it.attempt)) {
+    for Loss { from, to } in lost.filter_map(|lost| run.timeline.lost_attempts.get(&lost.attempt)) {
         session.from = if session.to == 0 { from.0 } else { session.from.min(from.0) };
         session.to = session.to.max(to.0);
     }
@@ -121,7 +121,7 @@ fn name(one: &One<'_>) -> String {
 fn phases(all: &[One<'_>]) -> Markup {
     let rows = html! {
         @for (index, one) in all.iter().enumerate() {
-            @let earlier = all[..index].iter().filter(|it| it.is_same_lane(one)).count();
+            @let earlier = all[..index].iter().filter(|other| other.is_same_lane(one)).count();
             @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &one.session.phases;
             tr {
                 th.short scope="row" {
@@ -159,7 +159,7 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
     specs.sort_by_key(|(one, ran)| {
         (std::cmp::Reverse(ran.to - ran.from), &*ran.name, &one.target.name)
     });
-    specs.truncate(MOST);
+    specs.truncate(MAX_SPECS);
     let rows = html! {
         @for (one, ran) in &specs {
             tr {

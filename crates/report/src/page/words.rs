@@ -11,7 +11,7 @@ pub(super) use multibeam_text::{count, list};
 pub(super) fn prose(text: &str) -> Markup {
     let is_paired = text.matches('`').count().is_multiple_of(2);
     html! {
-        @for (part, at) in text.split(|it| it == '`' && is_paired).zip(0..) {
+        @for (part, at) in text.split(|c| c == '`' && is_paired).zip(0..) {
             @if at % 2 == 1 { code { (visible(part)) } } @else { (visible(part)) }
         }
     }

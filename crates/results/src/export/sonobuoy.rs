@@ -57,7 +57,7 @@ pub fn write(subject: &Subject, files: Files<'_>, out: impl Write) -> Result<(),
 /// An archive that is being written.
 pub struct Tarball<'a, W: Write> {
     subject: &'a Subject,
-    /// For other files, and to end it.
+    /// The archive itself, for adding other files and for finishing it.
     pub archive: Archive<W>,
 }
 

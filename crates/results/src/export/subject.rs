@@ -33,8 +33,6 @@ pub struct Subject {
     pub arguments: Vec<String>,
 }
 
-// === impl Subject ===
-
 impl Subject {
     /// The properties of a target; `None` if it was never discovered.
     #[must_use]
@@ -42,7 +40,7 @@ impl Subject {
         target.suite.as_ref().map(|_| Self::of_any(run, target))
     }
 
-    /// The same also for a target without a suite.
+    /// The properties of a target, even if it has no suite.
     #[must_use]
     pub fn of_any(run: &RunJson, target: &TargetJson) -> Self {
         let suite = target.suite.as_ref();

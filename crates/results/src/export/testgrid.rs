@@ -29,7 +29,7 @@ struct Started {
 struct Finished {
     timestamp: i64,
     passed: bool,
-    /// The same, in Prow's words.
+    /// How the build ended, in Prow's words.
     result: &'static str,
     metadata: BTreeMap<String, String>,
 }
@@ -57,10 +57,12 @@ pub fn finished(subject: &Subject) -> Result<Vec<u8>, ExportError> {
         return Err(ExportError::NotEnded);
     };
     let passed = verdict == Verdict::Passed;
-    let result = match passed {
-        true => "SUCCESS",
-        false if subject.cancelled => "ABORTED",
-        false => "FAILURE",
+    let result = if passed {
+        "SUCCESS"
+    } else if subject.cancelled {
+        "ABORTED"
+    } else {
+        "FAILURE"
     };
     let labels = subject.labels.iter().map(|(key, value)| {
         let is_taken = TAKEN.contains(&key.as_str());

@@ -78,9 +78,10 @@ pub(super) fn resolve(
             let context = path(&entry.context, "context");
             if let Some(first) = here.get(&name) {
                 let message = format!("the target has two clusters called {}", quote(&name));
-                let hint = match first.start == at.span.start {
-                    true => "put ${cluster.index} into the name".to_owned(),
-                    false => format!("the other one is on line {}", first.start.line),
+                let hint = if first.start == at.span.start {
+                    "put ${cluster.index} into the name".to_owned()
+                } else {
+                    format!("the other one is on line {}", first.start.line)
                 };
                 out.once(Code::Duplicate, at.span, message, Some(hint));
                 continue;
@@ -133,8 +134,6 @@ fn check_once(entry: &RawCluster, out: &mut Writer<'_, '_>) {
     }
 }
 
-// === impl Bindings ===
-
 impl Bindings {
     /// Records which cluster a name stands for. Returns whether the name is new and can be used.
     fn add(
@@ -155,12 +154,11 @@ impl Bindings {
                         quote(other),
                         quote(name)
                     );
-                    let hint = match first.start == at.span.start {
-                        true => {
-                            "put ${cluster.index} or ${matrix.AXIS} into the kubeconfig or context"
-                                .to_owned()
-                        }
-                        false => format!("the other one is on line {}", first.start.line),
+                    let hint = if first.start == at.span.start {
+                        "put ${cluster.index} or ${matrix.AXIS} into the kubeconfig or context"
+                            .to_owned()
+                    } else {
+                        format!("the other one is on line {}", first.start.line)
                     };
                     out.once(Code::Duplicate, span, message, Some(hint));
                     return false;
@@ -180,11 +178,10 @@ impl Bindings {
         let line = first.start.line;
         let (message, hint) = if *other != access {
             let message = format!("two different clusters are called {}", quote(name));
-            let hint = match written_once {
-                true => "put the axis that the kubeconfig depends on into the name".to_owned(),
-                false => format!(
-                    "line {line} has a different kubeconfig or context; use another name here"
-                ),
+            let hint = if written_once {
+                "put the axis that the kubeconfig depends on into the name".to_owned()
+            } else {
+                format!("line {line} has a different kubeconfig or context; use another name here")
             };
             (message, hint)
         } else if *other_size != size {

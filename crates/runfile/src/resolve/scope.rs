@@ -22,8 +22,6 @@ pub(crate) struct Writer<'s, 'l> {
     said: BTreeSet<(Pos, Code)>,
 }
 
-// === impl Writer ===
-
 impl<'s, 'l> Writer<'s, 'l> {
     pub(super) fn new(sink: &'s mut Sink<'l>) -> Self {
         Writer { sink, written: 0, full: false, said: BTreeSet::new() }

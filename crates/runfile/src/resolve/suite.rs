@@ -1,4 +1,4 @@
-//! The suite of a target.
+//! Resolves a target's `suite` in a run file for one row of the matrix.
 
 use multibeam_document::diagnostic::Code;
 use multibeam_document::render::quote;

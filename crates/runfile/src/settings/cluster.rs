@@ -88,8 +88,6 @@ pub(crate) struct RawCluster {
     pub(crate) names_kubeconfig: bool,
 }
 
-// === impl RawCluster ===
-
 impl RawCluster {
     /// Every string in it.
     pub(crate) fn templates(&self) -> impl Iterator<Item = &Template> {

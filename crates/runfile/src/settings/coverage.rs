@@ -39,7 +39,7 @@ pub struct Coverage {
 pub(crate) fn read(run: &Node, targets: &[Target], sink: &mut Sink<'_>) -> Option<Coverage> {
     let node = run.get("coverage")?.get("audit")?;
     let clusters: BTreeSet<&String> =
-        targets.iter().flat_map(|it| &it.clusters).map(|it| &it.name).collect();
+        targets.iter().flat_map(|target| &target.clusters).map(|cluster| &cluster.name).collect();
     let found = parse(node.string()?, clusters.len());
     found
         .map_err(|[what, hint]| sink.error(Code::BadValue, node.span, what, Some(hint.to_owned())))

@@ -36,8 +36,6 @@ pub struct Images {
     pub docker_config: Option<String>,
 }
 
-// === impl Images ===
-
 impl Images {
     /// Whether images come from the registries of Kubernetes, without a login.
     pub(crate) fn is_usual(&self) -> bool {

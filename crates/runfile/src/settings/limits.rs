@@ -105,8 +105,6 @@ pub struct Limits {
     pub spool_limit: ByteSize,
 }
 
-// === impl Limits ===
-
 impl Default for Limits {
     fn default() -> Self {
         Limits {

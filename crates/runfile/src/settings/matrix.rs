@@ -80,8 +80,6 @@ struct Rule {
     cells: Row,
 }
 
-// === impl RawMatrix ===
-
 impl RawMatrix {
     /// The names of the axes.
     pub(crate) fn names(&self) -> Vec<&str> {

@@ -62,7 +62,7 @@ pub(crate) static PLUGIN_TY: Ty = Ty::Object(&PLUGIN);
 pub struct PluginList {
     /// Its entries under `plugins`.
     pub entries: Vec<PluginEntry>,
-    /// Whether they are all that runs, because the file says nothing of a suite.
+    /// Whether the plugins are all that runs, because the file says nothing of a suite.
     pub is_alone: bool,
 }
 
@@ -109,7 +109,7 @@ pub(crate) fn read(run: &Node, need_suite: bool, sink: &mut Sink<'_>) -> (Plugin
         (entry, pairs(node, "env", sink))
     };
     let (entries, env): (Vec<_>, _) = items("plugins").iter().map(entry).unzip();
-    let has_suite = items("targets").iter().chain([run]).any(|it| it.get("suite").is_some());
+    let has_suite = items("targets").iter().chain([run]).any(|node| node.get("suite").is_some());
     let is_alone = !entries.is_empty() && !has_suite && !need_suite;
     (PluginList { entries, is_alone }, env)
 }

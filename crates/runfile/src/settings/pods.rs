@@ -86,7 +86,7 @@ pub struct Pods {
     pub memory: Option<String>,
     /// The program that runs in them.
     pub program: Option<String>,
-    /// How long they wait for somebody who resumes the run.
+    /// How long the pods wait for somebody who resumes the run.
     pub patience: Option<HumanDuration>,
 }
 
@@ -133,7 +133,10 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Option<Pods> {
 fn selector(node: &Node) -> BTreeMap<String, String> {
     let entries = node.get("nodeSelector").map(Node::entries).unwrap_or_default();
     let label = |value: &Node| value.scalar().map(str::to_owned);
-    entries.iter().filter_map(|it| Some((it.key.value.clone(), label(&it.value)?))).collect()
+    entries
+        .iter()
+        .filter_map(|entry| Some((entry.key.value.clone(), label(&entry.value)?)))
+        .collect()
 }
 
 fn check_namespace(name: &str, at: Span, sink: &mut Sink<'_>) {

@@ -56,7 +56,7 @@ pub(crate) static SPEC_TIMEOUT: Object = Object {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SpecTimeouts {
-    /// For specs that no rule matches; `None` means no limit.
+    /// The timeout of specs that no rule matches; `None` means no limit.
     pub default: Option<HumanDuration>,
     /// The first rule that matches a spec applies.
     pub by_tag: Vec<SpecTimeoutRule>,

@@ -144,8 +144,6 @@ pub(crate) struct RawSuite {
     pub(crate) names_suite: bool,
 }
 
-// === impl RawSuite ===
-
 impl RawSuite {
     /// This suite, with the values of the shared one for keys that it does not have.
     pub(crate) fn over(&self, shared: &RawSuite) -> RawSuite {

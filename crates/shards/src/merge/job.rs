@@ -50,7 +50,7 @@ pub struct Part<'a> {
 }
 
 impl Job {
-    /// Its parts. `job` is its position.
+    /// What the job has for each of its targets. `job` is its position among all jobs.
     pub(super) fn parts(&self, job: usize) -> Vec<Part<'_>> {
         match (&self.record, &self.summary) {
             (Some(record), _) => self.parts_of_shard(job, record),
@@ -80,9 +80,9 @@ impl Job {
     fn parts_of_shard<'a>(&'a self, job: usize, record: &'a Record) -> Vec<Part<'a>> {
         let parts = record.targets.iter().map(|target| {
             let summary = self.summary.as_ref().map_err(String::clone).and_then(|run| {
-                let own = run.targets.iter().find(|it| it.name == target.name);
-                let own = own.filter(|it| {
-                    run.run == record.run && Shard::of(&it.labels) == Some(record.shard)
+                let own = run.targets.iter().find(|own| own.name == target.name);
+                let own = own.filter(|own| {
+                    run.run == record.run && Shard::of(&own.labels) == Some(record.shard)
                 });
                 Ok((run, own.ok_or(format!("its run.json does not belong to its {SHARD_JSON}"))?))
             });
@@ -104,30 +104,31 @@ impl Job {
 }
 
 impl<'a> Part<'a> {
-    /// The summary of its target, if it has one.
+    /// The summary of the part's target, if it has one.
     #[must_use]
     pub fn target(&self) -> Option<&'a TargetJson> {
         self.summary.as_ref().ok().map(|(_, target)| *target)
     }
 
-    /// Whether it was meant to have no suite.
+    /// Whether this part was meant to have no suite.
     pub(super) fn has_only_plugins(&self) -> bool {
         self.shard.is_none()
-            && self.summary.as_ref().is_ok_and(|(run, it)| run.has_only_plugins(it))
+            && self.summary.as_ref().is_ok_and(|(run, target)| run.has_only_plugins(target))
     }
 
-    /// The digest of its suite, if it got so far.
+    /// The digest of the part's suite, if it got so far.
     pub(super) fn suite(&self) -> Option<&'a str> {
         let ran = self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
         ran.or(self.divided.map(|divided| &divided.suite)).map(String::as_str)
     }
 
-    /// How it differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the cluster.
+    /// How this part differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the
+    /// cluster.
     pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
         if self.has_only_plugins() != other.has_only_plugins() {
             return Some("one of them has only plugins".to_owned());
         }
-        let [own, theirs] = [self, other].map(|it| it.files.plugins.get(it.name));
+        let [own, theirs] = [self, other].map(|part| part.files.plugins.get(part.name));
         if own.zip(theirs).is_some_and(|(own, theirs)| own != theirs) {
             return Some("it ran other plugins".to_owned());
         }
@@ -141,7 +142,7 @@ impl<'a> Part<'a> {
         };
         if own.cluster_version != theirs.cluster_version {
             let [own, theirs] =
-                [own, theirs].map(|it| it.cluster_version.as_deref().unwrap_or("none"));
+                [own, theirs].map(|divided| divided.cluster_version.as_deref().unwrap_or("none"));
             return Some(format!("its cluster has the version {own}, not {theirs}"));
         }
         let (own, theirs) = (own.division.selected(), theirs.division.selected());
@@ -149,9 +150,9 @@ impl<'a> Part<'a> {
             .then(|| format!("it selects other specs ({}, not {})", own.len(), theirs.len()))
     }
 
-    /// Why it is not a shard of the same run as `other`.
+    /// Why this part is not a shard of the same run as `other`.
     pub(super) fn other_run(&self, other: &Self) -> Option<String> {
-        let [own, theirs] = [self, other].map(|it| it.shard.map(Shard::count));
+        let [own, theirs] = [self, other].map(|part| part.shard.map(Shard::count));
         if own != theirs {
             return Some(match theirs {
                 Some(count) => format!("expected one of {count} shards"),
@@ -166,7 +167,7 @@ impl<'a> Part<'a> {
             }
             if own.durations != theirs.durations {
                 let [own, theirs] = [own, theirs]
-                    .map(|it| cut(it.durations.as_deref().unwrap_or("built-in"), DIGEST));
+                    .map(|record| cut(record.durations.as_deref().unwrap_or("built-in"), DIGEST));
                 return Some(format!("it was divided by other durations ({own}, not {theirs})"));
             }
             let (own, theirs) = self.divided.zip(other.divided)?;
@@ -176,7 +177,7 @@ impl<'a> Part<'a> {
         })
     }
 
-    /// What selects its specs, if it is a whole run.
+    /// What selects the part's specs, if it is a whole run.
     fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
         let target = self.target().filter(|_| self.shard.is_none())?;
         let is_filter = |argument: &&String| FILTERS.iter().any(|flag| argument.starts_with(flag));

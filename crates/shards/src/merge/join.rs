@@ -55,9 +55,9 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
     let (mut used, mut of_plugins, mut verdict) = (Vec::new(), None, Verdict::Passed);
     for (at, (part, report)) in target.parts.iter().zip(reports).enumerate() {
         let own = part.target();
-        verdict = verdict.max(own.and_then(|it| it.verdict).unwrap_or(Verdict::Incomplete));
-        let cause = own.and_then(|it| {
-            it.cause.as_deref().or(it.verdict.is_none().then_some("it has not ended"))
+        verdict = verdict.max(own.and_then(|own| own.verdict).unwrap_or(Verdict::Incomplete));
+        let cause = own.and_then(|own| {
+            own.cause.as_deref().or(own.verdict.is_none().then_some("it has not ended"))
         });
         if let Some(worse) = beside_the_suite(part) {
             verdict = verdict.max(worse);
@@ -83,9 +83,9 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
         }
     }
     problems.extend(partly_skipped(&used));
-    let has_failed = |it: &Used<'_>| {
-        !it.report.suite.suite_succeeded
-            || it.report.specs.iter().any(|spec| spec.state.is_failure())
+    let has_failed = |shard: &Used<'_>| {
+        !shard.report.suite.suite_succeeded
+            || shard.report.specs.iter().any(|spec| spec.state.is_failure())
     };
     if used.iter().any(has_failed) {
         verdict = verdict.max(Verdict::Failed);
@@ -97,7 +97,7 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
     problems.append(&mut causes);
     Joined {
         entries: entries(&used),
-        used: used.iter().map(|it| it.at).chain(of_plugins).collect(),
+        used: used.iter().map(|shard| shard.at).chain(of_plugins).collect(),
         suite,
         verdict,
         causes: problems,
@@ -108,16 +108,20 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
 fn beside_the_suite(part: &Part<'_>) -> Option<Verdict> {
     let (run, _) = part.summary.as_ref().ok()?;
     let whole = run.verdict.unwrap_or(Verdict::Incomplete);
-    run.targets.iter().all(|it| it.verdict.is_some_and(|it| it < whole)).then_some(whole)
+    run.targets
+        .iter()
+        .all(|target| target.verdict.is_some_and(|verdict| verdict < whole))
+        .then_some(whole)
 }
 
 /// A before-suite that skips everything passes. If it does so on some clusters only, a part of the run is missing.
 fn partly_skipped(used: &[Used<'_>]) -> Option<String> {
-    let with_specs =
-        used.iter().filter(|it| it.target.specs.as_ref().is_some_and(|it| it.selected > 0));
+    let with_specs = used
+        .iter()
+        .filter(|shard| shard.target.specs.as_ref().is_some_and(|specs| specs.selected > 0));
     let (skipped, ran): (Vec<&Used<'_>>, Vec<&Used<'_>>) =
-        with_specs.partition(|it| it.report.has_skipped_itself());
-    let skipped = Vec::from_iter(skipped.iter().map(|it| it.part));
+        with_specs.partition(|shard| shard.report.has_skipped_itself());
+    let skipped = Vec::from_iter(skipped.iter().map(|shard| shard.part));
     (!skipped.is_empty() && !ran.is_empty()).then(|| {
         format!("the suite has skipped itself in {}, but not in the others", list(&skipped))
     })
@@ -126,26 +130,30 @@ fn partly_skipped(used: &[Used<'_>]) -> Option<String> {
 /// Adds the headers up, as Ginkgo does for the processes of a run.
 fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<SuiteHeader> {
     let first = used.first()?;
-    let suites = || used.iter().map(|it| &it.report.suite);
+    let suites = || used.iter().map(|shard| &shard.report.suite);
     let mut suite = first.report.suite.clone();
     suite.suite_succeeded = verdict == Verdict::Passed;
-    suite.start_time = suites().map(|it| it.start_time).min_by(GoTime::cmp_instant)?;
-    suite.end_time = suites().map(|it| it.end_time).max_by(GoTime::cmp_instant)?;
+    suite.start_time = suites().map(|suite| suite.start_time).min_by(GoTime::cmp_instant)?;
+    suite.end_time = suites().map(|suite| suite.end_time).max_by(GoTime::cmp_instant)?;
     suite.run_time =
         if suite.end_time.is_zero() { 0 } else { suite.end_time.since(&suite.start_time).max(0) };
     // An empty shard has started no process.
-    let processes = suites().filter(|it| it.pre_run_stats.specs_that_will_run > 0);
-    let processes = processes.map(|it| it.suite_config.parallel_total).fold(0, i64::saturating_add);
+    let processes = suites().filter(|suite| suite.pre_run_stats.specs_that_will_run > 0);
+    let processes =
+        processes.map(|suite| suite.suite_config.parallel_total).fold(0, i64::saturating_add);
     suite.suite_config.parallel_total = processes.max(1);
     // Reviewers look at this number, so one shard must not hide that of another.
-    suite.suite_config.flake_attempts = suites().map(|it| it.suite_config.flake_attempts).max()?;
+    suite.suite_config.flake_attempts =
+        suites().map(|suite| suite.suite_config.flake_attempts).max()?;
     if let Some(divided) = first.part.divided {
         suite.pre_run_stats.specs_that_will_run =
             i64::try_from(divided.division.selected().len()).ok()?;
     }
     let mut seen = BTreeSet::new();
-    let reasons = problems.iter().chain(suites().flat_map(|it| &it.special_suite_failure_reasons));
-    suite.special_suite_failure_reasons = reasons.filter(|it| seen.insert(*it)).cloned().collect();
+    let reasons =
+        problems.iter().chain(suites().flat_map(|suite| &suite.special_suite_failure_reasons));
+    suite.special_suite_failure_reasons =
+        reasons.filter(|reason| seen.insert(*reason)).cloned().collect();
     Some(suite)
 }
 
@@ -153,13 +161,14 @@ fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<Su
 /// the others.
 fn entries(used: &[Used<'_>]) -> Vec<Entry> {
     let Some(first) = used.first() else { return Vec::new() };
-    let mut owners = first.part.divided.map(|it| it.division.owners()).unwrap_or_default();
+    let mut owners =
+        first.part.divided.map(|divided| divided.division.owners()).unwrap_or_default();
     let present: BTreeSet<u32> =
-        used.iter().filter_map(|it| it.part.shard).map(Shard::number).collect();
+        used.iter().filter_map(|used| used.part.shard).map(Shard::number).collect();
     let mut entries = Vec::new();
     for one in used {
-        let reported =
-            one.target.sessions.iter().filter_map(|it| it.reports).fold(0, usize::saturating_add);
+        let reports = one.target.sessions.iter().filter_map(|session| session.reports);
+        let reported = reports.fold(0, usize::saturating_add);
         for (position, spec) in one.report.specs.iter().enumerate() {
             let text = text(one.part, spec);
             let owner =

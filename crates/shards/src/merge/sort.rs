@@ -91,7 +91,8 @@ fn choose<'a>(mut all: Vec<Part<'a>>, labels: &Labels) -> Target<'a> {
     let usual = newest.iter().max_by_key(|part| {
         let agree = newest.iter().filter(|other| other.other_run(part).is_none()).count();
         // One that does not know its specs or its pipeline agrees with those that differ in them.
-        let knows_pipeline = part.files.record.as_ref().is_some_and(|it| it.pipeline.is_some());
+        let knows_pipeline =
+            part.files.record.as_ref().is_some_and(|record| record.pipeline.is_some());
         (part.divided.is_some(), knows_pipeline, agree, part.started.to_unix(), part.run)
     });
     for part in &newest {
@@ -135,16 +136,16 @@ fn missing(target: &Target<'_>, all: &BTreeMap<(&str, Labels), Vec<Part<'_>>>) -
     let has = |parts: &[Part<'_>], shard| parts.iter().any(|part| part.shard == Some(shard));
     let own = all.get(&(first.name, target.labels.clone()))?;
     let missing: Vec<Shard> =
-        Shard::all(first.shard?.count()).filter(|it| !has(own, *it)).collect();
+        Shard::all(first.shard?.count()).filter(|shard| !has(own, *shard)).collect();
     let text = match missing.as_slice() {
         [] => return None,
         [one] => format!("shard {one} is missing"),
         several => format!("shards {} are missing", list(several)),
     };
     // Without a run file, a target is named after the version of its cluster.
-    let strays = all
-        .values()
-        .filter(|parts| parts.iter().all(|it| it.shard.is_some_and(|it| missing.contains(&it))));
+    let strays = all.values().filter(|parts| {
+        parts.iter().all(|part| part.shard.is_some_and(|shard| missing.contains(&shard)))
+    });
     let mut strays = strays.flatten().filter(|stray| stray.labels == target.labels);
     Some(match strays.find_map(|stray| Some((stray, stray.other_subject(first)?))) {
         Some((stray, why)) => {

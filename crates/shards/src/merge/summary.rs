@@ -4,7 +4,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_results::plugins::ONLY_PLUGINS;
-use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson};
+use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
 
@@ -47,29 +47,21 @@ impl Summary {
         let mut resumed: Vec<GoTime> = runs().flat_map(|run| run.resumed.clone()).collect();
         resumed.sort_by(GoTime::cmp_instant);
         resumed.dedup();
-        let has_suite = |run: &&RunJson| !run.targets.iter().all(|it| run.has_only_plugins(it));
+        let has_suite =
+            |run: &&RunJson| !run.targets.iter().all(|target| run.has_only_plugins(target));
         let suites = || runs().filter(has_suite);
         let mode = suites().next().and_then(|run| run.mode.clone());
         let has_one_name = parts().all(|part| part.run_name == first.run_name);
         let run = RunJson {
-            format: RUN_JSON_FORMAT,
             multibeam: runs().next().map(|run| run.multibeam.clone()).unwrap_or_default(),
-            run: id.to_owned(),
             name: if has_one_name { first.run_name } else { "merged" }.to_owned(),
-            rerun_of: None,
             mode: mode.filter(|mode| suites().all(|run| run.mode.as_ref() == Some(mode))),
-            not_certifiable: Vec::new(),
-            notes: Vec::new(),
-            started,
             ended: ends.max_by(GoTime::cmp_instant),
             cancelled_by: runs().find_map(|run| run.cancelled_by.clone()),
             resumed,
-            verdict: None,
-            resumable: false,
             seed: suites().next().map_or(0, |run| run.seed),
             matrix_junit: runs().any(|run| run.matrix_junit),
-            targets: Vec::new(),
-            cleaned: Vec::new(),
+            ..RunJson::new(id.to_owned(), started)
         };
         let timeline = Timeline { run: id.to_owned(), ..Timeline::default() };
         Some(Self {
@@ -90,7 +82,6 @@ impl Summary {
             name: target.name.clone(),
             dir: target.dir.clone(),
             labels: target.labels.clone(),
-            clusters: Vec::new(),
             verdict: Some(joined.verdict),
             cause: (!joined.causes.is_empty()).then(|| joined.causes.join("; ")),
             started: suite.map(|suite| suite.start_time).or_else(|| first?.started),
@@ -98,24 +89,18 @@ impl Summary {
                 .map(|suite| suite.end_time)
                 .or_else(|| first?.ended)
                 .filter(|end| !end.is_zero()),
-            planned: None,
-            suite: first.and_then(|it| it.suite.clone()),
+            suite: first.and_then(|target| target.suite.clone()),
             specs: suite.map(|suite| SpecsJson {
                 total: u32::try_from(suite.pre_run_stats.total_specs).unwrap_or_default(),
                 selected: u32::try_from(suite.pre_run_stats.specs_that_will_run)
                     .unwrap_or_default(),
                 not_run: u32::try_from(
-                    joined.entries.iter().filter(|it| it.substitute.is_some()).count(),
+                    joined.entries.iter().filter(|entry| entry.substitute.is_some()).count(),
                 )
                 .unwrap_or(u32::MAX),
                 ..SpecsJson::default()
             }),
-            failures: Vec::new(),
-            sessions: Vec::new(),
-            lost_attempts: Vec::new(),
-            failed_processes: Vec::new(),
-            refused_workers: Vec::new(),
-            cut_output: Vec::new(),
+            ..TargetJson::default()
         };
         let notes = how_sharded(&used).into_iter().chain(target.repeats.iter().cloned());
         self.run.notes.extend(notes.map(|note| format!("{}: {note}", target.name)));
@@ -127,19 +112,23 @@ impl Summary {
                 } else {
                     String::new()
                 },
-                after: part.shard.map(|it| format!("-shard-{}", it.number())).unwrap_or_default(),
+                after: part
+                    .shard
+                    .map(|shard| format!("-shard-{}", shard.number()))
+                    .unwrap_or_default(),
                 sessions: self.sessions,
                 target: self.run.targets.len(),
             };
-            self.clusters
-                .extend(own.clusters.iter().map(|it| (part.job, it.clone(), names.cluster(it))));
+            self.clusters.extend(
+                own.clusters.iter().map(|name| (part.job, name.clone(), names.cluster(name))),
+            );
             add_up(&mut sum, (*own).clone(), &names);
             self.add_timeline(&sum, part, own, &names);
             self.add_remarks(&sum, run, own, &names);
             self.sessions = sum
                 .sessions
                 .iter()
-                .map(|it| it.session.saturating_add(1))
+                .map(|session| session.session.saturating_add(1))
                 .fold(self.sessions, u32::max);
         }
         if joined.verdict != Verdict::Passed {
@@ -182,7 +171,9 @@ impl Summary {
                 .lost_attempts
                 .extend(loss.map(|loss| (names.attempt(&lost.attempt), *loss)));
         }
-        for mut trouble in troubles.into_iter().filter(|it| own.clusters.contains(&it.cluster)) {
+        for mut trouble in
+            troubles.into_iter().filter(|trouble| own.clusters.contains(&trouble.cluster))
+        {
             trouble.cluster = names.cluster(&trouble.cluster);
             self.timeline.troubles.push(trouble);
         }
@@ -196,7 +187,7 @@ impl Summary {
         let renamed = |line: &String| {
             let about = |target: &TargetJson| line.strip_prefix(&target.name)?.strip_prefix(": ");
             match about(own) {
-                Some(text) if outdated.iter().flatten().any(|it| it == text) => None,
+                Some(text) if outdated.iter().flatten().any(|old| old == text) => None,
                 Some(text) => Some(format!("{}: {text}", sum.name)),
                 None if line == ONLY_PLUGINS => Some(format!("{}: {line}", sum.name)),
                 None => {
@@ -215,7 +206,7 @@ impl Summary {
             }
         }
         for mut cleaned in
-            run.cleaned.iter().filter(|it| own.clusters.contains(&it.cluster)).cloned()
+            run.cleaned.iter().filter(|cleaned| own.clusters.contains(&cleaned.cluster)).cloned()
         {
             cleaned.cluster = names.cluster(&cleaned.cluster);
             self.run.cleaned.push(cleaned);
@@ -234,7 +225,7 @@ fn how_sharded(used: &[&Part<'_>]) -> Vec<String> {
     for (part, own) in used.iter().zip(&arguments).skip(1).filter(|(_, own)| **own != arguments[0])
     {
         let only = |of: &[String], not: &[String]| match Vec::from_iter(
-            of.iter().filter(|it| !not.contains(it)),
+            of.iter().filter(|name| !not.contains(name)),
         ) {
             none if none.is_empty() => "none".to_owned(),
             some => list(&some),
@@ -257,18 +248,20 @@ fn add_up(sum: &mut TargetJson, mut own: TargetJson, names: &Names) {
         sum.failed_suite_nodes = sum.failed_suite_nodes.saturating_add(own.failed_suite_nodes);
     }
     let clusters = (own.clusters.iter_mut())
-        .chain(own.sessions.iter_mut().map(|it| &mut it.cluster))
-        .chain(own.lost_attempts.iter_mut().filter_map(|it| it.cluster.as_mut()))
-        .chain(own.failed_processes.iter_mut().map(|it| &mut it.cluster))
-        .chain(own.refused_workers.iter_mut().map(|it| &mut it.cluster))
-        .chain(own.cut_output.iter_mut().map(|it| &mut it.cluster));
+        .chain(own.sessions.iter_mut().map(|session| &mut session.cluster))
+        .chain(own.lost_attempts.iter_mut().filter_map(|lost| lost.cluster.as_mut()))
+        .chain(own.failed_processes.iter_mut().map(|failed| &mut failed.cluster))
+        .chain(own.refused_workers.iter_mut().map(|refused| &mut refused.cluster))
+        .chain(own.cut_output.iter_mut().map(|cut| &mut cut.cluster));
     clusters.for_each(|name| *name = names.cluster(name));
-    let processes = (own.lost_attempts.iter_mut().map(|it| &mut it.process))
-        .chain(own.failed_processes.iter_mut().map(|it| &mut it.process))
-        .chain(own.cut_output.iter_mut().map(|it| &mut it.process));
+    let processes = (own.lost_attempts.iter_mut().map(|lost| &mut lost.process))
+        .chain(own.failed_processes.iter_mut().map(|failed| &mut failed.process))
+        .chain(own.cut_output.iter_mut().map(|cut| &mut cut.process));
     processes.for_each(|name| *name = names.process(name).unwrap_or_else(|| name.clone()));
-    own.sessions.iter_mut().for_each(|it| it.session = it.session.saturating_add(names.sessions));
-    own.lost_attempts.iter_mut().for_each(|it| it.attempt = names.attempt(&it.attempt));
+    own.sessions
+        .iter_mut()
+        .for_each(|session| session.session = session.session.saturating_add(names.sessions));
+    own.lost_attempts.iter_mut().for_each(|lost| lost.attempt = names.attempt(&lost.attempt));
     sum.clusters.extend(own.clusters);
     sum.failures.extend(own.failures);
     sum.sessions.extend(own.sessions);

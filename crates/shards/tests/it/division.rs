@@ -16,7 +16,7 @@ proptest! {
         let owners = |at: usize| Vec::from_iter((0..shards.len()).filter(|shard| shards[*shard].specs[at].is_selected()));
         for (at, spec) in whole.specs.iter().enumerate() {
             prop_assert_eq!(owners(at).len(), usize::from(spec.is_selected()));
-            for (other, mate) in whole.specs.iter().enumerate().filter(|(_, it)| it.is_selected()) {
+            for (other, mate) in whole.specs.iter().enumerate().filter(|(_, spec)| spec.is_selected()) {
                 if spec.is_selected() && (spec.placement == mate.placement || spec.leaf == mate.leaf) {
                     prop_assert_eq!(owners(at), owners(other));
                 }
@@ -29,7 +29,7 @@ proptest! {
 
     #[test]
     fn the_order_that_a_seed_gives_changes_nothing(
-        (groups, shuffled) in groups().prop_flat_map(|it| (Just(it.clone()), Just(it).prop_shuffle())),
+        (groups, shuffled) in groups().prop_flat_map(|groups| (Just(groups.clone()), Just(groups).prop_shuffle())),
         count in 1..12_u32,
     ) {
         let divide = |groups| Division::of(&catalog(groups), count, duration);
@@ -45,7 +45,7 @@ fn the_dry_run_of_a_shard_agrees_with_its_catalog() {
     let second = division.admission(&whole, "2/2".parse().unwrap()).unwrap();
     let Admission { catalog, dry_run, .. } = Admission::decode(&second.into()).unwrap();
     assert_eq!(
-        Vec::from_iter(catalog.specs.iter().map(|it| it.is_selected())),
+        Vec::from_iter(catalog.specs.iter().map(|spec| spec.is_selected())),
         [true, true, false]
     );
     assert!(

@@ -121,7 +121,7 @@ proptest! {
     ) {
         let whole = catalog(&groups);
         let one = run(&whole, None, &failing, 0);
-        let mut expected: States = one.report.as_ref().unwrap().specs.iter().map(|it| (it.line, it.state.as_str())).collect();
+        let mut expected: States = one.report.as_ref().unwrap().specs.iter().map(|spec| (spec.line, spec.state.as_str())).collect();
         expected.sort_unstable();
         let all = shards(&whole, order.len() as u32, &failing);
         let (merged, states) = merge(&Vec::from_iter(order.iter().map(|at| all[*at].clone())));
@@ -193,51 +193,56 @@ fn third(whole: &Catalog, failing: &[u32], second: i64) -> Left {
 fn a_shard_that_is_cut_or_foreign_is_named() {
     type Spoil = fn(&mut Left);
     let cases: &[(&str, Spoil)] = &[
-        ("SHA-256 other, not abc", |it| {
-            *it = third(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
+        ("SHA-256 other, not abc", |shard| {
+            *shard = third(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
         }),
-        ("selects other specs (11, not 12)", |it| *it = third(&suite(11), &[], 3)),
-        ("expected one of 3 shards", |it| {
-            *it = run(&suite(12), Some("3/4".parse().unwrap()), &[], 3)
+        ("selects other specs (11, not 12)", |shard| *shard = third(&suite(11), &[], 3)),
+        ("expected one of 3 shards", |shard| {
+            *shard = run(&suite(12), Some("3/4".parse().unwrap()), &[], 3)
         }),
-        ("expected one of 3 shards", |it| *it = run(&suite(12), None, &[], 3)),
-        ("other durations (f00, not built-in)", |it| it.record().durations = Some("f00".into())),
-        ("in another way", |it| {
-            it.divided().division = Division::of(&suite(12), 3, |_| Default::default())
+        ("expected one of 3 shards", |shard| *shard = run(&suite(12), None, &[], 3)),
+        ("other durations (f00, not built-in)", |shard| {
+            shard.record().durations = Some("f00".into())
         }),
-        ("version v1.36.1, not v1.36.2", |it| {
-            it.divided().cluster_version = Some("v1.36.1".into())
+        ("in another way", |shard| {
+            shard.divided().division = Division::of(&suite(12), 3, |_| Default::default())
         }),
-        ("pipeline 6, not in 7", |it| it.record().pipeline = Some("6".into())),
-        ("belongs to target v1.35.0: its cluster has the version v1.35.0", |it| {
-            it.record().targets[0].name = "v1.35.0".into();
-            it.divided().cluster_version = Some("v1.35.0".into());
+        ("version v1.36.1, not v1.36.2", |shard| {
+            shard.divided().cluster_version = Some("v1.36.1".into())
         }),
-        ("its shard.json is missing", |it| it.job.record = None),
-        ("killed", |it| it.job.summary = Err("killed".into())),
-        ("cut", |it| it.report = Err("cut".into())),
-        ("does not belong to its shard.json", |it| it.summary().run = "other".into()),
-        ("does not belong to its run.json", |it| it.report().suite.start_time = at(99)),
-        ("does not belong to its run.json", |it| it.report().specs[0].state = SpecState::Failed),
-        ("has 11 specs, not 12", |it| drop(it.report().specs.remove(0))),
-        ("has not divided", |it| it.record().targets[0].divided = None),
+        ("pipeline 6, not in 7", |shard| shard.record().pipeline = Some("6".into())),
+        ("belongs to target v1.35.0: its cluster has the version v1.35.0", |shard| {
+            shard.record().targets[0].name = "v1.35.0".into();
+            shard.divided().cluster_version = Some("v1.35.0".into());
+        }),
+        ("its shard.json is missing", |shard| shard.job.record = None),
+        ("killed", |shard| shard.job.summary = Err("killed".into())),
+        ("cut", |shard| shard.report = Err("cut".into())),
+        ("does not belong to its shard.json", |shard| shard.summary().run = "other".into()),
+        ("does not belong to its run.json", |shard| shard.report().suite.start_time = at(99)),
+        ("does not belong to its run.json", |shard| {
+            shard.report().specs[0].state = SpecState::Failed
+        }),
+        ("has 11 specs, not 12", |shard| drop(shard.report().specs.remove(0))),
+        ("has not divided", |shard| shard.record().targets[0].divided = None),
         ("has no result for a spec", Left::forget_a_result),
-        ("too many results", |it| {
-            it.report().specs[11] = SpecSummary {
+        ("too many results", |shard| {
+            shard.report().specs[11] = SpecSummary {
                 state: SpecState::Skipped,
                 num_attempts: 1,
-                ..it.report().specs[0].clone()
+                ..shard.report().specs[0].clone()
             }
         }),
-        ("not its own", |it| it.report().specs[11].num_attempts = 1),
-        ("for another reason", |it| it.summary().verdict = None),
-        ("it has not ended", |it| it.target().verdict = None),
-        ("the run was stopped", |it| {
-            (it.target().verdict, it.target().cause) =
+        ("not its own", |shard| shard.report().specs[11].num_attempts = 1),
+        ("for another reason", |shard| shard.summary().verdict = None),
+        ("it has not ended", |shard| shard.target().verdict = None),
+        ("the run was stopped", |shard| {
+            (shard.target().verdict, shard.target().cause) =
                 (Some(Verdict::Incomplete), Some("the run was stopped".into()))
         }),
-        ("has skipped itself in shard 3/3", |it| {
-            it.report()
+        ("has skipped itself in shard 3/3", |shard| {
+            shard
+                .report()
                 .suite
                 .special_suite_failure_reasons
                 .push("Suite skipped in BeforeSuite".into());
@@ -305,8 +310,9 @@ fn a_matrix_is_sorted_into_targets() {
         all.extend(cell);
     }
     let (merged, _) = merge(&all);
-    let found =
-        Vec::from_iter(merged.targets.iter().map(|it| (&*it.name, &*it.dir, it.verdict.unwrap())));
+    let found = Vec::from_iter(
+        merged.targets.iter().map(|target| (&*target.name, &*target.dir, target.verdict.unwrap())),
+    );
     assert_eq!(
         found,
         [
@@ -314,8 +320,9 @@ fn a_matrix_is_sorted_into_targets() {
             ("t-cilium/1.20", "t-cilium-1.20", Verdict::Failed)
         ]
     );
-    let sessions =
-        Vec::from_iter(merged.targets[1].sessions.iter().map(|it| (it.session, &*it.cluster)));
+    let sessions = Vec::from_iter(
+        merged.targets[1].sessions.iter().map(|session| (session.session, &*session.cluster)),
+    );
     assert_eq!(sessions, [(2, "t-cilium-1.20-kind-shard-1"), (3, "t-cilium-1.20-kind-shard-2")]);
     assert_eq!(merged.not_certifiable, ["t-cilium/1.20: failed"]);
 }

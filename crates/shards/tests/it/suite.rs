@@ -22,9 +22,10 @@ pub(crate) fn catalog(groups: &[Group]) -> Catalog {
     for (is_serial, specs) in groups {
         let list = if *is_serial { &mut catalog.serial_groups } else { &mut catalog.groups };
         let place = list.len() as u32;
-        let placement = match is_serial {
-            true => Placement::Serial(SerialIndex(place)),
-            false => Placement::Parallel(GroupIndex(place)),
+        let placement = if *is_serial {
+            Placement::Serial(SerialIndex(place))
+        } else {
+            Placement::Parallel(GroupIndex(place))
         };
         list.push((catalog.specs.len() as u32..).take(specs.len()).map(SpecIndex).collect());
         for (number, selection) in specs {

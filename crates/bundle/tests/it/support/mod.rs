@@ -37,7 +37,7 @@ pub(crate) struct Bundle {
 
 impl Bundle {
     /// Makes a submission of the one target of a run, whose files are those of the fixture.
-    pub(crate) fn of(run: &Value, file: &ProductFile, fixture: &fixtures::Run) -> Self {
+    pub(crate) fn from_run(run: &Value, file: &ProductFile, fixture: &fixtures::Run) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let runs = [RunJson::read(run.to_string().as_bytes()).unwrap()];
         let submissions = plan(&runs, file, &[]).unwrap();

@@ -163,7 +163,7 @@ fn damaged_archives_are_errors() {
     }
     let empty = archive(|builder| add(builder, EntryType::Regular, "x", "", b"y"));
     assert!(matches!(read(&empty), Err(InputError::Nothing { .. })));
-    assert_eq!(Compression::of(b"<testsuites/>"), None);
+    assert_eq!(Compression::from_head(b"<testsuites/>"), None);
 }
 
 #[test]

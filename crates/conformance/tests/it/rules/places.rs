@@ -103,7 +103,11 @@ fn an_answer_from_outdated_lists_says_so() {
     assert!(check(given.clone()).outdated.is_some());
     let latest = Some("v1.39".parse().unwrap());
     assert_eq!(check(Request { latest, ..given }).outdated, None);
-    assert!(check(Request { latest, ..request("2026-12-18") }).outdated.is_some_and(|it| it.known));
+    assert!(
+        check(Request { latest, ..request("2026-12-18") })
+            .outdated
+            .is_some_and(|outdated| outdated.known)
+    );
 }
 
 #[test]

@@ -63,7 +63,7 @@ pub(crate) fn without_dropped(run: &mut Run) {
 pub(crate) fn rerun(s: &mut Submission, change: impl FnOnce(&mut Run)) {
     let mut run = Run::good();
     change(&mut run);
-    s.files = Submission::of(&run).files;
+    s.files = Submission::from_run(&run).files;
 }
 
 /// Moves the first spec that passed to another list, such as the failed ones.

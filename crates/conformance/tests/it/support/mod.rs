@@ -151,10 +151,10 @@ impl Submission {
     /// One without a mistake.
     pub(crate) fn good() -> Self {
         static GOOD: OnceLock<Submission> = OnceLock::new();
-        GOOD.get_or_init(|| Self::of(&Run::good())).clone()
+        GOOD.get_or_init(|| Self::from_run(&Run::good())).clone()
     }
 
-    pub(crate) fn of(run: &Run) -> Self {
+    pub(crate) fn from_run(run: &Run) -> Self {
         let (junit, log) = run.render();
         let files = [
             ("README.md", README.to_owned()),

@@ -23,12 +23,12 @@ const STYLE: &str = include_str!("grid.css");
 const SCRIPT: &str = include_str!("order.js");
 
 /// How many runs are shown, the newest first.
-const MOST_RUNS: usize = 200;
+const MAX_RUNS: usize = 200;
 
 /// How many points a small chart has.
 const POINTS: usize = 60;
 
-/// The same for the many tests that never failed.
+/// How many points the chart of a test has that never failed. There are many such tests.
 const FEW_POINTS: usize = 15;
 
 /// Finds the page of a run, and in it the place of a test.
@@ -99,7 +99,7 @@ fn news(grid: &Grid<'_>, causes: &[Cause], link: Link<'_>) -> Markup {
 /// The address of the newest failure of a test: on the page of its run, or else in its row.
 fn failure(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
     let mut failing =
-        grid.series.iter().enumerate().filter(|(_, it)| cause.targets.contains(&it.name));
+        grid.series.iter().enumerate().filter(|(_, series)| cause.targets.contains(&series.name));
     failing.find_map(|(at, series)| {
         let (run, row) = (series.newest()?, place(series, test)?);
         let address =

@@ -1,4 +1,4 @@
-//! Tests × runs.
+//! The HTML table of the history: a row for each test, and a column for each run.
 
 use super::*;
 use crate::digest::{Kind, TestNews};
@@ -28,7 +28,7 @@ pub(super) fn tests(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> Markup 
 }
 
 fn one_target(at: usize, series: &Series<'_>, news: &[TestNews], link: Link<'_>) -> Markup {
-    let kind = |row: &Row<'_>| news.iter().find(|it| it.test == row.name);
+    let kind = |row: &Row<'_>| news.iter().find(|entry| entry.test == row.name);
     // In a broken run almost every test fails, and none of that counts.
     let has_failed = |row: &&Row<'_>| {
         let mut runs = series.runs.iter().enumerate().filter(|(_, run)| run.counts());
@@ -37,10 +37,10 @@ fn one_target(at: usize, series: &Series<'_>, news: &[TestNews], link: Link<'_>)
     let (mut shown, steady): (Vec<&Row<'_>>, Vec<&Row<'_>>) =
         series.tests.iter().partition(has_failed);
     shown.sort_by_key(|row| {
-        let kind = kind(row).map_or(u8::MAX, |it| it.kind as u8);
+        let kind = kind(row).map_or(u8::MAX, |entry| entry.kind as u8);
         (kind, std::cmp::Reverse(row.flakes), row.name)
     });
-    let runs = &series.runs[..series.runs.len().min(MOST_RUNS)];
+    let runs = &series.runs[..series.runs.len().min(MAX_RUNS)];
     let dates: Vec<String> = runs.iter().map(|run| date(run.column.started)).collect();
     let mut columns =
         vec![Heading::Text("Test"), Heading::Text("Results"), Heading::Text("Duration")];
@@ -123,7 +123,7 @@ fn test(
         None => format!("failed {} of {} times", row.flakes, row.results),
     };
     let share = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
-    let look = match news.map(|it| it.kind) {
+    let look = match news.map(|entry| entry.kind) {
         Some(Kind::Failing) => Look::Failed,
         Some(Kind::New | Kind::Flaky) => Look::Flaky,
         Some(Kind::Mended) => Look::Passed,

@@ -1,4 +1,4 @@
-//! All that is known of one failure.
+//! Shows all that is known of one failure on the page of a run.
 
 use multibeam_compare::show::words::{explanation, history};
 use multibeam_compare::{FailingSpec, Group};
@@ -11,7 +11,7 @@ use super::evidence;
 use crate::causes::Member;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
-use crate::page::room::Room;
+use crate::page::budget::Budget;
 use crate::page::words::{clock, list, span};
 use crate::reading::Failure;
 use crate::source;
@@ -23,14 +23,14 @@ pub(super) fn member(
     member: &Member<'_>,
     comparison: Option<(&Group, &FailingSpec)>,
     (id, is_open): (&str, bool),
-    room: &mut Room,
+    budget: &mut Budget,
 ) -> Markup {
     let mut parts = Vec::new();
     for (index, failure) in &member.failures {
-        let Some(share) = room.next() else { continue };
+        let Some(share) = budget.next() else { continue };
         let part =
             one(run, *index, failure, shown_message == Some(failure.message.as_str()), share);
-        room.took(part.0.len());
+        budget.took(part.0.len());
         parts.push((*index, part));
     }
     let state = badge(State::Failed, &member.failures[0].1.state);
@@ -43,7 +43,7 @@ pub(super) fn member(
         @if let Some((group, spec)) = comparison { (compared(run, group, spec)) }
     };
     let after = commands(run, &run.targets[index], member.name);
-    room.took(before.0.len() + after.0.len());
+    budget.took(before.0.len() + after.0.len());
     let with_names = run.targets.len() > 1;
     html! {
         details.failure id=(id) open[is_open] {
@@ -62,7 +62,8 @@ pub(super) fn member(
 
 /// What the list of conformance tests says about a spec.
 fn listed(target: &Target, name: &str) -> Markup {
-    let listed = target.certificate.as_ref().and_then(|it| it.listed.get(&squeeze(name)));
+    let listed =
+        target.certificate.as_ref().and_then(|certificate| certificate.listed.get(&squeeze(name)));
     let Some(listed) = listed else { return html! {} };
     facts(&[
         ("Required since", html! { (visible(&listed.since)) }),
@@ -70,7 +71,7 @@ fn listed(target: &Target, name: &str) -> Markup {
     ])
 }
 
-/// The same spec in the other targets and in earlier runs.
+/// How a failed spec did in the other targets and in earlier runs.
 fn compared(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
     let names = |names: &[String]| html! { (visible(&list(names))) };
     let said = explanation(group);
@@ -191,7 +192,7 @@ fn shown(log: &Log, directory: &str) -> String {
 }
 
 fn commands(run: &Run, target: &Target, name: &str) -> Markup {
-    let Some(commands) = run.commands.as_ref().filter(|it| !it.again.is_empty()) else {
+    let Some(commands) = run.commands.as_ref().filter(|commands| !commands.again.is_empty()) else {
         return html! {};
     };
     // Suite nodes and the tests of plugins cannot run by themselves, and no shell can take a zero byte.

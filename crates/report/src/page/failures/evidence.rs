@@ -9,7 +9,7 @@ use crate::evidence::Found;
 use crate::page::words::clock;
 
 /// How many lines of each kind are shown. The files have all.
-const MOST: usize = 8;
+const MAX_LINES: usize = 8;
 
 /// `directory` is that of the target, and `share` about the bytes that the failure may take.
 pub(super) fn summary(
@@ -18,7 +18,7 @@ pub(super) fn summary(
     directory: &str,
     share: usize,
 ) -> Markup {
-    let most = (share / 4_000).clamp(1, MOST);
+    let most = (share / 4_000).clamp(1, MAX_LINES);
     let lines = |all: Vec<String>| {
         html! {
             @for line in all.iter().take(most) { div { (visible(line)) } }
@@ -29,11 +29,14 @@ pub(super) fn summary(
         "" => format!("{name}: {state}"),
         node => format!("{name} on {node}: {state}"),
     };
-    let service = |it: &Service| {
-        format!("{} ({}): {}", it.name, it.kind, count(it.endpoints, "ready endpoint"))
+    let service = |service: &Service| {
+        let endpoints = count(service.endpoints, "ready endpoint");
+        format!("{} ({}): {endpoints}", service.name, service.kind)
     };
-    let incident = |it: &Incident| format!("{} UTC: {}", clock(it.from.0), it.text());
-    let meanwhile = cluster.incidents.iter().filter(|it| it.is_during(spec.from, spec.to));
+    let incident =
+        |incident: &Incident| format!("{} UTC: {}", clock(incident.from.0), incident.text());
+    let meanwhile =
+        cluster.incidents.iter().filter(|incident| incident.is_during(spec.from, spec.to));
     let files = spec.files.iter().map(String::as_str).take(most * 4).chain([FILE]);
     let links = html! {
         @for file in files { a.file href=(address(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
@@ -57,8 +60,8 @@ pub(super) fn summary(
 /// A relative address that leads to this path and nowhere else.
 fn address(path: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._".contains(&byte);
-    let escaped = path
-        .bytes()
-        .map(|it| if is_plain(it) { char::from(it).to_string() } else { format!("%{it:02X}") });
+    let escaped = path.bytes().map(|byte| {
+        if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    });
     format!("./{}", escaped.collect::<String>().replace("../", "_/"))
 }

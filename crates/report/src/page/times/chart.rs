@@ -17,7 +17,7 @@ use crate::page::words::{clock, count, span, time};
 use crate::reading::{How, Ran};
 
 /// How many incidents of nodes and system pods are shown.
-const MOST_INCIDENTS: usize = 200;
+const MAX_INCIDENTS: usize = 200;
 
 /// The chart of the sessions between two long pauses.
 pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'_>) -> Markup {
@@ -25,7 +25,8 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
     // A cluster has one lane and one plan for each target, however many sessions it needed.
     let clusters: Vec<&[&One<'_>]> = part.chunk_by(|a, b| a.is_same_lane(b)).collect();
     // A resumed run has no new plan.
-    let plan = |own: &&[&One<'_>]| if number == 1 { plan::of(run, own[0]) } else { Plan::new() };
+    let plan =
+        |own: &&[&One<'_>]| if number == 1 { plan::for_session(run, own[0]) } else { Plan::new() };
     let plans: Vec<Plan> = clusters.iter().map(plan).collect();
     let planned = || plans.iter().flat_map(Plan::values).flatten();
     let planned_end = planned().map(|(_, to)| *to).max();
@@ -81,16 +82,19 @@ fn setbacks(run: &Run) -> Vec<Setback<'_>> {
         Setback { cluster, from: from.0, to: to.filter(|_| lasts).map(|to| to.0), end, words }
     };
     let troubles = run.timeline.troubles.iter();
-    let troubles = troubles
-        .map(|it| new(&*it.cluster, it.from, it.to, it.kind == TroubleKind::Outage, words(it)));
+    let troubles = troubles.map(|trouble| {
+        let is_outage = trouble.kind == TroubleKind::Outage;
+        new(&*trouble.cluster, trouble.from, trouble.to, is_outage, words(trouble))
+    });
     // Targets that share a cluster have the same incidents.
     let mut seen = BTreeSet::new();
     let incidents = run.targets.iter().flat_map(|target| target.evidence.incidents());
     let incidents = incidents
-        .filter(|(cluster, it)| seen.insert((*cluster, it.from, &it.pod)))
-        .take(MOST_INCIDENTS);
-    let incidents = incidents.map(|(cluster, it)| {
-        new(cluster, it.from, it.to, it.kind != IncidentKind::Restart, it.text())
+        .filter(|(cluster, incident)| seen.insert((*cluster, incident.from, &incident.pod)))
+        .take(MAX_INCIDENTS);
+    let incidents = incidents.map(|(cluster, incident)| {
+        let lasts = incident.kind != IncidentKind::Restart;
+        new(cluster, incident.from, incident.to, lasts, incident.text())
     });
     troubles.chain(incidents).collect()
 }
@@ -98,15 +102,15 @@ fn setbacks(run: &Run) -> Vec<Setback<'_>> {
 /// The setbacks that no chart shows, because nothing ran at their time or on their cluster.
 pub(super) fn unplaced(run: &Run, parts: &[Vec<&One<'_>>]) -> Markup {
     let mut rest = setbacks(run);
-    rest.retain(|it| parts.iter().all(|part| place(part, it).is_none()));
+    rest.retain(|setback| parts.iter().all(|part| place(part, setback).is_none()));
     html! {
         @if !rest.is_empty() {
             ul.problems {
-                @for it in rest {
+                @for setback in rest {
                     li {
-                        (visible(it.cluster)) ", " (clock(it.from))
-                        @if let Some(to) = it.to { " to " (clock(to)) }
-                        " UTC: " (visible(&it.words))
+                        (visible(setback.cluster)) ", " (clock(setback.from))
+                        @if let Some(to) = setback.to { " to " (clock(to)) }
+                        " UTC: " (visible(&setback.words))
                     }
                 }
             }
@@ -136,12 +140,14 @@ fn marks<'a>(
     one: &One<'a>,
     start: i64,
 ) -> Vec<Mark<'static>> {
-    let is_here = |it: &&Setback<'_>| place(part, it).is_some_and(|it| std::ptr::eq(it, one));
-    let mark = |it: &Setback<'_>| Mark {
-        from: time(it.from.saturating_sub(start)),
-        to: it.end.map(|to| time(to.min(times(part).1) - start)),
+    let is_here = |setback: &&Setback<'_>| {
+        place(part, setback).is_some_and(|chosen| std::ptr::eq(chosen, one))
+    };
+    let mark = |setback: &Setback<'_>| Mark {
+        from: time(setback.from.saturating_sub(start)),
+        to: setback.end.map(|to| time(to.min(times(part).1) - start)),
         state: State::Lost,
-        text: Cow::Owned(it.words.clone()),
+        text: Cow::Owned(setback.words.clone()),
     };
     all.iter().filter(is_here).map(mark).collect()
 }
@@ -165,7 +171,8 @@ fn note(own: &[&One<'_>]) -> String {
         (all, 0) => note += &format!(", {all} sessions"),
         (all, lost) => note += &format!(", {all} sessions, {lost} of them lost"),
     }
-    let lost: usize = sessions().flat_map(|it| &it.lanes).map(|lane| lane.lost.len()).sum();
+    let lost: usize =
+        sessions().flat_map(|session| &session.lanes).map(|lane| lane.lost.len()).sum();
     if lost > 0 {
         note += &format!(", {} lost", count(lost, "attempt"));
     }
@@ -189,7 +196,7 @@ fn rows<'a>(
         for (nth, lane) in same.flat_map(|lanes| lanes.iter().enumerate()) {
             let ran =
                 lane.ran.iter().map(|ran| bar(ran, start, critical.contains(&ran.position), links));
-            let lost = lane.lost.iter().filter_map(|it| lost(run, it, start));
+            let lost = lane.lost.iter().filter_map(|attempt| lost(run, attempt, start));
             bars.entry((lane.process, nth)).or_default().extend(ran.chain(lost));
         }
     }

@@ -1,4 +1,4 @@
-//! What was planned, beside what happened.
+//! Shows on a run's page how the specs were planned, beside what happened.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use multibeam_model::timeline::PlannedSpan;
 use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::run_json::timestamp;
 
-use super::{MOST, One, linked};
+use super::{MAX_SPECS, One, linked};
 use crate::input::Run;
 use crate::page::Links;
 use crate::page::words::span;
@@ -23,11 +23,12 @@ const LATE: i64 = 1000 * MILLISECOND;
 pub(super) type Plan = BTreeMap<u32, Vec<(i64, i64)>>;
 
 /// What was planned for the target of a session on its cluster.
-pub(super) fn of(run: &Run, one: &One<'_>) -> Plan {
+pub(super) fn for_session(run: &Run, one: &One<'_>) -> Plan {
     let mut plan = Plan::new();
     let Some(started) = one.target.started else { return plan };
     let at = |ms: u32| timestamp(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
-    for group in groups(run, &one.target.name).filter(|it| it.cluster == one.session.cluster) {
+    for group in groups(run, &one.target.name).filter(|group| group.cluster == one.session.cluster)
+    {
         plan.entry(group.process).or_default().push((at(group.from_ms), at(group.to_ms)));
     }
     plan
@@ -58,7 +59,7 @@ pub(super) fn late(run: &Run, links: &Links<'_>) -> Markup {
     }
     late.sort_by_key(|(took, planned, ..)| Reverse(took - planned));
     let rows = html! {
-        @for (took, planned, specs, target) in late.iter().take(MOST) {
+        @for (took, planned, specs, target) in late.iter().take(MAX_SPECS) {
             tr {
                 th scope="row" {
                     (linked(specs[0], links)) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }

@@ -12,7 +12,7 @@ use super::item::Item;
 use crate::ExportError;
 
 /// The longest text of a failure, in bytes. The rest is cut off.
-const MOST_TEXT: usize = 64 << 10;
+const MAX_TEXT: usize = 64 << 10;
 
 /// What JUnit files are sorted by.
 type SortKey = (String, GoTime);
@@ -55,7 +55,7 @@ fn item(spec: &SpecReport, dialect: Dialect) -> Result<Item, ExportError> {
 }
 
 fn cut(text: &[u8]) -> String {
-    let whole = String::from_utf8_lossy(&text[..text.len().min(MOST_TEXT)]);
-    let rest = if text.len() > MOST_TEXT { " […]" } else { "" };
+    let whole = String::from_utf8_lossy(&text[..text.len().min(MAX_TEXT)]);
+    let rest = if text.len() > MAX_TEXT { " […]" } else { "" };
     format!("{}{rest}", whole.trim())
 }

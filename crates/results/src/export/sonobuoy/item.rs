@@ -52,7 +52,7 @@ impl Item {
         item
     }
 
-    /// The same with another entry in `meta`.
+    /// Adds an entry to the item's `meta`.
     #[must_use]
     pub fn with(mut self, key: &str, value: &str) -> Self {
         self.meta.insert(key.to_owned(), value.to_owned());
@@ -62,13 +62,14 @@ impl Item {
     /// The items that have none below them.
     #[must_use]
     pub fn leaves(&self) -> Vec<&Self> {
-        match self.items.is_empty() {
-            true => vec![self],
-            false => self.items.iter().flat_map(Self::leaves).collect(),
+        if self.items.is_empty() {
+            vec![self]
+        } else {
+            self.items.iter().flat_map(Self::leaves).collect()
         }
     }
 
-    /// How many of these have each state.
+    /// How many of the item's leaves have each state.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
@@ -76,7 +77,7 @@ impl Item {
         counts
     }
 
-    /// Whether its own state is a failure.
+    /// Whether the item's own state is a failure.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         matches!(self.status.as_str(), "failed" | "timeout")

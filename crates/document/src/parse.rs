@@ -1,0 +1,160 @@
+//! Turns the bytes of a file into a tree, and checks the tree against a format.
+
+use std::borrow::Cow;
+
+use crate::bounds::MAX_FILE_BYTES;
+use crate::check;
+use crate::diagnostic::{Code, Diagnostics, Sink};
+use crate::format::Format;
+use crate::render::quote;
+use crate::suggest;
+use crate::table::Ty;
+use crate::yaml::{self, Kind, Node, Span};
+
+/// Reads a file of a format. `file_name` is used only in messages. `read` turns the tree into the result,
+/// and may report more mistakes. It can ignore values of the wrong type: they have been reported already.
+///
+/// # Errors
+/// Returns every mistake in the file, including warnings. If there are only warnings, they are returned with
+/// the result.
+pub fn parse<T>(
+    format: &Format,
+    file_name: &str,
+    bytes: &[u8],
+    read: impl FnOnce(&Node, &mut Sink<'_>) -> T,
+) -> Result<(T, Diagnostics), Diagnostics> {
+    match examine(format, file_name, bytes, read) {
+        (Some(read), found) if !found.has_errors() => Ok((read, found)),
+        (_, found) => Err(found),
+    }
+}
+
+/// Like [`parse`], but also returns the result for a file with mistakes, so that callers can look for
+/// further ones. There is no result if the file is not of this format at all.
+pub fn examine<T>(
+    format: &Format,
+    file_name: &str,
+    bytes: &[u8],
+    read: impl FnOnce(&Node, &mut Sink<'_>) -> T,
+) -> (Option<T>, Diagnostics) {
+    if bytes.len() > MAX_FILE_BYTES {
+        // Do not even split such a text into lines.
+        let mut sink = Sink::new(file_name, "");
+        // Callers stop reading at the limit, so the real size is not known.
+        let name = format.root.name;
+        let message =
+            format!("the file is too large; {name} can have at most {MAX_FILE_BYTES} bytes");
+        sink.error(Code::TooLarge, Span::at(1, 1), message, None);
+        return (None, sink.finish());
+    }
+    let bytes = &*in_utf8(bytes);
+    let text = match std::str::from_utf8(bytes) {
+        Ok(text) => text,
+        Err(error) => return (None, not_utf8(file_name, bytes, error.valid_up_to())),
+    };
+    let mut sink = Sink::new(file_name, text);
+    let read = tree(format, text, &mut sink).map(|root| read(&root, &mut sink));
+    (read, sink.finish())
+}
+
+/// Whether the file's `kind` is that of the format, whatever else is wrong with the file.
+#[must_use]
+pub fn says(format: &Format, bytes: &[u8]) -> bool {
+    if bytes.len() > MAX_FILE_BYTES {
+        return false;
+    }
+    let bytes = in_utf8(bytes);
+    let text = String::from_utf8_lossy(&bytes);
+    // Mistakes are reported when the file is actually read.
+    let root = yaml::load(format, &text, &mut Sink::new("", &text));
+    let kind = root.as_ref().and_then(|root| root.get("kind")).and_then(Node::scalar);
+    kind.is_some_and(|kind| kind.eq_ignore_ascii_case(format.kind))
+}
+
+/// Some editors save text in UTF-16, with a byte order mark.
+fn in_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
+    let unit: fn([u8; 2]) -> u16 = match bytes {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return Cow::Borrowed(bytes),
+    };
+    let (pairs, []) = bytes.as_chunks() else { return Cow::Borrowed(bytes) };
+    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+    String::from_utf16(&units).map_or(Cow::Borrowed(bytes), |text| Cow::Owned(text.into_bytes()))
+}
+
+fn not_utf8(file_name: &str, bytes: &[u8], good: usize) -> Diagnostics {
+    let good = String::from_utf8_lossy(&bytes[..good]);
+    let line = good.matches('\n').count() + 1;
+    let column = good.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+    let lossy = String::from_utf8_lossy(bytes);
+    let mut sink = Sink::new(file_name, &lossy);
+    let hint = "save the file as UTF-8".to_owned();
+    sink.error(Code::Syntax, Span::at(line, column), "not UTF-8", Some(hint));
+    sink.finish()
+}
+
+/// The tree; `None` if the text cannot be read, is empty, or is of another format.
+fn tree(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
+    // A byte order mark is not part of the text.
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    if let Some((line, column)) = find(text, '\0') {
+        let hint = "this is not a text file".to_owned();
+        sink.error(Code::Syntax, Span::at(line, column), "a NUL character", Some(hint));
+        return None;
+    }
+    let root = match yaml::load(format, text, sink) {
+        Some(root) if !root.is_null() => root,
+        _ => {
+            if !sink.has_errors() {
+                let hint = format.example.to_owned();
+                sink.error(Code::Syntax, Span::at(1, 1), "the file is empty", Some(hint));
+            }
+            return None;
+        }
+    };
+    if matches!(root.kind, Kind::Map(_)) && !is_readable(format, &root, sink) {
+        return None;
+    }
+    check::check(&root, &Ty::Object(format.root), "", sink);
+    Some(root)
+}
+
+/// Whether the file says that it is of this format. If not, the rest is not checked, because every key may
+/// mean something else. A misspelt `apiVersion` or `kind` is accepted here, and reported by the type check.
+fn is_readable(format: &Format, node: &Node, sink: &mut Sink<'_>) -> bool {
+    let mut good = true;
+    for (key, wanted) in [("apiVersion", format.api_version), ("kind", format.kind)] {
+        let Some(value) = node.get(key) else { continue };
+        let Some(found) = value.scalar().filter(|found| *found != wanted) else {
+            continue;
+        };
+        let group = wanted.split_once('/').map(|(group, _)| group);
+        let same_group = group.is_some_and(|group| found.split('/').next() == Some(group));
+        if !same_group && suggest::nearest(found, [wanted]).is_some() {
+            continue;
+        }
+        let hint = if key == "kind" {
+            format!("{} has kind: {wanted}", format.root.name)
+        } else if same_group {
+            format!(
+                "the file is for another version of Multibeam; this one reads {wanted}, and {}",
+                format.example
+            )
+        } else {
+            format!("write {key}: {wanted}")
+        };
+        let message = format!("unknown {key} {}", quote(found));
+        sink.error(Code::Format, value.span, message, Some(hint));
+        good = false;
+    }
+    good
+}
+
+/// Line and column of a character, from 1.
+fn find(text: &str, wanted: char) -> Option<(usize, usize)> {
+    text.split('\n').enumerate().find_map(|(line, content)| {
+        let column = content.chars().position(|c| c == wanted)?;
+        Some((line + 1, column + 1))
+    })
+}
