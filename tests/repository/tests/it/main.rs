@@ -7,3 +7,4 @@ mod dependencies;
 mod formats_page;
 mod layers;
 mod limits_page;
+mod names;
