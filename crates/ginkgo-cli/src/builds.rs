@@ -18,16 +18,16 @@ use crate::surroundings::Surroundings;
 /// What came of a build.
 #[derive(Clone, Debug)]
 pub(crate) enum Built {
-    /// With the messages of the compiler.
+    /// The test binary, and the messages of the compiler.
     Binary(PathBuf, String),
-    /// Build tags leave out all its tests.
+    /// Build tags leave out all tests of the package.
     NoTests,
     Failed(String),
 }
 
 /// Builds that go on in the background, in the order of their packages. Each package is built once.
 pub(crate) struct Builds {
-    /// By the number of the package.
+    /// The finished builds, by the number of the package.
     done: BTreeMap<usize, Built>,
     results: mpsc::UnboundedReceiver<(usize, Built)>,
     interrupts: watch::Receiver<u32>,

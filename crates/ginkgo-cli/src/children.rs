@@ -59,7 +59,7 @@ impl Children {
         for (index, mut command) in commands.into_iter().enumerate() {
             let mut child = command.kill_on_drop(true).spawn().map_err(|error| {
                 let program = command.as_std().get_program().display();
-                Error::input(format!("cannot start {program}: {error}"))
+                Error::input(format!("cannot start {program}")).caused_by(error)
             })?;
             pids.extend(child.id().map(|pid| (index, Pid::from_raw(pid.cast_signed()))));
             exits.spawn(async move { (index, child.wait().await) });

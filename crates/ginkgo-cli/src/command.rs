@@ -226,7 +226,7 @@ impl<'a, 'b> Command<'a, 'b> {
         1
     }
 
-    /// Runs one of so many suites, unless it is too late for that.
+    /// Runs one of the command's `suites`, unless the time is up or an earlier failure has ended the command.
     async fn attempt(
         &mut self,
         package: &Package,

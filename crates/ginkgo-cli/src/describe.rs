@@ -1,4 +1,4 @@
-//! Turns the arguments that Ginkgo would give a suite into a run.
+//! Turns the arguments that Ginkgo would give a suite into a [`RunSpec`] for Multibeam's engine.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

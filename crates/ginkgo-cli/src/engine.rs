@@ -1,4 +1,4 @@
-//! Runs one suite with the engine, and shows Ginkgo's console.
+//! Runs one suite of `multibeam ginkgo` with Multibeam's engine (discovery and a ledger), and shows Ginkgo's console.
 
 use std::fs;
 use std::path::PathBuf;
@@ -112,7 +112,7 @@ impl Surroundings<'_> {
         ended.map(|ended| Some(Ended { has_passed: ended.has_passed && has_passed, ..ended }))
     }
 
-    /// Says what Ginkgo's console has no place for.
+    /// Prints a warning for an event that Ginkgo's console has no place for.
     fn warn_of(&self, what: &What) {
         match what {
             What::Warning { message } => self.notices.warn(message),

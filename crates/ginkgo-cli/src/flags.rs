@@ -70,7 +70,7 @@ const COMMANDS: &str =
 /// A command line of `ginkgo`.
 #[derive(Debug, Default)]
 pub(crate) struct CommandLine {
-    /// By their current names, in order. As in Ginkgo, one that is set to false, zero, or nothing is not set.
+    /// The flags by their current names, in order. As in Ginkgo, one that is false, zero, or empty is not set.
     flags: Vec<(Purpose, &'static str, String)>,
     /// Whether the command is `build`.
     pub(crate) is_build: bool,

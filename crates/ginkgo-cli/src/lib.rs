@@ -98,7 +98,7 @@ pub async fn run(args: &[String], mut around: Surroundings<'_>) -> Result<u8, Er
     }
 }
 
-/// In a project, this is exactly what the project's own `ginkgo` prints, because Makefiles compare it with go.mod.
+/// The version line. In a project it is exactly what the project's `ginkgo` prints, as Makefiles compare it with go.mod.
 fn version(here: &Path) -> String {
     match Module::around(here).as_ref().and_then(Module::ginkgo_version) {
         Some(version) => format!("Ginkgo Version {version}"),

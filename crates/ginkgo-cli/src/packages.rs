@@ -19,17 +19,17 @@ const SIGNS: [&str; 4] = ["package ginkgo", "/ginkgo\"", "/ginkgo/v2\"", "/ginkg
 /// A package with tests, or a test binary.
 #[derive(Clone, Debug)]
 pub(crate) struct Package {
-    /// Its place among those of the command line.
+    /// The package's index among those of the command line.
     pub(crate) number: usize,
-    /// Where it runs.
+    /// The directory in which the tests run.
     pub(crate) directory: PathBuf,
-    /// The same from the working directory, as Ginkgo shows it: `./test/e2e`.
+    /// The path of `directory` from the working directory, as Ginkgo shows it: `./test/e2e`.
     pub(crate) shown: String,
     /// The name of the directory, or of the binary without `.test`.
     pub(crate) name: String,
     /// The binary, if it was built before.
     pub(crate) binary: Option<PathBuf>,
-    /// Otherwise it has only plain Go tests.
+    /// Whether the package uses Ginkgo. Otherwise it has only plain Go tests.
     pub(crate) is_ginkgo: bool,
 }
 
@@ -97,7 +97,7 @@ impl Package {
         }
     }
 
-    /// Its path as one name, which begins the names of its files in `--output-dir`.
+    /// The package's path as one name, which begins the names of its files in `--output-dir`.
     pub(crate) fn flat_name(&self) -> String {
         match self.shown.trim_start_matches(['.', '/']) {
             "" => self.name.clone(),
@@ -105,7 +105,7 @@ impl Package {
         }
     }
 
-    /// Whether `--skip-package` leaves it out.
+    /// Whether `--skip-package` leaves the package out.
     pub(crate) fn is_skipped(&self, line: &CommandLine) -> bool {
         let mut parts = line.get("skip-package").unwrap_or_default().split(',').map(str::trim);
         parts.any(|part| !part.is_empty() && self.shown.contains(part))
@@ -145,7 +145,7 @@ pub(crate) fn plain(path: &Path) -> PathBuf {
     })
 }
 
-/// The way from one absolute path to another.
+/// The relative path from one absolute path to another.
 pub(crate) fn relative(to: &Path, from: &Path) -> String {
     let shared = to.components().zip(from.components()).take_while(|(a, b)| a == b).count();
     let up = from.components().skip(shared).map(|_| Component::ParentDir);

@@ -105,7 +105,7 @@ async fn build_ginkgo(module: &Module, version: Option<&str>, bin: &Path) -> Res
         match go.env("GOBIN", bin).env_remove("GOOS").env_remove("GOARCH").output().await {
             Ok(output) if output.status.success() => Ok(()),
             Ok(output) => Err(Error::input(String::from_utf8_lossy(&output.stderr).trim())),
-            Err(error) => Err(Error::input(format!("cannot start go: {error}"))),
+            Err(error) => Err(Error::input("cannot start go").caused_by(error)),
         }
     };
     let Err(error) = install(go(), "").await else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Tells `merge` how a command has ended, if its results are kept.
+//! Records how `multibeam ginkgo` has ended, so that `multibeam merge` also sees the failures that left no results.
 
 use std::path::{Path, PathBuf};
 

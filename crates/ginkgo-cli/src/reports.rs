@@ -25,7 +25,7 @@ pub(crate) enum Format {
 impl Format {
     pub(crate) const ALL: [Self; 2] = [Self::Json, Self::Junit];
 
-    /// The flag that names its file.
+    /// The flag that names the file of this report.
     pub(crate) fn flag(self) -> &'static str {
         match self {
             Self::Json => "json-report",
@@ -61,7 +61,7 @@ impl Format {
     }
 }
 
-/// The files of a command line.
+/// Where the reports and coverage profiles of a command go.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Files<'a> {
     pub(crate) line: &'a CommandLine,
@@ -92,7 +92,7 @@ impl Files<'_> {
         Some(self.own(package, self.profile_name()?, self.line.has("keep-separate-coverprofiles")))
     }
 
-    /// The file of one suite.
+    /// The path of one suite's file. It is temporary unless it `is_kept` beside those of other suites.
     fn own(self, package: &Package, name: &str, is_kept: bool) -> PathBuf {
         match self.line.get("output-dir") {
             _ if !is_kept => {
@@ -105,7 +105,7 @@ impl Files<'_> {
         }
     }
 
-    /// The file of all suites.
+    /// The path of the file into which those of all suites are merged.
     fn merged(self, name: &str) -> PathBuf {
         match self.line.get("output-dir") {
             Some(directory) => self.here.join(directory).join(name.trim_start_matches('/')),
@@ -180,7 +180,7 @@ impl Files<'_> {
     }
 }
 
-/// `coverage: 75.0% of statements`.
+/// Sums up a profile as Go does: `coverage: 75.0% of statements`.
 pub(crate) fn coverage(profile: &str) -> String {
     let (mut covered, mut all) = (0.0, 0.0);
     for line in profile.lines().skip(1) {
@@ -196,7 +196,7 @@ pub(crate) fn coverage(profile: &str) -> String {
     }
 }
 
-/// Each file is a list with one report. Its last line closes the list.
+/// Merges JSON reports. Each file is a list with one report, and its last line closes the list.
 fn merge_json(files: &[PathBuf], out: &mut impl io::Write) -> io::Result<()> {
     out.write_all(b"[")?;
     for (index, path) in files.iter().enumerate() {
@@ -211,7 +211,7 @@ fn merge_json(files: &[PathBuf], out: &mut impl io::Write) -> io::Result<()> {
     out.write_all(b"]\n")
 }
 
-/// Each file has the tags of its root on lines of their own, as Go writes them. Texts have no line ends.
+/// Merges JUnit reports. Each has the tags of its root on lines of their own, as Go writes them. Texts have no line ends.
 fn merge_junit(files: &[PathBuf], out: &mut impl io::Write) -> io::Result<()> {
     let mut sums =
         [("tests", 0.0), ("disabled", 0.0), ("errors", 0.0), ("failures", 0.0), ("time", 0.0)];

@@ -18,7 +18,7 @@ pub(crate) use places::holder;
 
 use std::time::Duration;
 
-/// Which Lease it is, and how long it lasts.
+/// The name and the timing of the Lease that reserves a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockSettings {
     /// Namespace of the Lease. If the cluster refuses it there, it is in `default`.

@@ -1,4 +1,4 @@
-//! For the `multibeam` program. It may change in any release.
+//! The entry point of `multibeam sonobuoy` and `multibeam hydrophone`. It may change in any release.
 
 use std::io::Write;
 

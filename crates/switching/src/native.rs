@@ -1,4 +1,4 @@
-//! A command line of Multibeam itself.
+//! A command line of Multibeam itself, into which one of Sonobuoy or Hydrophone is translated.
 
 use std::fmt;
 

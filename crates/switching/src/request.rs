@@ -19,13 +19,13 @@ pub enum Tool {
 pub struct Request {
     /// What to do.
     pub action: Action,
-    /// Where.
+    /// The cluster and the namespace that the action is for.
     pub place: Place,
     /// What the user should know, such as which flags have no effect.
     pub notes: Vec<String>,
 }
 
-/// A request, and what its type has no room for.
+/// A request, with settings that the public [`Request`] has no fields for.
 #[derive(Debug)]
 pub(crate) struct Translated {
     pub(crate) request: Request,
@@ -40,7 +40,7 @@ pub struct Place {
     pub tool: Tool,
     /// The kubeconfig, if it is not the usual one.
     pub kubeconfig: Option<String>,
-    /// Its context, if it is not the current one.
+    /// The context in the kubeconfig, if it is not the current one.
     pub context: Option<String>,
     /// The namespace that the tool would use.
     pub namespace: String,
@@ -60,11 +60,11 @@ pub enum Action {
     Run { native: Native, wait: Option<Wait> },
     /// Wait for the end of the current run.
     Wait(Wait),
-    /// Show how far it is.
+    /// Show the progress of the current run.
     Status { json: bool, show_all: bool },
-    /// Print its log.
+    /// Print the log of the current run.
     Logs { follow: bool },
-    /// Copy its archive into a directory, or unpack it there.
+    /// Copy the archive of the current run into a directory, or unpack it there.
     Retrieve { directory: PathBuf, filename: Option<String>, extract: bool },
     /// Show what is in an archive.
     Results(ResultsQuery),
@@ -77,7 +77,7 @@ pub enum Action {
 /// How to wait for a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// For how long at most. The run goes on after that.
+    /// The longest time to wait. The run goes on after that.
     pub limit: Duration,
     /// Whether the run is not shown meanwhile.
     pub is_silent: bool,
@@ -88,17 +88,17 @@ pub struct Wait {
 /// What to do with images.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Images {
-    /// List them. The suite is in this registry, or else in the usual one.
+    /// List the images. The suite is in this registry, or else in the usual one.
     List(Option<String>),
-    /// Copy them into the cache.
+    /// Copy the images into the cache.
     Pull,
-    /// Copy them to where this variable says, with this value.
+    /// Copy the images to where this variable says, with this value.
     Push(&'static str, String),
-    /// Copy all of them directly below this registry.
+    /// Copy all images directly below this registry.
     PushFlat(String),
-    /// Copy them into an archive.
+    /// Copy the images into an archive.
     Download,
-    /// Remove them from the cache.
+    /// Remove the images from the cache.
     Delete,
 }
 
@@ -109,7 +109,7 @@ pub struct ResultsQuery {
     pub archive: PathBuf,
     /// Only this plugin.
     pub plugin: Option<String>,
-    /// How.
+    /// The form of the output.
     pub mode: ResultsMode,
     /// Only what is below the first item with this name.
     pub node: Option<String>,
@@ -126,7 +126,7 @@ pub enum ResultsMode {
     Detailed,
     /// The file with the results.
     Dump,
-    /// The same, with real line breaks in its texts.
+    /// The file with the results, with real line breaks in its texts.
     Readable,
 }
 

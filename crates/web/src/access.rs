@@ -84,8 +84,8 @@ fn holder<B>(request: &Request<B>) -> Option<Identity> {
     Identity::from_certificate(certificates.first()?).ok()
 }
 
-/// A browser shows its certificate even if a page of another site makes it send a request. Other programs send
-/// neither of these headers.
+/// Whether a page of another site has made a browser send this request; the browser shows its certificate even then. Other
+/// programs send neither of these headers.
 fn is_from_elsewhere<B>(request: &Request<B>) -> bool {
     match request.headers().get("sec-fetch-site") {
         Some(site) => site != "same-origin",

@@ -1,4 +1,4 @@
-//! What all requests and answers have in common.
+//! What the handlers of all web pages share: error pages, security headers, and query parameters.
 
 use std::str::FromStr;
 
@@ -8,7 +8,7 @@ use multibeam_runner::error::{Error, ErrorKind};
 
 use crate::pages::problem;
 
-/// The policy of each page is in the page. These are the rules that only a header can state.
+/// The security headers of every answer. The rest of a page's content security policy is in the page.
 const HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-store"),
     ("content-security-policy", "frame-ancestors 'none'"),

@@ -1,4 +1,4 @@
-//! The history of tests. The parameters in the address are the options of `multibeam grid`.
+//! Serves the history of tests, and its badge. The parameters in the address are the options of `multibeam grid`.
 
 use std::num::NonZero;
 use std::sync::Arc;

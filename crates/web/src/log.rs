@@ -13,7 +13,7 @@ use super::site::Site;
 use super::source::open_log;
 use crate::pages::log::{Tail, Wanted};
 
-/// The page is updated when no lines come for this long, or when they have kept coming for that long.
+/// The page is updated when no lines have come for `QUIET`, or when they have kept coming for `BUSY`.
 const QUIET: Duration = Duration::from_millis(200);
 const BUSY: Duration = Duration::from_secs(5);
 

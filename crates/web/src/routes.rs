@@ -1,4 +1,4 @@
-//! Which address gives what. `pages/addresses.rs` makes the links to them.
+//! The routes of the web pages, and their handlers. `pages/addresses.rs` makes the links to them.
 
 use std::sync::Arc;
 
@@ -102,7 +102,7 @@ async fn report(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
     Ok(made.await?)
 }
 
-/// All files are sent as text, so that a browser never obeys what a suite has printed.
+/// Serves a file of a target. It is always sent as text, so that a browser never obeys what a suite has printed.
 async fn file(State(site): Shared, Path(url): Path<FilePath>) -> Answer {
     let body = site.source.file(&url.run, url.target, &url.name).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())

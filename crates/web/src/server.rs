@@ -37,7 +37,7 @@ impl Server {
         security: &Security,
         notes: Option<PathBuf>,
     ) -> Result<Self, Error> {
-        // They are read again for each page. A mistake should show now.
+        // The notes are read again for each page. A mistake should show now.
         past::notes(notes.as_deref())?;
         let (security, access) = match security {
             _ if address.ip().to_canonical().is_loopback() => {

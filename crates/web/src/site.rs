@@ -1,4 +1,4 @@
-//! What all requests share.
+//! The state that all requests for web pages share. It also makes expensive pages wait for their turn.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) struct Site {
     /// The file with notes about known failures.
     pub(super) notes: Option<PathBuf>,
     pub(super) drain: Drain,
-    /// These are not tasks of the server. They can begin during its shutdown, and their panic ends no run.
+    /// The tasks that make pages. Unlike the server's own, they can begin during its shutdown, and their panic ends no run.
     work: TaskGroup,
     turn: Arc<Semaphore>,
     open_until: Mutex<Instant>,
@@ -67,7 +67,7 @@ impl Site {
         result.await.map_err(|_| Error::environment("the page could not be made"))?
     }
 
-    /// Waits until such work is done.
+    /// Waits until the work of [`Self::in_turn`] is done.
     pub(super) async fn idle(&self) {
         let _ = self.turn.acquire().await;
     }

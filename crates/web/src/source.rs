@@ -35,12 +35,12 @@ use crate::pages::log::{Tail, Wanted};
 /// The largest page of a run that is read. A larger one is made anew.
 const MAX_PAGE_BYTES: usize = 256 << 20;
 
-/// Runs.
+/// The runs that the pages show.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Where commands find them.
+    /// Where commands find the runs.
     pub location: Location,
-    /// Their coordinator, unless they are in a directory.
+    /// The coordinator of the runs, unless they are in a directory.
     pub coordinator: Option<Served>,
     /// Takes the address of the pages, and warnings about results.
     pub notices: Notices,

@@ -25,7 +25,7 @@ use crate::pages::log::Wanted;
 use crate::pages::runs::{self, Listed};
 use crate::pages::{Document, run};
 
-/// The time between two updates, and the same for a run that has ended.
+/// The time between two updates of a page. The long one is for a run that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
 const LONG_PAUSE: Duration = Duration::from_secs(5);
 
@@ -107,7 +107,7 @@ struct Watcher {
     site: Arc<Site>,
     subject: Subject,
     log: Option<Followed>,
-    /// The reports of a run that is not under way are read only once. These are its status and its page.
+    /// The status and the page of a run that is not under way, so that its reports are read only once.
     ended: Option<(RunStatus, Document)>,
     /// What the browser has.
     sent: BTreeMap<&'static str, String>,

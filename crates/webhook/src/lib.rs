@@ -1,4 +1,4 @@
-//! The audit webhook: API servers post lists of events to it. It tells nobody anything about them.
+//! The audit webhook: a server to which API servers post lists of audit events, for API coverage. It serves no data.
 
 use std::convert::Infallible;
 use std::io;
@@ -20,7 +20,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio_stream::StreamExt as _;
 
-/// The largest list. 400 events without bodies have half a megabyte.
+/// The largest list of events. 400 events without bodies have half a megabyte.
 const MAX_BODY_BYTES: usize = 32 << 20;
 
 /// How many lists are in memory at once.
@@ -35,7 +35,7 @@ pub type Refusal = (StatusCode, String);
 /// The webhook cannot listen.
 #[derive(Debug, thiserror::Error)]
 pub enum WebhookError {
-    /// Other hosts could reach it without TLS.
+    /// Other hosts could reach the webhook without TLS.
     #[error("{address} is not a loopback address, expected --ca, --cert, and --key")]
     NeedsTls {
         /// Where it should listen.
@@ -51,10 +51,10 @@ pub enum WebhookError {
     },
 }
 
-/// Listens until it is dropped.
+/// A running webhook. It listens until it is dropped.
 #[derive(Debug)]
 pub struct Webhook {
-    /// Where it listens.
+    /// The URL at which the webhook listens.
     pub url: String,
     deliveries: mpsc::Receiver<Delivery>,
     _server: JoinSet<()>,
@@ -63,9 +63,9 @@ pub struct Webhook {
 /// A list of events. Its sender waits for the answer.
 #[derive(Debug)]
 pub struct Delivery {
-    /// The path that it was posted to.
+    /// The path that the list was posted to.
     pub path: String,
-    /// Its events as lines of a log, without anything that may be a secret.
+    /// The events as lines of a log, without anything that may be a secret.
     pub lines: String,
     answer: oneshot::Sender<Result<(), Refusal>>,
 }

@@ -9,10 +9,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A group that takes less is never moved.
+/// A group that takes less time than this keeps its place in Ginkgo's order.
 pub(super) const MIN_LONG: Duration = Duration::from_millis(25);
 
-/// A group is long if it takes more than one in so many parts of the work of a process.
+/// A group is long if it takes at least 1/`PARTS` of the work of a process.
 const PARTS: u32 = 50;
 
 #[derive(Debug, Default)]
@@ -57,14 +57,15 @@ impl Counter {
         index
     }
 
-    /// A process has reported a spec of its group, so that group exists. Returns its index.
+    /// Notes that a process has reported a spec, which proves that its group exists. Returns the group's index.
     pub(super) fn confirm(&mut self, process: usize) -> Option<u32> {
         let index = *self.current.get(&process)?;
         self.proven = self.proven.max(index + 1);
         Some(index)
     }
 
-    /// A process will not ask again. If long groups are left, then a guess was wrong, or the run fails.
+    /// Falls back to Ginkgo's order, as a process will not ask again. If long groups are left, a guess was wrong or the run
+    /// fails.
     pub(super) fn stop_guessing(&mut self) {
         self.long.clear();
         self.scout = None;

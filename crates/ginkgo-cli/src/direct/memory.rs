@@ -75,7 +75,7 @@ impl<'a> Memory<'a> {
             (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
             target.reported.outcomes.name.clone_from(&summary.name);
         }
-        // A page that is written again has its room already.
+        // Old runs were already removed if this page is written for the second time.
         if !self.page.exists() {
             remove_old_runs(&self.directory, |_| true);
         }

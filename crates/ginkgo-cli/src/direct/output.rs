@@ -38,7 +38,7 @@ pub(super) struct Output {
     waiting: Vec<u8>,
     /// The end of what was printed.
     tail: Vec<u8>,
-    /// What the console has said of the suite.
+    /// Whether the console has shown Ginkgo's banner.
     has_begun: bool,
     has_succeeded: bool,
     has_warned_of_no_tests: bool,
@@ -111,7 +111,7 @@ impl Output {
             || self.waiting.len() > MAX_LINE_BYTES
     }
 
-    /// Prints so many of the waiting bytes.
+    /// Prints the first `length` of the waiting bytes, and notes what they say about the suite.
     fn print(&mut self, length: usize, around: &mut Surroundings<'_>) {
         let text = self.filter.output(&self.waiting[..length]);
         around.print(&text);

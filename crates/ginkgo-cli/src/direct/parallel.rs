@@ -294,7 +294,7 @@ fn unknown_protocol(error: MessageError) -> Error {
     Error::input(format!("a suite process cannot go on: {why}"))
 }
 
-/// Searches all the output of a process that has ended.
+/// Whether a process that has ended printed Go's warning that it has no tests.
 fn warns_of_no_tests(mut output: &File) -> io::Result<bool> {
     output.rewind()?;
     for line in BufReader::new(output).split(b'\n') {

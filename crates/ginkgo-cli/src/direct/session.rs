@@ -54,7 +54,7 @@ impl Exit {
 #[derive(Debug, Default)]
 struct Process {
     has_begun: bool,
-    /// Its reports so far. They are needed if its final report has none, or never comes.
+    /// The spec reports so far. They are needed if the final report of the process has none, or never comes.
     specs: Vec<Bytes>,
     /// The spec or suite node that it runs. Ginkgo announces that since 2.37.
     running: Option<Bytes>,
@@ -170,12 +170,12 @@ impl Session {
         Ok(Answer::Ok)
     }
 
-    /// A process announces a spec or suite node.
+    /// Notes the spec or suite node that a process announces.
     pub(super) fn will_run(&mut self, index: usize, spec: Bytes) {
         self.processes[index].running = Some(spec);
     }
 
-    /// A process is gone, and all its requests are handled.
+    /// Notes the end of a process. All its requests must have been handled.
     pub(super) fn exited(&mut self, index: usize, exit: Exit) -> Result<(), SessionError> {
         self.counter.stop_guessing();
         self.processes[index].exit = Some(exit);

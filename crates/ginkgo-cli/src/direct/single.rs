@@ -23,7 +23,7 @@ use crate::reports::Format;
 use crate::suite::{Ended, Suite};
 use crate::surroundings::{Surroundings, palette};
 
-/// The file with what the report for the page would cost, if that was too much for the last run.
+/// The file in the cache with the time that a report takes, if the suite is too fast to write one only for the page.
 const REPORT_COST: &str = "report-cost.json";
 
 /// The report for the page may take a tenth of the suite's time, and this much more.
@@ -75,8 +75,8 @@ pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Res
     Ok(ended)
 }
 
-/// A report that the suite can write, since Ginkgo fails the suite otherwise. JSON gives the better page, but a report
-/// entry may have no JSON. A suite that can change its user or its root may not reach the file at all.
+/// Chooses the report file for the page. Ginkgo fails a suite that cannot write it. JSON gives the better page, but a report
+/// entry may have no JSON. A suite that can change its user or its root may not reach any file, and gets `None`.
 fn report_for_page(suite: &Suite<'_>) -> Option<(Format, PathBuf)> {
     let functions = [
         "internal.NewReportEntry",

@@ -55,21 +55,21 @@ pub(crate) fn minor(version: &str) -> Option<(&str, &str)> {
 /// Whether an API server can serve a suite now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Readiness {
-    /// It says that it is ready.
+    /// The server says that it is ready.
     Ready,
-    /// It answers, and says that it is not ready.
+    /// The server answers, and says that it is not ready.
     NotReady {
         /// HTTP status of `/readyz`.
         status: u16,
         /// The checks that fail, such as `etcd`; empty if it named none.
         failing: Vec<String>,
     },
-    /// It answers, but does not accept the credentials. Retrying does not help.
+    /// The server answers, but does not accept the credentials. Retrying does not help.
     Denied {
         /// The reason and what to do, for people.
         reason: String,
     },
-    /// It does not answer.
+    /// The server does not answer.
     Unreachable {
         /// The reason, for people.
         reason: String,

@@ -44,7 +44,7 @@ impl Connection {
         Ok(Self { facts, sessions: Arc::new(sessions), timeouts })
     }
 
-    /// A client that retries requests with this patience.
+    /// A client that retries failed requests for as long as `patience` says.
     pub(crate) fn client(&self, patience: Patience) -> Client {
         let (sessions, one) = (Arc::clone(&self.sessions), self.timeouts.request);
         let service = service_fn(move |request: Request<Body>| {

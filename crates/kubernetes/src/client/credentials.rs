@@ -29,9 +29,9 @@ const TOKEN_FILE_INTERVAL: SignedDuration = SignedDuration::from_secs(50);
 pub(crate) struct Credentials {
     pub(crate) authorization: Option<HeaderValue>,
     pub(crate) identity: Option<Identity>,
-    /// When to get new ones.
+    /// When to renew the credentials.
     pub(crate) due: Option<Timestamp>,
-    /// Whether these may still be used if there are no new ones by then.
+    /// Whether the credentials may still be used if their renewal fails.
     pub(crate) lasting: bool,
 }
 
@@ -41,7 +41,7 @@ impl Credentials {
         (&self.authorization, &self.identity) != (&other.authorization, &other.identity)
     }
 
-    /// What is secret in them, and in the kubeconfig that they are from.
+    /// The secrets in these credentials, and in the kubeconfig that they are from.
     pub(crate) fn secrets(&self, selected: &Selected) -> Vec<String> {
         let (user, cluster) = (selected.user(), selected.cluster());
         let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
@@ -68,13 +68,13 @@ pub(crate) struct Source<'a> {
     pub(crate) cluster: &'a str,
     pub(crate) selected: &'a Selected,
     pub(crate) connect_timeout: Duration,
-    /// For an exec plugin or an identity provider.
+    /// How long an exec plugin or an identity provider may take.
     pub(crate) timeout: Duration,
     pub(crate) renewed: &'a Renewed,
 }
 
 impl Source<'_> {
-    /// If the kubeconfig has several kinds of credentials, the first one in kubectl's order is used.
+    /// Gets the credentials. If the kubeconfig has several kinds, the first one in kubectl's order is used.
     pub(crate) async fn ask(&self) -> Result<Credentials, ClusterError> {
         let auth = self.selected.user();
         let identity = self.identity(&auth)?;

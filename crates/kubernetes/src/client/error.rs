@@ -31,7 +31,7 @@ pub enum ClusterError {
         cluster: String,
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The error of the file system.
         #[source]
         source: io::Error,
     },
@@ -179,7 +179,7 @@ pub enum ClusterError {
         cluster: String,
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The error of the file system.
         #[source]
         source: io::Error,
     },
@@ -206,7 +206,7 @@ impl ClusterError {
         matches!(self, Self::Unreachable { .. })
     }
 
-    /// The same error, after this many tries.
+    /// Adds to the error how often the request was sent.
     pub(crate) fn after(mut self, times: Tries) -> Self {
         if let Self::Unreachable { tries, .. } | Self::Api { tries, .. } = &mut self {
             *tries = times;
@@ -285,7 +285,7 @@ fn paths(paths: &[PathBuf]) -> String {
     shown.join(", ")
 }
 
-/// Many callers show no causes, and the usual hint would mislead at a limit.
+/// The end of the message for an unreadable kubeconfig. It names an exceeded limit, because many callers show no causes.
 fn unreadable(source: &io::Error) -> String {
     match source.kind() {
         io::ErrorKind::FileTooLarge | io::ErrorKind::TimedOut => {
@@ -320,9 +320,9 @@ fn said(stderr: &str) -> String {
 /// How often a request was sent before it was given up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tries {
-    /// How often; 0 and 1 mean that it was not repeated.
+    /// The number of tries; 0 and 1 mean that the request was not repeated.
     pub count: u32,
-    /// Over which time.
+    /// The time that all tries took together.
     pub over: Duration,
 }
 

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// The size of a kubeconfig, or of a file that it names. A context with its certificates has about 6 KB.
+/// The largest kubeconfig, or file that it names. A context with its certificates has about 6 KB.
 const FILE_BYTES: u64 = 16 << 20;
 
-/// The size of what an exec plugin prints, or an identity provider answers.
+/// The most that an exec plugin may print, or an identity provider may answer.
 pub(crate) const ANSWER_BYTES: usize = 1 << 20;
 
 /// How long a pipe or a device may take to deliver its content.

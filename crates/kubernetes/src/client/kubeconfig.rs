@@ -101,7 +101,7 @@ impl Access {
         }
     }
 
-    /// Like kubectl: a file that was not named by the user may be absent.
+    /// Merges kubeconfig files as kubectl does. A file that was not named by the user may be absent.
     fn merge(
         &self,
         candidates: &[PathBuf],

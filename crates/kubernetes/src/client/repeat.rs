@@ -48,7 +48,7 @@ pub(crate) type Outcome = Result<Response<Bytes>, Failed>;
 enum Trouble {
     /// The server did not get the request.
     Unreached,
-    /// It did not carry out the request, or says when to send it again.
+    /// The server did not carry out the request, or says when to send it again.
     Busy,
     /// The request may have been carried out.
     Unsure,
@@ -67,7 +67,7 @@ pub(crate) struct Repeat {
 }
 
 impl Repeat {
-    /// `one` is how long one request may take.
+    /// Begins the tries of a request. `one` is how long each may take.
     pub(crate) fn new(patience: Patience, one: Duration) -> Self {
         let (busy, other) = match patience {
             Patience::None => (Duration::ZERO, Duration::ZERO),

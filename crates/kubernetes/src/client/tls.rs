@@ -14,11 +14,11 @@ use rustls_native_certs::load_native_certs;
 /// Which server certificates are accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// Those signed by one of these, or one of these themselves; PEM.
+    /// Certificates that are in this PEM text, or signed by one in it.
     Authorities(Vec<u8>),
-    /// Those that this host trusts.
+    /// Certificates that this host trusts.
     System,
-    /// Any (`insecure-skip-tls-verify`).
+    /// Any certificate (`insecure-skip-tls-verify`).
     Everybody,
 }
 

@@ -50,7 +50,7 @@ pub enum Severity {
 pub struct Finding {
     /// The check that found it, such as `nodes`. Never changes its meaning.
     pub check: &'static str,
-    /// How bad it is.
+    /// How bad the finding is.
     pub severity: Severity,
     /// What was found.
     pub what: String,

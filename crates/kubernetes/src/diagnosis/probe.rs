@@ -44,7 +44,7 @@ pub struct ProbeSettings {
 /// A probe that has ended. Its pods and Services are deleted, and its namespace is on its way out.
 #[derive(Debug)]
 pub struct Probe {
-    /// What it has seen.
+    /// What the probe has observed.
     pub seen: Observations,
     /// Whether it was stopped before its end.
     pub is_stopped: bool,
@@ -111,7 +111,7 @@ impl Probe {
         (!self.scratch.goes(time, self.poll).await).then_some(&self.scratch.name)
     }
 
-    /// What a diagnosis says about it.
+    /// The faults that the probe has found, and what it could not try, as findings of a diagnosis.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let faults = diagnose(&self.seen).into_iter().map(|fault| Finding {

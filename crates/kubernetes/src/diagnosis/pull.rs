@@ -63,10 +63,10 @@ pub struct Unpulled {
     pub why: String,
 }
 
-/// How it went.
+/// The outcome of [`pull`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pulled {
-    /// What nodes did not get.
+    /// The images that nodes did not get.
     pub failed: Vec<Unpulled>,
     /// How many images were not tried, because the user has stopped.
     pub untried: usize,
@@ -202,7 +202,7 @@ impl Attempt<'_> {
 }
 
 impl Pulled {
-    /// What a diagnosis says about it: one finding for each set of nodes that lack images.
+    /// The findings for a diagnosis: one for each set of nodes that lack images.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let mut nodes_of: BTreeMap<&str, Vec<String>> = BTreeMap::new();

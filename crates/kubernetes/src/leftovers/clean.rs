@@ -24,7 +24,7 @@ use plan::Inventory;
 /// Something that an earlier run has left.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leftover {
-    /// When it was made, if that is known.
+    /// When the object was created, if that is known.
     pub made: Option<Timestamp>,
     /// Whether it is a namespace whose deletion has just begun, so that it will probably go by itself.
     pub(crate) is_going: bool,
@@ -38,7 +38,7 @@ pub struct Survey {
     pub leftovers: Vec<Leftover>,
     /// What looks similar, but may belong to somebody.
     pub kept: Vec<Entry>,
-    /// Runs that seem to be going on, and may need all of this.
+    /// Runs that seem to be going on, and may still need the leftovers.
     pub busy: Vec<String>,
     /// What could not be looked at, and why.
     pub unseen: Vec<String>,
@@ -47,19 +47,19 @@ pub struct Survey {
 }
 
 impl Leftover {
-    /// What kind of thing it is.
+    /// The kind of the leftover.
     #[must_use]
     pub fn kind(&self) -> Kind {
         self.step.action.kind()
     }
 
-    /// Its name.
+    /// The name of the object, or the node and the key.
     #[must_use]
     pub fn name(&self) -> String {
         self.step.action.name()
     }
 
-    /// What shows that a run has left it.
+    /// The proof that a run has left this behind.
     #[must_use]
     pub fn why(&self) -> String {
         self.step.why.to_string()

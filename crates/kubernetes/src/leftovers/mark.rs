@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 /// Separates the program's own name from the mark in `argv[0]`.
 const SEPARATOR: &str = ".mb-";
 
-/// The API server cuts field managers at 128 characters.
+/// How much of the program's name is kept. The API server cuts field managers at 128 characters.
 const LONGEST_PROGRAM: usize = 80;
 
 /// Distinguishes one suite process from all others that ever ran in a cluster.

@@ -1,4 +1,4 @@
-//! The rules of the run lock. No clock, no I/O.
+//! The rules of the Lease that reserves a cluster for one run: who may take, renew, and delete it. No clock, no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -54,7 +54,7 @@ pub enum Decision {
     Renew,
     /// Another run holds it.
     HeldBy {
-        /// Who.
+        /// The Lease's `holderIdentity`.
         holder: String,
         /// When the Lease expires unless it is renewed.
         until: Timestamp,
@@ -114,7 +114,7 @@ pub(crate) fn renewed(
 /// What a worker does with the Lease when it leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Departure {
-    /// It was the last of its run: delete the Lease.
+    /// The worker was the last of its run: delete the Lease.
     Delete,
     /// Other workers of its run still use the cluster: write this.
     Keep(LeaseView),

@@ -1,4 +1,4 @@
-//! The run lock in action: reads, decides, writes, retries.
+//! Reserves a cluster for one run: takes, renews, and releases its Lease, by the rules in `decide`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The namespaces in which the Lease can be, and what is there.
+//! Reads the Lease of the run lock from both namespaces in which it can be: the preferred one, and a fallback.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use super::decide::{Decision, LeaseView, Member, decide};
 use super::{LockSettings, lease};
 use crate::client::{Cluster, ClusterError, Patience, server_now};
 
-/// Exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
+/// The fallback namespace. It exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
 const FALLBACK: &str = "default";
 
-/// One of the namespaces, as it was read.
+/// A namespace in which the Lease can be, and the Lease that was found there.
 pub(super) struct Place {
     pub(super) namespace: String,
     /// The server's time.
@@ -32,7 +32,7 @@ impl Place {
         self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&me.run))
     }
 
-    /// See [`decide`].
+    /// What the Lease here means for a worker: see [`decide`].
     pub(super) fn decide(&self, unchanged_for: Duration, me: &Member) -> Decision {
         decide(self.now, self.view.as_ref(), unchanged_for, me)
     }

@@ -17,13 +17,13 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 /// Which part of a log to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    /// Whether it is that of the container before its last restart. Nodes ignore this.
+    /// Whether to read the log from before the container's last restart. Nodes ignore this.
     pub previous: bool,
-    /// How far back it goes.
+    /// How far back to read.
     pub since: Option<Duration>,
-    /// The most lines, counted from its end.
+    /// The most lines, counted from the end of the log.
     pub lines: u32,
-    /// The most bytes, counted from its end.
+    /// The most bytes, counted from the end of the log.
     pub bytes: usize,
 }
 

@@ -28,13 +28,13 @@ use crate::doctor::some;
 /// The file that says when a snapshot was taken, and what it lacks. It is written last.
 pub const INDEX: &str = "meta/snapshot.json";
 
-/// The version of that file.
+/// The format version of [`INDEX`].
 const FORMAT: u32 = 1;
 
 /// How long a snapshot may take.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// What to take.
+/// What a snapshot includes, and what it hides.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Where the journals of the nodes begin.

@@ -1,4 +1,4 @@
-//! Follows the changes of one kind of object, across restarts of the API server.
+//! Follows the changes of one kind of object, across restarts of the API server. Decision 25 says why kube does not do it.
 
 use std::time::Duration;
 
@@ -23,12 +23,12 @@ const MAX_LINE_BYTES: usize = 8 << 20;
 /// The most objects that are listed of one collection.
 const MAX_OBJECTS: usize = 10_000;
 
-/// What is watched.
+/// A kind of object to watch.
 #[derive(Clone, Copy, Debug)]
 pub struct Kind {
     /// The path of its API group, such as `/api/v1`.
     pub group: &'static str,
-    /// Its name in paths, such as `pods`.
+    /// The kind's name in paths, such as `pods`.
     pub plural: &'static str,
 }
 

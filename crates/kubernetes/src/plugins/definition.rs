@@ -1,4 +1,4 @@
-//! The YAML file that defines a plugin.
+//! Reads and checks the YAML file that defines a plugin in Sonobuoy's format.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,10 +15,10 @@ const MAX_NAME_BYTES: usize = 63;
 /// A plugin. Its parts of a pod are kept as they are written, with the fields of any release of Kubernetes.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Definition {
-    /// What it says under `sonobuoy-config`.
+    /// The settings under `sonobuoy-config`.
     pub config: Config,
     pub(super) container: Value,
-    /// Null if it has none.
+    /// The `podSpec`; null if the file has none.
     pub(super) pod: Value,
     pub(super) volumes: Vec<Value>,
     pub(super) config_map: BTreeMap<String, String>,
@@ -28,7 +28,7 @@ pub struct Definition {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Config {
-    /// Its name.
+    /// The plugin's name.
     pub plugin_name: String,
     /// `Job` or `DaemonSet`, in upper or lower case.
     pub driver: String,
@@ -36,7 +36,7 @@ pub struct Config {
     pub result_format: String,
     /// The names of the files with its tests. If there are none, their endings decide.
     pub result_files: Vec<String>,
-    /// Plugins with a lower number run before it, and those with the same one beside it.
+    /// Plugins run in the order of this number, and side by side if it is the same.
     pub order: i64,
     /// Whether it asks to leave its pods in the cluster.
     pub skip_cleanup: bool,
@@ -45,7 +45,7 @@ pub struct Config {
 /// A text is not the definition of a plugin.
 #[derive(Debug, thiserror::Error)]
 pub enum DefinitionError {
-    /// It is not YAML.
+    /// The text is not YAML.
     #[error("expected YAML: {0}")]
     Yaml(String),
     /// A key is missing.
@@ -59,10 +59,10 @@ pub enum DefinitionError {
         /// What was found and expected.
         why: String,
     },
-    /// Its driver is unknown.
+    /// The plugin's driver is unknown.
     #[error("expected Job or DaemonSet as sonobuoy-config.driver, got {0:?}")]
     Driver(String),
-    /// Kubernetes does not accept its name.
+    /// Kubernetes does not accept the plugin's name.
     #[error(
         "expected up to {MAX_NAME_BYTES} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
     )]
@@ -106,19 +106,19 @@ impl Definition {
         })
     }
 
-    /// Whether it runs on each node, and not once.
+    /// Whether the plugin runs on each node, and not once.
     #[must_use]
     pub fn is_daemon_set(&self) -> bool {
         self.config.driver.eq_ignore_ascii_case("daemonset")
     }
 
-    /// Whether its pods are in the network of their nodes.
+    /// Whether the plugin's pods are in the network of their nodes.
     #[must_use]
     pub fn has_host_network(&self) -> bool {
         self.pod["hostNetwork"] == true || self.pod.is_null() && self.is_daemon_set()
     }
 
-    /// Its image, as it is written.
+    /// The image of the plugin's main container, as it is written.
     #[must_use]
     pub fn image(&self) -> &str {
         self.container["image"].as_str().unwrap_or_default()
@@ -162,7 +162,7 @@ fn part<T: DeserializeOwned>(
         .map_err(|error| DefinitionError::Type { key, why: error.to_string() })
 }
 
-/// For Go, a key without a value is no key.
+/// Removes the keys without a value, which Go treats as missing.
 fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(object) => {

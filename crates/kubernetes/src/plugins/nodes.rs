@@ -1,4 +1,4 @@
-//! The nodes on which a DaemonSet has a pod.
+//! Chooses the nodes for a plugin that runs on each node, by the rules of a DaemonSet: selectors, affinity, and taints.
 
 use k8s_openapi::api::core::v1::{
     Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration,

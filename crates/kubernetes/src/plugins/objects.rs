@@ -1,4 +1,4 @@
-//! The pod of a plugin, with all that Sonobuoy gives it.
+//! Builds the pod of a plugin, with the variables, volumes, and defaults that Sonobuoy gives it.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ pub struct Settings {
     pub sidecar_image: String,
     /// How long the plugin may take.
     pub timeout: Duration,
-    /// How many of the plugins before it run at the same time in the network of their nodes.
+    /// How many earlier plugins run at the same time in the network of their nodes. Each needs a port of its own.
     pub position: u16,
     /// Logins for its images.
     pub secret: Option<PullSecret>,
@@ -84,7 +84,7 @@ pub fn default_pod_spec(is_daemon_set: bool) -> Value {
 }
 
 impl Objects {
-    /// The name of its pod on a node. Without a node, that of a Job's pod, and of the plugin's other objects.
+    /// The name of the plugin's pod on a node. Without a node, the name of a Job's pod and of the plugin's other objects.
     pub(super) fn name(&self, node: Option<&str>) -> String {
         let plugin = &self.definition.config.plugin_name;
         let parts = [&self.site.run, &self.settings.target, plugin, node.unwrap_or_default()];
@@ -92,7 +92,7 @@ impl Objects {
         format!("{}-{digest}", multibeam_text::cut(&plugin.replace('.', "-"), 50))
     }
 
-    /// The name of its ConfigMap: Sonobuoy's, unless others use the namespace too.
+    /// The name of the plugin's ConfigMap: Sonobuoy's, unless others use the namespace too.
     pub(super) fn config_map_name(&self) -> String {
         if self.site.own {
             format!("plugin-{}-cm", self.definition.config.plugin_name)
@@ -108,7 +108,7 @@ impl Objects {
         json!({"name": name, "namespace": self.site.namespace, "labels": labels})
     }
 
-    /// Its own `podSpec`, or else the one of its driver.
+    /// The plugin's own `podSpec`, or else the default of its driver.
     pub(super) fn pod_spec(&self) -> Value {
         let mut spec = match &self.definition.pod {
             Value::Null => default_pod_spec(self.definition.is_daemon_set()),
@@ -122,11 +122,11 @@ impl Objects {
         spec
     }
 
-    /// Its pod, on this node or on any.
+    /// The plugin's pod, on this node or on any.
     pub(super) fn pod(&self, node: Option<&str>) -> Value {
         let Settings { release, sidecar_image, timeout, position, secret, .. } = &self.settings;
         let mut definition = Definition { pod: self.pod_spec(), ..self.definition.clone() };
-        // Those in the network of a node share its ports.
+        // Pods in the network of a node share its ports.
         let port = PORT + if definition.has_host_network() { *position } else { 0 };
         definition.container["image"] =
             json!(definition.image().replace(&format!("${RELEASE}"), release));

@@ -1,4 +1,4 @@
-//! What the pods of a plugin need in a cluster.
+//! Creates and removes what the pods of a plugin need in a cluster: a namespace, a ConfigMap, and a Secret.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PodSpec, Secret, ServiceAccount};
 use kube::api::ListParams;
@@ -36,14 +36,14 @@ pub struct PluginPlace {
 }
 
 impl PluginPlace {
-    /// Does not contact the cluster.
+    /// Describes a plugin on a cluster, without contacting the cluster.
     #[must_use]
     pub fn new(cluster: Cluster, site: Site, definition: Definition, settings: Settings) -> Self {
         let pods = RunPods::new(cluster.clone(), site.clone());
         Self { cluster, pods, objects: Objects { definition, settings, site } }
     }
 
-    /// The names of the nodes that get a pod if it is a DaemonSet.
+    /// The names of the nodes that get a pod if the plugin is a DaemonSet.
     ///
     /// # Errors
     /// If the cluster does not list them.
@@ -55,7 +55,7 @@ impl PluginPlace {
         Ok(names.into_iter().flatten().collect())
     }
 
-    /// Creates its ConfigMap and the Secret with the logins for its images, if it has any.
+    /// Creates the plugin's ConfigMap and the Secret with the logins for its images, if it has any.
     ///
     /// # Errors
     /// If the cluster refuses it.

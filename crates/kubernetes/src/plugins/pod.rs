@@ -20,7 +20,7 @@ use crate::pods::exec::{self, Ended};
 /// The most bytes of the results of a pod, compressed.
 const MAX_PACKED_BYTES: u64 = 4 << 30;
 
-/// How many MiB of them one command sends. If a connection breaks, only these are sent again.
+/// How many MiB of the results one command sends. If a connection breaks, only this part is sent again.
 const PART_MIB: u64 = 4;
 
 /// The end of a container's log that is kept.
@@ -65,20 +65,20 @@ pub enum Trouble {
 /// What a pod is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
-    /// It starts.
+    /// The pod is starting. The text says what it waits for.
     Starting(String),
-    /// Something keeps it from starting.
+    /// Something keeps the pod from starting.
     Stuck(String),
-    /// It runs, and has said this about its progress.
+    /// The plugin runs, and has said this about its progress.
     Running(Option<String>),
 }
 
 /// Which files to get from a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted {
-    /// Those that the plugin names in its file `done`. Without that, all.
+    /// The files that the plugin names in its file `done`. Without that, all.
     Named,
-    /// All in its results directory.
+    /// All files in the results directory.
     All,
 }
 
@@ -92,7 +92,7 @@ pub struct PluginPod<'a> {
 }
 
 impl<'a> PluginPod<'a> {
-    /// Does not contact the cluster.
+    /// Names the pod of a plugin, without contacting the cluster.
     #[must_use]
     pub fn new(place: &'a PluginPlace, node: Option<&'a str>) -> Self {
         Self { place, node, name: place.objects.name(node) }
@@ -231,7 +231,7 @@ impl<'a> PluginPod<'a> {
         Ok(())
     }
 
-    /// Whether it is that of a DaemonSet, and its node is known to be lost.
+    /// Whether the pod belongs to a DaemonSet, and its node is known to be lost.
     pub async fn has_lost_its_node(&self) -> bool {
         self.check_node(self.node).await.is_err()
     }

@@ -1,15 +1,15 @@
-//! The sidecar of a plugin's pod: its container, the scripts that run in it, and what they print.
+//! The container beside a plugin that takes its progress updates and keeps its results, and the scripts that run in it.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The name of its container.
+/// The name of the sidecar's container.
 pub(super) const NAME: &str = "multibeam-sidecar";
 
 /// The directory of the results in all containers.
 pub(super) const RESULTS: &str = "/tmp/sonobuoy/results";
 
-/// Its own directory.
+/// The sidecar's working directory.
 const WORK: &str = "/run/multibeam";
 
 /// A user without rights, for pods that must not have root.
@@ -65,7 +65,7 @@ echo $(wc -c < "$out/packed") "${out##*/}/packed""#;
 /// Prints a part of a file. The arguments are its path below the sidecar's directory, and the start and the length in MiB.
 pub(super) const READ: &str = r#"dd if="$WORK/$1" bs=1M skip=$2 count=$3"#;
 
-/// The container and its own volume, for a pod with this `spec` and this main container.
+/// The sidecar's container and its own volume, for a pod with this `spec` and this main container.
 pub(super) fn container(image: &str, port: u16, pod: &Value, main: &Value) -> (Value, Value) {
     let mut security = json!({"allowPrivilegeEscalation": false});
     let shared = &pod["securityContext"];

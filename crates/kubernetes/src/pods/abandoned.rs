@@ -1,4 +1,4 @@
-//! What workers do when nobody comes back for them: the last one removes the namespace of the run.
+//! What worker pods do when their run never reconnects: the last one removes the namespace of the run.
 
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams};

@@ -1,4 +1,4 @@
-//! The credentials that Kubernetes gives to the programs in a pod.
+//! Makes a kubeconfig from the credentials that Kubernetes gives to the programs in a pod.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub enum AccountError {
     NoToken {
         /// The missing file.
         path: PathBuf,
-        /// Why.
+        /// The error of the file system.
         #[source]
         source: io::Error,
     },
@@ -32,7 +32,7 @@ pub enum AccountError {
     Write {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The error of the file system.
         #[source]
         source: io::Error,
     },
@@ -63,7 +63,7 @@ pub fn write_kubeconfig(
     Ok(path)
 }
 
-/// The token is named by its file, because the kubelet replaces it before it expires.
+/// The kubeconfig of a pod. It names the token's file, because the kubelet replaces the token before it expires.
 fn kubeconfig(host: &str, port: &str, credentials: &Path) -> Value {
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
     let name = "pod";

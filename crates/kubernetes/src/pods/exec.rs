@@ -13,21 +13,21 @@ use super::objects::CONTAINER;
 /// How much input or output is on its way at once.
 const INPUT_BYTES: usize = 256 << 10;
 
-/// How much of what a command says is kept.
+/// How much of a command's standard error is kept.
 const MAX_STDERR_BYTES: u64 = 4 << 10;
 
 /// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// With status 0.
+    /// The exit status was 0.
     Well,
-    /// With another one. This is the beginning of what it wrote to standard error.
+    /// The command failed. This is the beginning of what it wrote to standard error.
     Badly(String),
     /// Nobody knows: the connection broke.
     Unknown,
 }
 
-/// Runs a command with this input, which it must know the end of: an older API server cannot tell it.
+/// Runs a command in a worker's pod. It must know the length of `input`: an older API server cannot signal the end.
 pub(super) async fn run(
     pods: &Api<Pod>,
     pod: &str,

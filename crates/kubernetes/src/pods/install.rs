@@ -17,7 +17,7 @@ pub const INPUTS: &str = "/run/multibeam/inputs";
 /// How long it may take to copy a file into a pod.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Says that the program is there already.
+/// Succeeds if the program is in the pod already.
 const IS_THERE: &str = "test -x multibeam";
 
 /// Unpacks a file from standard input and checks that it is complete. The arguments are its packed size, its
@@ -45,7 +45,7 @@ impl RunPods {
         self.install_with(pod, image, program, &BTreeMap::new()).await
     }
 
-    /// The same with files for [`INPUTS`], by their absolute paths.
+    /// Like [`Self::install`], and also copies files into [`INPUTS`], by their absolute paths.
     ///
     /// # Errors
     /// As [`Self::install`].

@@ -53,7 +53,7 @@ pub(super) async fn delete(
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OwnNamespace {
-    /// Its name.
+    /// The namespace's name.
     pub name: String,
     /// The id of its run. Namespaces for journals and probes have none.
     pub run: Option<String>,
@@ -62,7 +62,7 @@ pub struct OwnNamespace {
 }
 
 impl OwnNamespace {
-    /// Lists those of a cluster.
+    /// Lists the namespaces of a cluster that have Multibeam's label.
     ///
     /// # Errors
     /// If the cluster does not list its namespaces.
@@ -80,7 +80,7 @@ impl OwnNamespace {
         all.await
     }
 
-    /// Deletes it, and does not wait. Its cluster role binding belongs to it, and goes with it.
+    /// Deletes the namespace, and does not wait. Its cluster role binding belongs to it, and goes with it.
     ///
     /// # Errors
     /// If the cluster refuses it.

@@ -65,7 +65,7 @@ until [ -x /run/multibeam/multibeam ]; do
 done
 exec /run/multibeam/multibeam "$@""#;
 
-/// The pods of one run on one cluster.
+/// Where the pods of one run are in a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Site {
     /// The run's id.
@@ -103,7 +103,7 @@ pub fn docker_config() -> String {
 }
 
 impl WorkerPod {
-    /// The labels of the nodes that can run it.
+    /// The labels of the nodes that can run the worker.
     pub(super) fn node_labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.settings.node_selector.clone();
         labels.insert("kubernetes.io/os".to_owned(), "linux".to_owned());
@@ -133,13 +133,13 @@ impl Site {
         BTreeMap::from([MANAGED_BY, (RUN, &self.run)])
     }
 
-    /// The namespace.
+    /// The manifest of the namespace.
     #[must_use]
     pub fn namespace(&self) -> Value {
         manifest(&self.namespace, &self.labels())
     }
 
-    /// The service account.
+    /// The manifest of the workers' service account.
     #[must_use]
     pub fn account(&self) -> Value {
         json!({

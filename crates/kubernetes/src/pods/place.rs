@@ -35,7 +35,7 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often pods are looked at while something is expected of them.
 const POLL: Duration = Duration::from_millis(500);
 
-/// Worker pods cannot be had.
+/// Why worker pods cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum PodError {
     /// The API server does not answer, or refuses something.
@@ -58,7 +58,7 @@ pub enum PodError {
         cluster: String,
         /// The pod.
         pod: String,
-        /// Why.
+        /// What the pod's status says.
         why: String,
     },
     /// The program cannot be read.
@@ -98,7 +98,7 @@ impl RunPods {
         self.cluster.name()
     }
 
-    /// Where they are.
+    /// The run and the namespace of the pods.
     #[must_use]
     pub fn site(&self) -> &Site {
         &self.site
@@ -135,7 +135,7 @@ impl RunPods {
         let namespace = loop {
             let namespaces = Api::<Namespace>::all(client.clone());
             let namespace = self.make(namespaces, namespace.clone(), "namespace").await?;
-            // That of a run that was just stopped goes first.
+            // The namespace of a run that was just stopped has to disappear first.
             if namespace.metadata.deletion_timestamp.is_none() || Instant::now() >= end {
                 break namespace;
             }

@@ -1,4 +1,4 @@
-//! The program that is copied into the pods.
+//! Reads and compresses the `multibeam` program, so that it can be copied into worker pods.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -22,16 +22,16 @@ pub struct Program {
     executable: Executable,
     /// The architecture that it is for, as Kubernetes calls it.
     pub architecture: &'static str,
-    /// Made when the first pod needs it. That takes a while.
+    /// The compressed program. Compressing takes a while, so it waits until the first pod needs it.
     packed: OnceCell<Packed>,
-    /// Made when it first does not start with the libraries of a pod.
+    /// The compressed libraries, made when the program first fails to start with those of a pod.
     libraries: OnceCell<Vec<Packed>>,
 }
 
 /// A file, ready to be sent.
 #[derive(Debug)]
 pub(super) struct Packed {
-    /// Its path below the directory of the worker.
+    /// The file's path below the directory of the worker.
     pub(super) name: String,
     /// Compressed with gzip.
     pub(super) bytes: Bytes,
@@ -42,16 +42,16 @@ pub(super) struct Packed {
 /// A file cannot be copied into pods.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read the program {path}")]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The error of the file system.
         #[source]
         source: io::Error,
     },
-    /// It is for another system.
+    /// The program is for another system.
     #[error(
         "{path} is not a program for Linux on amd64 or arm64, which worker pods need (hint: name one with pods.program in the run file)"
     )]
@@ -94,7 +94,7 @@ impl Program {
         self.packed.get_or_try_init(|| self.read(work)).await
     }
 
-    /// Its loader and libraries from this host, and the script that starts it with them. Empty if it is static, or
+    /// The program's loader and libraries from this host, and the script that starts it with them. Empty if it is static, or
     /// does not run on this host either.
     pub(super) async fn libraries(&self) -> Result<&[Packed], ProgramError> {
         let work = |program: &Executable| {

@@ -12,7 +12,7 @@ pub(crate) const KEY: &str = ".dockerconfigjson";
 pub struct PullSecret(String);
 
 impl PullSecret {
-    /// `None` if the text has no `auths`.
+    /// Reads a Docker configuration; `None` if it has no `auths`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let config: Value = serde_json::from_str(text).ok()?;

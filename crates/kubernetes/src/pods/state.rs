@@ -1,4 +1,4 @@
-//! What a pod says about itself.
+//! Reads the status of a pod: whether it runs, what it waits for, or why it has ended.
 
 use k8s_openapi::api::core::v1::{
     ContainerStateTerminated, ContainerStatus, Pod, PodCondition, PodStatus,
@@ -11,7 +11,7 @@ use super::objects::{CONTAINER, START_NUMBER, WORKER};
 /// A worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Its name.
+    /// The pod's name.
     pub name: String,
     /// The worker's number.
     pub worker: u32,
@@ -43,13 +43,13 @@ pub fn newest(pods: &[Found], worker: u32) -> Option<Found> {
 /// How far a pod is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// It runs on this node.
+    /// The pod runs on this node.
     Running(String),
-    /// It may run soon. The text says what it waits for.
+    /// The pod may run soon. The text says what it waits for.
     Waiting(String),
-    /// Its node did not get the image, and tries again: a busy registry may give it later. The text says why.
+    /// The node did not get the image, and tries again: a busy registry may give it later. The text says why.
     Unpulled(String),
-    /// It has ended, or cannot start. The text says why.
+    /// The pod has ended, or cannot start. The text says why.
     Over(String),
 }
 

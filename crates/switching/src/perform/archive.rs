@@ -11,7 +11,7 @@ use multibeam_runner::Error;
 use multibeam_runner::files::{each_in_archive, write_whole};
 use serde_json::Value;
 
-/// The size of all files that sum up the results of an archive.
+/// The limit for all files together that sum up the results of an archive.
 const MAX_BYTES: usize = 256 << 20;
 
 /// What an archive says about its plugins and its cluster.
@@ -58,7 +58,7 @@ impl Summaries {
 
     pub(super) fn json(&self, name: &str) -> Result<Value, Error> {
         serde_json::from_slice(self.file(name)?)
-            .map_err(|error| Error::input(format!("{name}: {error}")))
+            .map_err(|error| Error::input(name).caused_by(error))
     }
 
     pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
@@ -74,7 +74,7 @@ impl Summaries {
 
     pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
         sonobuoy_results(self.results_file(plugin)?)
-            .map_err(|error| Error::input(format!("{}: {error}", results_of(plugin))))
+            .map_err(|error| Error::input(results_of(plugin)).caused_by(error))
     }
 }
 
@@ -88,7 +88,7 @@ pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
     Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())
 }
 
-/// Shows one file of an archive or directory to a function, and gives whether there is one.
+/// Passes one file of an archive or directory to `take`, and returns whether the file exists.
 pub(super) fn with_file(
     archive: &Path,
     name: &str,
@@ -106,7 +106,7 @@ pub(super) fn with_file(
         let read = File::open(&path).and_then(|mut file| take(&mut file));
         return read
             .map(|()| true)
-            .map_err(|error| Error::input(format!("{}: {error}", path.display())));
+            .map_err(|error| Error::input(path.display().to_string()).caused_by(error));
     }
     let wanted = Path::new(name).components().filter(|part| *part != Component::CurDir);
     let wanted = PathBuf::from_iter(wanted);
@@ -128,7 +128,7 @@ pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     })
 }
 
-/// No name leads out of the archive.
+/// Passes each file of an archive to `take`. No name leads out of the archive.
 fn each_file(
     archive: &Path,
     take: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
@@ -137,6 +137,6 @@ fn each_file(
     match File::open(archive).and_then(|file| each_in_archive(file, "it", take)) {
         Ok(true) => Ok(()),
         Ok(false) => Err(Error::input(format!("{shown} is not an archive"))),
-        Err(error) => Err(Error::input(format!("{shown}: {error}"))),
+        Err(error) => Err(Error::input(shown.to_string()).caused_by(error)),
     }
 }

@@ -1,4 +1,4 @@
-//! Calls of the `multibeam` program, and output of our own.
+//! Starts the `multibeam` program with a translated command line, and prints the output of the commands that need no call.
 
 use std::io::{self, Write};
 use std::process::Stdio;
@@ -24,7 +24,7 @@ impl Drop for Called {
     }
 }
 
-/// Shows a command and calls it. Gives whether it has succeeded.
+/// Shows a command and calls it. Returns whether it has succeeded.
 pub(super) async fn call(native: &Native, notices: &Notices) -> Result<bool, Error> {
     show(native, notices);
     Ok(start(native, Stdio::inherit()).await?.is_some())
@@ -47,10 +47,10 @@ pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<Strin
         }
         io::Result::Ok(called.0.wait().await?.success().then_some(text))
     };
-    ended.await.map_err(|error| Error::environment(format!("cannot call multibeam: {error}")))
+    ended.await.map_err(|error| Error::environment("cannot call multibeam").caused_by(error))
 }
 
-/// Prints a text, in which a CI runner finds no command. Gives success.
+/// Prints a text, in which a CI runner finds no command. Returns `true`, for a command that has succeeded.
 pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     say_exactly(out, &as_text(text))
 }
@@ -60,7 +60,7 @@ pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
 pub(super) fn say_exactly(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Error::environment(format!("cannot write the output: {error}")))
+            Err(Error::environment("cannot write the output").caused_by(error))
         }
         _ => Ok(true),
     }

@@ -1,5 +1,5 @@
-//! The current run of a cluster. The two tools find it in the cluster. Here a link in the user's state directory leads
-//! to it, so that commands find it from any working directory. The link belongs to an address, at which there may be
+//! The current run of a cluster. Sonobuoy and Hydrophone find it in the cluster. Here a link in the user's state directory
+//! leads to it, so that commands find it from any working directory. The link belongs to an address, at which there may be
 //! another cluster later. So the run also notes the identity of its cluster.
 
 use std::fs::{self, File};
@@ -40,8 +40,8 @@ const IDENTITY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The file in the hidden directory of a run with the UID of its cluster.
 const CLUSTER_UID: &str = "cluster-uid";
 
-/// The file there that says that the run was started without the plugin `systemd-logs`. A script may take any plugin
-/// that has passed for its own.
+/// The file in the hidden directory of a run that says that it was started without the plugin `systemd-logs`. A script may
+/// take any plugin that has passed for its own.
 pub(super) const NO_JOURNALS: &str = "no-systemd-logs";
 
 /// The namespaces in a snapshot, and the largest such file that is read.
@@ -57,7 +57,7 @@ pub(super) struct Current {
     notices: Notices,
 }
 
-/// A run.
+/// The run that the link of a [`Current`] leads to.
 pub(super) struct Run {
     pub(super) directory: RunDirectory,
     notices: Notices,
@@ -93,7 +93,7 @@ pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
 }
 
 impl Current {
-    /// Asks the cluster whether the run at its address is its own. The run of a cluster that is down is shown.
+    /// Finds the link, and forgets a run of an earlier cluster at this address. The run of a cluster that is down stays.
     pub(super) async fn for_cluster(place: &Place, notices: &Notices) -> Result<Self, Error> {
         let current = Self::at_address(place, notices)?;
         let Some(run) = current.get() else { return Ok(current) };
@@ -133,7 +133,7 @@ impl Current {
         Ok(())
     }
 
-    /// Does not contact the cluster.
+    /// Finds the link by the cluster's address alone, without contacting the cluster.
     pub(super) fn at_address(place: &Place, notices: &Notices) -> Result<Self, Error> {
         let entry =
             look_up(&access(place)).map_err(|error| Error::input(without_cluster(&error, "")))?;
@@ -173,7 +173,7 @@ impl Current {
         linked.map_err(|error| unwritten(&self.link, error))
     }
 
-    /// The results of the run stay.
+    /// Removes the link. The results of the run stay.
     pub(super) fn forget(&self) -> Result<(), Error> {
         match fs::remove_file(&self.link) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -199,13 +199,13 @@ impl Run {
         })
     }
 
-    /// A native command about it.
+    /// A `multibeam` command line about this run.
     pub(super) fn native(&self, command: &str) -> Native {
         let results = self.directory.results().to_string_lossy();
         Native::new(&[command, &self.directory.name(), "--results", &results])
     }
 
-    /// Whether a program works on it.
+    /// Whether a program works on the run.
     pub(super) fn is_under_way(&self) -> bool {
         File::open(self.directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
     }
@@ -216,7 +216,7 @@ impl Run {
         }
     }
 
-    /// How far its suite is, while that is served.
+    /// The status of the run's suite, as long as its program serves that.
     pub(super) async fn status(&self) -> Option<RunStatus> {
         let results = Some(self.directory.results().to_owned());
         let location = Location { results, ..Location::default() };
@@ -226,7 +226,7 @@ impl Run {
         }
     }
 
-    /// Its plugins as they are now, each with its directory.
+    /// The run's plugins as they are now, each with its directory.
     pub(super) fn plugins(&self) -> Vec<(PathBuf, PluginJson)> {
         let targets = fs::read_dir(self.directory.path()).into_iter().flatten().flatten();
         let of_target = |target: PathBuf| {
@@ -236,7 +236,7 @@ impl Run {
         targets.map(|entry| entry.path()).flat_map(of_target).collect()
     }
 
-    /// Its results, once no program works on it.
+    /// The results of the run. It is an error if the run has not reached its end.
     pub(super) fn results(&self) -> Result<RunResults, Error> {
         let found = RunResults::of(self.directory.path());
         found.filter(|found| found.summary.ended.is_some()).ok_or_else(|| {

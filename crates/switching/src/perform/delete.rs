@@ -1,4 +1,4 @@
-//! `sonobuoy delete` and `hydrophone --cleanup`
+//! Carries out `sonobuoy delete` and `hydrophone --cleanup`: ends the current run, and removes its namespaces.
 
 use std::io::Write;
 use std::time::Duration;
@@ -91,7 +91,7 @@ pub(super) async fn preview(place: &Place, all: bool, notices: &Notices) -> Resu
     Ok(!all || clean(place, true, notices).await?)
 }
 
-/// Gives whether the run is over.
+/// Cancels or stops a run, and returns whether it is over.
 async fn end(run: &Run, notices: &Notices) -> Result<bool, Error> {
     // After the suite, the plugins and the snapshot can only be stopped.
     let is_testing = run.status().await.is_some_and(|status| status.verdict.is_none());
@@ -103,7 +103,7 @@ async fn end(run: &Run, notices: &Notices) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// A run deletes its namespaces itself, unless it is killed.
+/// Deletes the namespaces that a run has left. It deletes them itself unless it is killed.
 async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterError> {
     for namespace in OwnNamespace::list(cluster).await? {
         if namespace.run.as_deref() == Some(run) && !namespace.is_terminating {

@@ -1,4 +1,4 @@
-//! Carries out requests.
+//! Carries out the [`Request`] that a command line of Sonobuoy or Hydrophone was translated into.
 
 mod archive;
 mod call;

@@ -1,4 +1,4 @@
-//! What the two tools do by themselves before a run, and `multibeam run` leaves to its user.
+//! What Sonobuoy and Hydrophone do by themselves before a run, and `multibeam run` leaves to its user.
 
 use std::io::Write as _;
 
@@ -25,7 +25,7 @@ pub(super) async fn download_plugins(
         }
         let shown = without_login(url);
         let definition = download(url, MAX_TEXT as u64).await.map_err(|error| {
-            Error::environment(format!("cannot download the plugin {shown}: {error}"))
+            Error::environment(format!("cannot download the plugin {shown}")).caused_by(error)
         })?;
         let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;
         file.write_all(&definition).map_err(|error| unwritten(file.path(), error))?;

@@ -1,4 +1,4 @@
-//! Starting the current run, waiting for it, and fetching its results.
+//! Carries out `run`, `wait`, `logs`, and `retrieve` of Sonobuoy, and the runs of Hydrophone.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -141,7 +141,7 @@ pub(super) async fn logs(
     Ok(has_succeeded)
 }
 
-/// Of the runs without a ledger, only a dry one has a suite.
+/// Prints the suite's log of a run without a ledger. Among such runs, only a dry one has a suite.
 fn log_of_dry_run(run: &Run, out: &mut dyn Write) -> Result<(), Error> {
     let Some(found) = RunResults::of(run.directory.path()) else { return Ok(()) };
     for target in found.summary.targets.iter().filter(|target| target.suite.is_some()) {

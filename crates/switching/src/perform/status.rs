@@ -1,4 +1,4 @@
-//! `sonobuoy status`
+//! Carries out `sonobuoy status`: shows the current run as the table or the JSON that scripts expect of Sonobuoy.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -52,7 +52,7 @@ struct Progress {
     node: &'static str,
     msg: &'static str,
     total: usize,
-    /// Without those that have failed.
+    /// The specs that have ended, without those that have failed.
     completed: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failures: Vec<String>,
@@ -102,7 +102,7 @@ async fn under_way(run: &Run) -> Vec<Plugin> {
     rows
 }
 
-/// How far the suite is.
+/// The row of the plugin e2e, with the progress of the suite.
 fn e2e(status: &RunStatus) -> Option<Plugin> {
     let target = status.targets.first()?;
     let failures = Vec::from_iter(target.failures.iter().map(|failure| failure.spec.clone()));

@@ -1,5 +1,5 @@
-//! Both tools set variables for the conformance image, whose entry point makes Ginkgo's command line of them. Here
-//! they become Multibeam's.
+//! Sonobuoy and Hydrophone set variables for the conformance image, whose entry point makes Ginkgo's command line of them.
+//! This module makes a command line of `multibeam run` of them instead.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ impl E2e {
         self.env.remove(name).filter(|value| !value.is_empty())
     }
 
-    /// The `multibeam run` that does the same.
+    /// The `multibeam run` that does what the image would do.
     pub(super) fn native(mut self, flags: &mut Flags) -> Result<Native, Error> {
         let separator = self.take("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {

@@ -119,7 +119,7 @@ impl Flags {
         if self.has(name) { Err(refused(&format!("--{name}"), hint)) } else { Ok(()) }
     }
 
-    /// Gives the notes for the user, unless a flag is left.
+    /// Ends a translation, and returns the notes for the user. A flag that nobody has taken is an error.
     pub(super) fn end(mut self) -> Result<Vec<String>, Error> {
         match self.left.first() {
             Some((name, Some(_))) => return Err(Error::input(format!("unknown flag --{name}"))),

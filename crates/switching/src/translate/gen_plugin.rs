@@ -1,4 +1,4 @@
-//! `sonobuoy gen plugin`
+//! Translates `sonobuoy gen plugin`: makes the YAML definition of a plugin from flags.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::flags::{Flags, expected};
 
-/// The long name of one of its letters.
+/// The long name of a one-letter flag of `gen plugin`.
 pub(super) fn long_name(letter: char) -> Option<&'static str> {
     let names = ["arg", "cmd", "env", "format", "image", "name", "type", "url"];
     let found = names.into_iter().find(|name| name.starts_with(letter));
@@ -62,7 +62,7 @@ pub(super) fn definition(
     Ok(text)
 }
 
-/// A name without a value removes the variable.
+/// The container's variables from `--env`. A name without a value removes the variable.
 fn variables(flags: &mut Flags) -> Vec<Value> {
     let mut all = BTreeMap::new();
     for setting in flags.values("env") {
@@ -85,7 +85,7 @@ fn config_map(
     flags.values("configmap").into_iter().map(entry).collect()
 }
 
-/// As in Sonobuoy, a node selector alone replaces the whole default.
+/// The plugin's `podSpec`, or null. As in Sonobuoy, a node selector alone replaces the whole default.
 fn pod_spec(flags: &mut Flags, is_daemon_set: bool) -> Result<Value, Error> {
     let mut spec = Value::Null;
     if flags.is_on("show-default-podspec")? {

@@ -1,4 +1,4 @@
-//! `hydrophone`
+//! Translates the command line and the configuration file of `hydrophone` into a [`Request`].
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -141,7 +141,7 @@ fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
 
 fn e2e(flags: &mut Flags) -> Result<E2e, Error> {
     let mut e2e = E2e::new(Mode::CertifiedConformance);
-    // That is the default.
+    // Conformance is the default, so the flag only has to be taken.
     flags.is_on("conformance")?;
     let variables =
         [("focus", FOCUS), ("skip", SKIP), ("test-repo-list", LIST), ("test-repo", REPO)];

@@ -1,4 +1,4 @@
-//! The commands of `sonobuoy`.
+//! Translates a command line of `sonobuoy` into a [`Request`].
 
 use std::path::Path;
 
@@ -127,7 +127,7 @@ pub fn sonobuoy(
     translate_sonobuoy(args, here, failed, unread).map(|translated| translated.request)
 }
 
-/// The same. `read` gives the text of a file.
+/// Like [`sonobuoy`], but also keeps how `delete` waits. `read` gives the text of a file for `--configmap`.
 pub(crate) fn translate_sonobuoy(
     args: &[String],
     here: &Path,

@@ -1,4 +1,4 @@
-//! `sonobuoy run`
+//! Translates the flags of `sonobuoy run` into a command line of `multibeam run`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::request::{Action, Place, Wait};
 /// The value of a `--wait` that stands alone.
 pub(super) const USUAL: &str = "usual";
 
-/// How many minutes that waits for a run.
+/// How many minutes a `--wait` without a value waits for a run.
 pub(super) const DAY: u32 = 24 * 60;
 
 /// Stands for `--timeout 0`, which is no limit.
@@ -113,7 +113,7 @@ pub(super) fn run(
 /// A run of the user's plugins alone.
 fn without_e2e(mut e2e: E2e, flags: &mut Flags) -> Result<Native, Error> {
     let mut native = Native::new(&["run"]);
-    // It says where the image of the sidecar is.
+    // The list of registries says where the image of the sidecar is.
     native.env.extend(e2e.env.remove(LIST).map(|file| (LIST, file)));
     if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
         let hint = "set them in the plugin's file";
@@ -226,7 +226,7 @@ pub(super) fn release(flags: &mut Flags) -> Result<Option<String>, Error> {
     }
 }
 
-/// `usual` is how many minutes a `--wait` without a value waits.
+/// Takes `--wait` and `--wait-output`. `usual` is how many minutes a `--wait` without a value waits.
 pub(super) fn wait(flags: &mut Flags, usual: u32) -> Result<Option<Wait>, Error> {
     let is_silent =
         flags.value("wait-output").is_some_and(|output| output.eq_ignore_ascii_case("silent"));

@@ -5,7 +5,7 @@ use multibeam_grid::show::html::encoded;
 /// The addresses of all pages, from the root of the server.
 #[derive(Clone, Debug, Default)]
 pub struct Addresses {
-    /// What they all begin with: `/TOKEN`, or nothing.
+    /// What all addresses begin with: `/TOKEN`, or nothing.
     pub base: String,
 }
 

@@ -1,11 +1,11 @@
-//! The question whether a run should really be cancelled.
+//! The web page that asks whether a run should really be cancelled.
 
 use multibeam_pages::html;
 
 use super::addresses::Addresses;
 use super::document::{frame, with_menu};
 
-/// The page that asks. If the run is being cancelled already, it offers to kill what is left.
+/// Renders the question. If the run is being cancelled already, the page offers to kill what is left.
 pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
     let (what, query) =
         if is_cancelling { ("Kill the specs of", "?force") } else { ("Cancel", "") };

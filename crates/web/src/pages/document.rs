@@ -29,7 +29,7 @@ pub struct Document {
     pub introduction: Markup,
     /// Ids, headings, and contents. A page has the same ones all the time.
     pub sections: Vec<(&'static str, &'static str, Markup)>,
-    /// Whether it is not likely to change any more.
+    /// Whether the page is not likely to change any more.
     pub is_settled: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The log of a run: what the specs printed that ended last.
+//! The web page with the log of a run: the output of the specs that ended last.
 
 use std::collections::VecDeque;
 
@@ -39,7 +39,7 @@ pub struct Tail {
     specs: usize,
     /// The first line and the output of the newest spec. More lines may follow.
     newest: Option<(String, String)>,
-    /// The specs before it, the newest first.
+    /// The specs before `newest`, the later ones first.
     earlier: VecDeque<Markup>,
 }
 
@@ -79,7 +79,7 @@ impl Tail {
         self.specs
     }
 
-    /// The page.
+    /// The page that shows this end of the log.
     pub fn document(&self, addresses: &Addresses) -> Document {
         let specs = html! {
             p.muted {

@@ -1,4 +1,4 @@
-//! One run: its targets, its failures, and the specs that run now.
+//! The web page of one run: its targets, its failures, and the specs that run now.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The list of runs.
+//! The web page with the list of runs.
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::{RunStatus, TargetStatus};
@@ -14,15 +14,15 @@ use super::{Addresses, Document, states};
 /// A run in the list.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Listed<'a> {
-    /// Its id.
+    /// The run's id.
     pub(crate) run: &'a str,
-    /// Its name.
+    /// The run's name.
     pub(crate) name: &'a str,
-    /// What it does, if it is under way.
+    /// What the run does, if it is under way.
     pub(crate) activity: Option<&'a str>,
-    /// How it ended.
+    /// How the run ended.
     pub(crate) verdict: Option<Verdict>,
-    /// Its status, if that is known.
+    /// The run's status, if that is known.
     pub(crate) status: Option<&'a RunStatus>,
 }
 

@@ -1,4 +1,4 @@
-//! Turns what was seen into findings. No clock, no I/O.
+//! Turns what the doctor has read from a cluster into findings. No clock, no I/O.
 
 mod nodes;
 mod pods;
@@ -10,7 +10,7 @@ use super::look::Seen;
 use super::{Diagnosis, Facts, Finding, Severity, Wanted};
 pub(super) use nodes::suite_flags;
 
-/// How many names a finding has.
+/// How many objects a finding names.
 const MAX_NAMES: usize = 5;
 
 /// What was seen, what it is for, and what was found so far.
@@ -23,7 +23,7 @@ struct Report<'a> {
 /// The texts of a finding: what, why it matters, and what to do.
 type Texts = (String, &'static str, String);
 
-/// Says what is wrong.
+/// Runs all checks on what was read from a cluster.
 pub(super) fn examine(seen: &Seen, wanted: &Wanted) -> Diagnosis {
     let mut report = Report { seen, wanted, findings: Vec::new() };
     report.rights();

@@ -1,4 +1,4 @@
-//! Admission webhooks that decide about the pods of specs.
+//! Finds the admission webhooks that every pod or namespace of a spec must pass. If one is down, all specs fail.
 
 use std::collections::BTreeMap;
 
@@ -47,14 +47,14 @@ macro_rules! parts {
 }
 
 impl Hook {
-    /// The webhooks in a configuration that decide about the pods of specs.
+    /// The webhooks in a validating configuration that decide about the pods of specs.
     pub(super) fn from_validating(configuration: ValidatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
         let all = configuration.webhooks.unwrap_or_default();
         Self::from_parts(&name, all.into_iter().map(|hook| parts!(hook)))
     }
 
-    /// The same for a configuration of the other kind.
+    /// The webhooks in a mutating configuration that decide about the pods of specs.
     pub(super) fn from_mutating(configuration: MutatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
         let all = configuration.webhooks.unwrap_or_default();

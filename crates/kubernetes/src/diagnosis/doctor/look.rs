@@ -1,5 +1,5 @@
-//! Reads what the checks need. Nothing is changed: an access review is a question, though it is sent as an
-//! object.
+//! Reads from a cluster what the doctor's checks need. Nothing is changed: an access review is a question, though it is sent
+//! as an object.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ pub(super) async fn nodes_and_system_pods(
     )
 }
 
-/// Looks at everything.
+/// Reads all that the checks need, with the requests side by side.
 ///
 /// # Errors
 /// If the API server cannot be reached or does not accept the credentials.

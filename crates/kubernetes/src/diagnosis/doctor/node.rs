@@ -1,4 +1,4 @@
-//! A node as the suite sees it.
+//! Reduces a node to what decides whether Kubernetes' suite can use it.
 
 use std::net::IpAddr;
 
@@ -75,12 +75,12 @@ impl NodeView {
         }
     }
 
-    /// Whether specs run there. The suite counts these nodes.
+    /// Whether the pods of specs can run on the node. The suite counts these nodes.
     pub(crate) fn is_usable(&self) -> bool {
         self.ready && !self.cordoned && self.taints.is_empty()
     }
 
-    /// Why specs do not run there; empty if they do.
+    /// Why the pods of specs cannot run on the node; empty if they can.
     pub(super) fn obstacles(&self) -> String {
         let mut all = Vec::new();
         if !self.ready {

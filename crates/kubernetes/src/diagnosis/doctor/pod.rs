@@ -1,4 +1,4 @@
-//! A pod as the suite sees it.
+//! Reduces a pod to what decides whether it keeps Kubernetes' suite waiting, or takes capacity from it.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
@@ -15,7 +15,7 @@ pub(super) struct PodView {
     /// Such as `Running`.
     pub(super) phase: String,
     pub(super) ready: bool,
-    /// Since when it is as it is.
+    /// When the pod's readiness last changed, or else when it was created.
     pub(super) since: Option<Timestamp>,
     /// Whether a controller looks after it, and replaces it when it fails.
     pub(super) controlled: bool,
@@ -53,12 +53,12 @@ impl PodView {
         }
     }
 
-    /// Whether it has ended, so that it needs nothing any more.
+    /// Whether the pod has ended, so that it needs no resources any more.
     pub(super) fn is_over(&self) -> bool {
         multibeam_probe::state::has_ended(&self.phase)
     }
 
-    /// Its name with its namespace.
+    /// The pod's name as `NAMESPACE/NAME`.
     pub(super) fn full_name(&self) -> String {
         format!("{}/{}", self.namespace, self.name)
     }

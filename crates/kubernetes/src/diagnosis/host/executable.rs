@@ -49,7 +49,7 @@ impl Executable {
         Self::through_loader().unwrap_or_else(|| Self::at(STARTED))
     }
 
-    /// The loader hides itself and its options from the arguments, but the kernel still has them.
+    /// The running program, if a loader has started it. The loader hides its options from the arguments, but /proc has them.
     fn through_loader() -> Option<Self> {
         let started = fs::read_link(STARTED).ok()?;
         started.file_name().filter(|name| name.as_bytes().starts_with(b"ld"))?;
@@ -72,7 +72,7 @@ impl Executable {
         self.loader_options.is_some()
     }
 
-    /// A command that starts it. No variable names its libraries, so the programs that it starts do not get them.
+    /// A command that starts the program. No variable names its libraries, so its own children do not get them.
     #[must_use]
     pub fn command(&self) -> Command {
         let Some(options) = &self.loader_options else { return Command::new(&self.file) };
@@ -81,7 +81,7 @@ impl Executable {
         command
     }
 
-    /// The files with which it runs on any Linux of its architecture, by the names under which they are looked for.
+    /// The files with which the program runs on any Linux of its architecture, by the names under which they are looked for.
     /// The loader is `ld.so`. There are none for a static program or a script. `env` is added to the environment.
     ///
     /// # Errors

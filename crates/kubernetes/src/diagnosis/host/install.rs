@@ -1,4 +1,4 @@
-//! A program in a directory of its own, with its loader and libraries if it needs them.
+//! Installs this program in a directory, with its loader and libraries if it needs them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -13,10 +13,10 @@ use super::Executable;
 /// The name of the program, or of the script that starts it.
 const PROGRAM: &str = "multibeam";
 
-/// The directory beside that script with the program itself, the loader, and the libraries.
+/// The directory beside the [`LAUNCHER`] with the program itself, the loader, and the libraries.
 pub(crate) const LIBRARIES: &str = "multibeam.lib";
 
-/// The script. The paths are absolute, because the program starts itself again in other directories.
+/// The script that starts the program with its own loader. Paths are absolute, as the program starts itself elsewhere too.
 pub(crate) const LAUNCHER: &str = r#"#!/bin/sh
 lib=${0%/*}/multibeam.lib
 case $lib in /*) ;; *) lib=$PWD/$lib ;; esac
@@ -24,8 +24,8 @@ exec "$lib/ld.so" --library-path "$lib" "$lib/multibeam" "$@"
 "#;
 
 impl Executable {
-    /// Copies it into a directory, as `multibeam`. If it runs with a loader and libraries of its own, they are copied
-    /// too, and `multibeam` is a script.
+    /// Copies the program into a directory, as `multibeam`. If it runs with a loader and libraries of its own, they are
+    /// copied too, and `multibeam` is a script.
     ///
     /// # Errors
     /// If a file cannot be read or written.

@@ -22,13 +22,13 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// A suite, and how it is started.
 #[derive(Clone, Copy, Debug)]
 pub struct Needs<'a> {
-    /// Its binary.
+    /// The suite's binary.
     pub binary: &'a Path,
-    /// Its working directory.
+    /// The suite's working directory.
     pub directory: &'a Path,
-    /// Its arguments.
+    /// The suite's arguments.
     pub args: &'a [String],
-    /// What is added to its environment.
+    /// What is added to the suite's environment.
     pub env: &'a BTreeMap<String, String>,
 }
 

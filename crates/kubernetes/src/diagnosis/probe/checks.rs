@@ -1,4 +1,4 @@
-//! Makes the checks of a probe, and tells the board how they go.
+//! Carries out a probe's checks of pods, network, and controllers. The [`Board`] records the outcomes, and says when to end.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -44,7 +44,7 @@ pub(super) fn lock(board: &Mutex<Board>) -> MutexGuard<'_, Board> {
 }
 
 impl Checks<'_> {
-    /// Ends when all is known.
+    /// Runs all checks, until each has an outcome.
     pub(super) async fn run(&self) {
         for node in &self.site.nodes {
             self.board().wait(Path::at(Check::Create, &node.name), "");
@@ -181,7 +181,7 @@ impl Checks<'_> {
         join(self.rounds(index), join(logs, proxy)).await;
     }
 
-    /// Gives whether they were created.
+    /// Creates the probe's pods on one node, and returns whether the cluster has accepted them.
     async fn create_pods(&self, index: usize) -> bool {
         let name = &self.site.nodes[index].name;
         let pod = |role| objects::pod(self.scratch, self.settings, index, name, role);

@@ -1,4 +1,4 @@
-//! Finds out where a probe takes place, and creates what its pods need.
+//! Prepares a probe of a cluster's network: finds the nodes, the API server, and the DNS, and creates Services.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -1,4 +1,4 @@
-//! The objects of a probe.
+//! The pods, Services, and workloads with which a probe tries the network and the controllers of a cluster.
 
 use multibeam_probe::{Role, Service};
 use serde_json::{Value, json};
@@ -20,11 +20,11 @@ const SERVICE: &str = "multibeam.dev/service";
 
 /// A controller, and how to see that it acts.
 pub(super) struct Controller {
-    /// What it takes care of.
+    /// What the controller takes care of.
     pub(super) of: &'static str,
     /// The version, plural, and name of an object.
     pub(super) object: [&'static str; 3],
-    /// A JSON pointer to something that the controller writes into it.
+    /// A JSON pointer to something that the controller writes into the object.
     pub(super) sign: &'static str,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn pod(
     pod
 }
 
-/// The pod for the scheduler.
+/// A pod without a node, which shows whether the scheduler acts.
 pub(super) fn idle_pod(scratch: &Scratch, settings: &ProbeSettings) -> Value {
     let container = json!({"name": CONTAINER, "image": settings.image, "args": ["pause"]});
     let mut pod = scratch.pod(IDLE, None, container, settings.deadline);
@@ -97,7 +97,7 @@ pub(super) fn workload(scratch: &Scratch, settings: &ProbeSettings, plural: &str
     let mut pod = idle_pod(scratch, settings)["spec"].take();
     pod["activeDeadlineSeconds"] = Value::Null;
     pod["restartPolicy"] = if plural == "jobs" { "Never" } else { "Always" }.into();
-    // No node has it.
+    // No node has this label.
     pod["nodeSelector"] = labels.clone();
     let mut spec = match plural {
         "jobs" => json!({"suspend": true}),

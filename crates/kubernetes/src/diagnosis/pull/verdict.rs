@@ -1,4 +1,4 @@
-//! What a pod's status says about its image.
+//! Reads from a pod's status whether its node has pulled the image.
 
 use k8s_openapi::api::core::v1::Pod;
 use multibeam_probe::state::{Wait, is_start_error};
@@ -8,13 +8,13 @@ use crate::pods::state::{terminated, waiting};
 /// What became of an image on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// The kubelet is busy with it.
+    /// The kubelet is still pulling the image.
     Open,
-    /// The node has it.
+    /// The node has the image.
     Arrived,
-    /// It failed, and the kubelet will try again.
+    /// The pull has failed, and the kubelet will try again.
     Failing(String),
-    /// It will never work.
+    /// The pull has failed for good.
     Refused(String),
 }
 

@@ -1,4 +1,4 @@
-//! Decides what earlier runs have left. No clock, no I/O.
+//! Decides which objects of a cluster earlier runs have left, for `multibeam clean`. No clock, no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::cleanup::{
     is_spec_namespace, is_suite, is_test_program, named,
 };
 
-/// Never removed, whoever claims them.
+/// Namespaces that are never removed, whatever their labels say.
 const PROTECTED: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /// Suites create a namespace for each spec, and few specs take longer than this. If the last namespace is older, the
@@ -24,7 +24,7 @@ const RECENT: SignedDuration = SignedDuration::from_mins(60);
 /// A namespace that takes longer than this to go is probably stuck.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
-/// What the decision is based on.
+/// The objects of a cluster, with what is known about their origin.
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     state: Snapshot,
@@ -244,7 +244,7 @@ impl Inventory {
     }
 }
 
-/// Suites that may still be running. Those of Multibeam mark what they make, and reserve their cluster.
+/// Describes the suites that may still be running. Multibeam's own are left out, because the run lock shows them.
 fn recent<'a>(namespaces: impl Iterator<Item = &'a Namespace>, now: Timestamp) -> Vec<String> {
     let mut newest: BTreeMap<&str, (Timestamp, &str)> = BTreeMap::new();
     for Namespace { metadata, .. } in namespaces {
@@ -254,7 +254,7 @@ fn recent<'a>(namespaces: impl Iterator<Item = &'a Namespace>, now: Timestamp) -
         else {
             continue;
         };
-        // One that is stuck in its deletion shows nothing.
+        // A namespace that is stuck in its deletion is no sign of life.
         if metadata.deletion_timestamp.is_none() && named(metadata).1.marks.is_empty() {
             let newest = newest.entry(run).or_insert((made.0, name));
             *newest = (*newest).max((made.0, name));

@@ -1,4 +1,4 @@
-//! Programs that run suites in pods, and what they call their objects.
+//! Recognises the namespaces, roles, and pods of Sonobuoy, Hydrophone, and Multibeam, for `multibeam clean`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::pods::state::terminated;
 /// The objects of one manifest are made within this time.
 const TOGETHER: SignedDuration = SignedDuration::from_secs(10);
 
-/// Where Sonobuoy says how far it is.
+/// The annotation in which Sonobuoy keeps the status of its run.
 const SONOBUOY_STATUS: &str = "sonobuoy.hept.io/status";
 
 /// A program that runs suites in pods.
@@ -49,7 +49,7 @@ pub(super) struct ToolNamespace {
 }
 
 impl ToolNamespace {
-    /// `None` if no such program has used the namespace. `others` has their roles.
+    /// Recognises the namespace of a [`Tool`]; `None` if none has used it. `others` includes the cluster's roles.
     pub(super) fn new(metadata: &ObjectMeta, others: &[Other]) -> Option<Self> {
         let (name, object) = named(metadata);
         let labels = metadata.labels.clone().unwrap_or_default();
@@ -104,7 +104,7 @@ impl Tool {
         }
     }
 
-    /// Which of them a client is.
+    /// The tool that has this name as a field manager.
     pub(super) fn from_creator(creator: &str) -> Option<Self> {
         match creator {
             "sonobuoy" => Some(Self::Sonobuoy),

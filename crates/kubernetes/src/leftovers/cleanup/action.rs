@@ -52,7 +52,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Why something is removed.
+/// The proof that an object or a change of a node is a leftover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
     /// A dead process created it.
@@ -78,16 +78,16 @@ impl fmt::Display for Why {
     }
 }
 
-/// One thing to do.
+/// One change that a clean-up makes in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Delete an object, if it still has this UID.
     Delete {
         /// A namespace, webhook configuration, APIService, or CustomResourceDefinition.
         kind: Kind,
-        /// Its name.
+        /// The object's name.
         name: String,
-        /// Its UID.
+        /// The object's UID.
         uid: String,
     },
     /// Give a node's label its old value, or remove it.
@@ -96,7 +96,7 @@ pub enum Action {
         node: String,
         /// The label.
         key: String,
-        /// Its value when the run began; None if it had none.
+        /// The label's value when the run began; `None` if the node did not have it.
         value: Option<String>,
     },
     /// Remove a taint from a node.
@@ -108,11 +108,11 @@ pub enum Action {
     },
     /// Delete an object of any other kind, if it still has this UID.
     DeleteOther {
-        /// Where it is.
+        /// The object's kind and namespace.
         place: Collection,
-        /// Its name.
+        /// The object's name.
         name: String,
-        /// Its UID.
+        /// The object's UID.
         uid: String,
     },
     /// Remove an extended resource from a node.
@@ -130,7 +130,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// The kind of thing it is about.
+    /// The kind of thing that the action changes.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Delete { kind, .. } => *kind,
@@ -163,7 +163,7 @@ impl Action {
 pub struct Step {
     /// What to do.
     pub action: Action,
-    /// Why.
+    /// The reason for the action.
     pub why: Why,
 }
 
@@ -184,7 +184,7 @@ impl Collection {
         }
     }
 
-    /// The name of an object there, for people.
+    /// The name of an object in this collection, for people.
     pub(crate) fn name(&self, name: &str) -> String {
         match self.namespace {
             Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),

@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(500);
 pub struct Entry {
     /// What kind of thing.
     pub kind: Kind,
-    /// Its name.
+    /// The name of the object, or the node and the key.
     pub name: String,
     /// Why it was removed, could not be removed, or was kept.
     pub why: String,
@@ -88,8 +88,8 @@ pub async fn clean_up(
     clean_up_checked(cluster, baseline, scope, timeout, async { true }).await
 }
 
-/// The same where specs can begin at any time. [`Scope::alone`] counts only if `still_alone`, which is awaited after
-/// everything was listed: the lists may have the objects of a spec that began meanwhile.
+/// Like [`clean_up`], for a cluster in which specs can begin at any time. [`Scope::alone`] counts only if `still_alone`,
+/// which is awaited after everything was listed: the lists may have the objects of a spec that began meanwhile.
 ///
 /// # Errors
 /// See [`clean_up`].

@@ -25,8 +25,8 @@ fn others(finalizers: &[String]) -> Option<Vec<&String>> {
     (others.len() < finalizers.len()).then_some(others)
 }
 
-/// Removes these finalizers from a namespace and the pods in it, and deletes its jobs if they hold pods. Does
-/// nothing if the namespace has another UID: somebody has made a new one with that name.
+/// Removes the finalizers of specs from a namespace and its pods, and deletes its jobs if they hold pods. Does nothing if the
+/// namespace has another UID: somebody has made a new one with that name.
 ///
 /// # Errors
 /// If the server cannot be reached or refuses. The namespace may stay then.

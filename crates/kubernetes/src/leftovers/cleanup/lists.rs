@@ -1,4 +1,4 @@
-//! Reads what clean-up looks at.
+//! Lists the cluster-wide objects that specs leave behind or change, so that a clean-up can judge them.
 
 use std::collections::BTreeMap;
 use std::convert::identity;
@@ -28,15 +28,15 @@ pub(crate) struct Lists {
     /// Only the metadata, because the schemas are large.
     pub(crate) custom_resources: Vec<ObjectMeta>,
     pub(crate) nodes: Vec<Node>,
-    /// When they were read, by the server's clock.
+    /// When the lists were read, by the server's clock.
     pub(crate) taken: Option<Time>,
 }
 
 impl Lists {
-    /// Reads all of them.
+    /// Reads all lists from the cluster.
     ///
     /// # Errors
-    /// If one cannot be read.
+    /// If a list cannot be read.
     pub(crate) async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
         use Patience::Full;
         let answer = cluster.connection.get("/version", Full).await?;
@@ -63,7 +63,7 @@ impl Lists {
         self.metadata().filter_map(|meta| Some((meta.uid.clone()?, other_writer(meta)?))).collect()
     }
 
-    /// All of them but nodes.
+    /// The metadata of all listed objects except nodes.
     fn metadata(&self) -> impl Iterator<Item = &ObjectMeta> {
         let namespaces = self.namespaces.iter().map(|namespace| &namespace.metadata);
         let validating = self.validating_webhooks.iter().map(|hook| &hook.metadata);

@@ -1,4 +1,4 @@
-//! Decides what to remove. No clock, no I/O.
+//! Decides what to remove after a suite process was killed, by comparing the cluster with its baseline. No clock, no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,8 +15,8 @@ pub struct Scope {
     pub dead: BTreeSet<SuiteMark>,
     /// `e2e-run` ids that are known to belong to dead processes, for example from a report.
     pub dead_e2e_runs: BTreeSet<String>,
-    /// Those of the dead processes whose suite has other processes running in this cluster. What they created
-    /// before their last namespace may be for all of them.
+    /// The dead processes whose suite has other processes running in this cluster. What they created before their last
+    /// namespace may be for the whole suite.
     pub shared: BTreeSet<SuiteMark>,
     /// Whether no suite process of any worker is running in this cluster, so that everything that a suite
     /// left behind can go.
@@ -28,7 +28,7 @@ pub struct Scope {
 pub struct Kept {
     /// What kind of thing.
     pub kind: Kind,
-    /// Its name.
+    /// The name of the object, or the node and the key.
     pub name: String,
     /// Why it is left alone.
     pub why: String,
@@ -73,7 +73,7 @@ pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
 /// What to do with something new.
 enum Verdict {
     Remove(Why),
-    /// It may belong to a running process.
+    /// The object may belong to a running process.
     Leave,
     /// Nobody knows who created it.
     Unknown,
@@ -202,7 +202,7 @@ impl Plan {
             }
             let action = Action::RemoveTaint { node: name.to_owned(), taint: taint.clone() };
             match judge_field(taints_owner, true, scope) {
-                // It may be that of a running process.
+                // The taint may belong to a running process.
                 _ if !of_spec && !scope.alone => {}
                 _ if !of_spec => self.keep(Kind::NodeTaint, &action.name(), None),
                 Verdict::Remove(why) => self.act(action, why),
@@ -211,7 +211,7 @@ impl Plan {
             }
         }
         for (key, owner) in &now.resources {
-            // Those of other suites may have been there before.
+            // A resource from a suite without a mark may have been there before the run.
             let Some(mark) = SuiteMark::of_manager(owner) else { continue };
             if let Verdict::Remove(why) = judge([&mark], false, scope) {
                 self.act(Action::RemoveResource { node: name.to_owned(), key: key.clone() }, why);
@@ -231,12 +231,12 @@ impl Plan {
 }
 
 impl Object {
-    /// The marked process that created it.
+    /// The marked process that created the object.
     fn maker(&self) -> Option<SuiteMark> {
         self.creator.as_deref().and_then(SuiteMark::of_manager)
     }
 
-    /// Whether dead processes alone have surely made it.
+    /// Whether a dead process has surely made the object, and no running one has written to it.
     fn is_left_by(&self, scope: &Scope) -> bool {
         self.made_by_marked && self.marks.iter().all(|mark| scope.dead.contains(mark))
     }

@@ -41,7 +41,7 @@ pub struct Snapshot {
 /// An object that may have to be deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
-    /// Its UID. A later object with the same name has another one.
+    /// The object's UID. A later object with the same name has another one.
     pub uid: String,
     /// The field manager that created it.
     pub creator: Option<String>,
@@ -67,13 +67,13 @@ pub struct SuiteNamespace {
 /// The part of a node that specs change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeState {
-    /// Its UID.
+    /// The node's UID.
     pub uid: String,
-    /// Its labels.
+    /// The node's labels.
     pub labels: BTreeMap<String, String>,
     /// The field manager that owns each label.
     pub label_owners: BTreeMap<String, String>,
-    /// Its taints.
+    /// The node's taints.
     pub taints: BTreeSet<Taint>,
     /// The last field manager that wrote the list of taints.
     pub taints_owner: Option<String>,
@@ -90,9 +90,9 @@ pub struct NodeState {
 /// A node's taint.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Taint {
-    /// Its key.
+    /// The taint's key.
     pub key: String,
-    /// Its value; often empty.
+    /// The taint's value; often empty.
     pub value: String,
     /// `NoSchedule`, `PreferNoSchedule`, or `NoExecute`.
     pub effect: String,
@@ -125,7 +125,7 @@ impl Baseline {
     }
 }
 
-/// The stored form. Its version increases when an older program could misread it.
+/// The stored form of a [`Baseline`]. Its version increases when an older program could misread it.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     version: u32,
@@ -191,7 +191,7 @@ fn served(service: &APIService) -> bool {
     !kept_by_server && service.spec.as_ref().is_some_and(|spec| spec.service.is_some())
 }
 
-/// An object by its name.
+/// The name of an object, and what its metadata says about its origin.
 pub(crate) fn named(metadata: &ObjectMeta) -> (String, Object) {
     let managed = metadata.managed_fields.as_deref().unwrap_or_default();
     let object = Object {

@@ -13,11 +13,11 @@ const E2E_FRAMEWORK: &str = "e2e-framework";
 /// How the keys of most labels and taints begin that specs give to nodes.
 const KEY_PREFIX: &str = "kubernetes.io/e2e-";
 
-/// What follows it in the keys that have no random part.
+/// What follows [`KEY_PREFIX`] in the keys that have no random part.
 const FIXED_KEYS: [&str; 5] =
     ["evict-taint-key", "node-topologyKey", "pts-filter", "pts-preemption", "pts-score"];
 
-/// What follows it in the keys that end with a UUID.
+/// What follows [`KEY_PREFIX`] in the keys that end with a UUID.
 const BEFORE_UUID: [&str; 5] = ["", "label-key-", "taint-key-", "taint-key-001-", "taint-key-002-"];
 
 /// The lengths of the parts of a UUID.

@@ -1,4 +1,4 @@
-//! The files of a snapshot.
+//! Writes the files of a cluster's snapshot without secrets, and keeps a list of what could not be saved.
 
 use std::fmt::Display;
 use std::fs::{self, File};
@@ -23,7 +23,7 @@ const NAME_BYTES: usize = 255;
 /// Something that a snapshot lacks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Gap {
-    /// What it is.
+    /// What is missing.
     pub what: String,
     /// Why it could not be read.
     pub why: String,

@@ -21,7 +21,7 @@ const CONTAINER: &str = "journal";
 /// How long a pod may take, with the pull of its image.
 const POD_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How often it is looked at.
+/// How often a pod's status is read.
 const POLL: Duration = Duration::from_millis(500);
 
 /// Why a pod has not read a journal.

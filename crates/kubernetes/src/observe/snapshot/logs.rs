@@ -1,4 +1,4 @@
-//! What kubelets have: the logs of containers, and the settings, health, and journals of nodes.
+//! Saves what kubelets have into a snapshot: the logs of containers, and the settings, health, and journals of nodes.
 
 use std::io;
 
@@ -21,10 +21,10 @@ const AT_ONCE: usize = 4;
 const CONTAINER_LOG: LogOptions =
     LogOptions { previous: false, since: None, lines: 50_000, bytes: 4 << 20 };
 
-/// The same for a journal.
+/// How much is kept of the end of a node's journal.
 const JOURNAL_LOG: LogOptions = LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG };
 
-/// The size of a kubelet's settings.
+/// The most that is read of a kubelet's settings.
 const SETTINGS_BYTES: usize = 1 << 20;
 
 /// What a kubelet says in place of the journal of a service that the node does not have.
@@ -102,7 +102,7 @@ pub(super) async fn save_pod_logs(
     stream::iter(all).buffer_unordered(AT_ONCE).try_collect().await
 }
 
-/// Gives the nodes whose journals would need a pod.
+/// Saves the settings and journals of nodes. Returns the nodes whose journals only a pod could read.
 pub(super) async fn save_nodes(
     cluster: &Cluster,
     folder: &Folder,
@@ -143,7 +143,7 @@ async fn save_node(
 }
 
 fn save_journal(folder: &Folder, path: &str, journal: &str) -> io::Result<()> {
-    // It has lost some bytes since it was cut: secrets, and the kubelet's times.
+    // The journal has lost some bytes since it was cut: secrets, and the kubelet's times.
     if journal.len() > JOURNAL_LOG.bytes / 3 * 2
         || journal.lines().count() >= JOURNAL_LOG.lines as usize
     {
@@ -163,7 +163,7 @@ async fn save_settings(
 ) -> io::Result<Result<(), ClusterError>> {
     let proxy = format!("/api/v1/nodes/{node}/proxy");
     match cluster.connection.get(&format!("{proxy}/healthz"), Patience::None).await {
-        // That is about the user, not about the node.
+        // A refusal is about the user, not about the node's health.
         Ok(answer) if matches!(answer.status, 401 | 403) => {}
         Ok(answer) => {
             folder

@@ -1,4 +1,4 @@
-//! The version of a cluster, its API groups, and its objects.
+//! Saves the version of a cluster, its API groups, and its objects into a snapshot.
 
 use std::io;
 use std::time::Duration;
@@ -29,7 +29,7 @@ const READINESS_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) nodes: Vec<Node>,
-    /// Those of system pods.
+    /// The containers of system pods, whose logs are saved.
     pub(super) containers: Vec<Container>,
     node_health: Health,
     pod_health: Health,
@@ -103,7 +103,7 @@ fn group_list(groups: &[&ApiGroup]) -> Value {
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": Vec::from_iter(groups)})
 }
 
-/// Secrets and tokens, also those of other groups, and the second name of events.
+/// Whether a kind is never saved: secrets and tokens of any group, and events under their second name.
 fn is_left_out(kind: &ApiResource) -> bool {
     ["secrets", "tokens"].iter().any(|end| kind.plural.ends_with(end))
         || kind.group == "events.k8s.io"

@@ -34,11 +34,11 @@ pub(crate) enum Purpose {
     Checkup,
 }
 
-/// See the module.
+/// A temporary namespace, which may not exist yet.
 #[derive(Debug)]
 pub(crate) struct Scratch {
     cluster: Cluster,
-    /// Unique, so that it is known even if the answer to its creation is lost.
+    /// The name is chosen here, so that it is known even if the answer to the creation is lost.
     pub(crate) name: String,
     purpose: Purpose,
     secret: Option<PullSecret>,
@@ -64,7 +64,7 @@ impl Purpose {
         format!("{like_specs}multibeam-{}-", self.word())
     }
 
-    /// Whether a namespace has the name of one of these.
+    /// Whether a namespace has the name of a scratch namespace, for any purpose.
     pub(crate) fn has_named(namespace: &str) -> bool {
         let all = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
         all.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
@@ -72,7 +72,7 @@ impl Purpose {
 }
 
 impl Scratch {
-    /// Creates nothing yet. Its pods pull their images with `secret`.
+    /// Names a namespace, and creates nothing yet. Its pods pull their images with `secret`.
     pub(crate) fn new(cluster: &Cluster, purpose: Purpose, secret: Option<PullSecret>) -> Self {
         let name = format!("{}{:x}", purpose.prefix(), Timestamp::now().as_nanosecond());
         Self { cluster: cluster.clone(), name, purpose, secret }
@@ -87,7 +87,7 @@ impl Scratch {
         json!({"name": name, "labels": self.labels()})
     }
 
-    /// The path of a collection in it. `version` is such as `v1` or `apps/v1`.
+    /// The path of a collection in the namespace. `version` is such as `v1` or `apps/v1`.
     pub(crate) fn path(&self, version: &str, plural: &str) -> String {
         let root = if version.contains('/') { "apis" } else { "api" };
         format!("/{root}/{version}/namespaces/{}/{plural}", self.name)
@@ -125,7 +125,7 @@ impl Scratch {
         Ok(())
     }
 
-    /// Creates an object in it.
+    /// Creates an object in the namespace, unless it exists.
     pub(crate) async fn add(
         &self,
         version: &str,

@@ -1,4 +1,4 @@
-//! Nodes: whether there are enough, and whether the suite would wait for some in vain.
+//! The doctor's checks of nodes: whether there are enough, and whether the suite would wait for some in vain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -216,7 +216,7 @@ fn has_stranded_pods(nodes: &[NodeView], pods: &[PodView]) -> bool {
     places.any(|place| lost().any(|node| place.is_none_or(|name| *name == node.name)))
 }
 
-/// The suite does not wait for nodes with one of these taints. The flag replaces the default.
+/// The flag that keeps the suite from waiting for nodes with lasting taints. It replaces the default, so it repeats that.
 fn non_blocking(nodes: &[NodeView]) -> Option<String> {
     let waited_for = nodes.iter().filter(|node| node.ready && !node.cordoned);
     let keys = waited_for.flat_map(|node| &node.taints).map(String::as_str);
@@ -232,8 +232,8 @@ pub(super) fn lost_nodes(nodes: &[NodeView]) -> BTreeSet<&str> {
     nodes.iter().filter(|node| !node.ready).map(|node| node.name.as_str()).collect()
 }
 
-/// The suite compares the same number with its nodes that are not ready, also cordoned ones, and with the pods
-/// in kube-system that are not ready. A lost node has some of these.
+/// The value for `--allowed-not-ready-nodes`. The suite compares it with its nodes that are not ready, also cordoned ones,
+/// and with the pods in kube-system that are not ready. A lost node has some such pods.
 fn allowed_not_ready(nodes: &[NodeView], pods: &[PodView]) -> usize {
     let lost = lost_nodes(nodes);
     let stranded = pods.iter().filter(|pod| {

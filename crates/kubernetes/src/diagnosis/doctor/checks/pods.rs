@@ -1,4 +1,4 @@
-//! Pods that keep the suite or its scheduler specs waiting.
+//! The doctor's checks for pods that keep the suite or its scheduler specs waiting.
 
 use jiff::SignedDuration;
 
@@ -6,7 +6,7 @@ use super::super::Severity;
 use super::super::pod::PodView;
 use super::{Report, count, some};
 
-/// Pods need a moment to start. What has lasted for longer will probably stay.
+/// How long a pod must be in a state before that is reported. Pods need a moment to start.
 const SETTLED: SignedDuration = SignedDuration::from_secs(60);
 
 impl Report<'_> {
@@ -39,7 +39,7 @@ impl Report<'_> {
         self.add("pending-pods", self.fatal(), (what, why, todo));
     }
 
-    /// The suite starts when all pods in kube-system are ready.
+    /// Reports the pods in kube-system that are not ready. The suite waits for all of them before it starts.
     fn system(&mut self, pods: &[&PodView]) {
         let lost = super::nodes::lost_nodes(self.seen.nodes.as_deref().unwrap_or_default());
         let own = || pods.iter().filter(|pod| pod.namespace == "kube-system");

@@ -1,4 +1,4 @@
-//! The user's rights, the API server, and what it depends on.
+//! The doctor's checks of the user's rights, the API server, and the services that it depends on.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::super::look::Seen;
 use super::{Report, count, some};
 use crate::client::cluster::minor;
 
-/// Specs make certificates that are valid from now on, and use them some seconds later.
+/// How far the clocks may differ. Specs make certificates that are valid from now on, and use them some seconds later.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_secs(5);
 
 impl Report<'_> {
