@@ -14,7 +14,7 @@ use std::fmt;
 pub struct WireError {
     /// The field, such as `worker_message.process.news.sealed.attempt`.
     pub path: String,
-    /// What.
+    /// What is wrong with the message.
     pub kind: WireErrorKind,
 }
 

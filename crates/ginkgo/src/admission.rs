@@ -11,7 +11,7 @@ use crate::dryrun::{DryRun, DryRunError};
 /// A target's admission to a run.
 #[derive(Clone, Debug)]
 pub struct Admission {
-    /// Its specs and groups.
+    /// The suite's specs and groups.
     pub catalog: Catalog,
     /// The specs of the dry run, in the order of the catalog.
     pub dry_run: DryRun,

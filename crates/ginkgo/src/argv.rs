@@ -88,9 +88,9 @@ pub struct SuiteOptions {
     pub focus: Vec<String>,
     /// Regular expressions for `--ginkgo.skip`.
     pub skip: Vec<String>,
-    /// For `--ginkgo.label-filter`.
+    /// The value of `--ginkgo.label-filter`.
     pub label_filter: Option<String>,
-    /// For `--ginkgo.timeout`. It begins for each process when that process starts.
+    /// The value of `--ginkgo.timeout`. It begins for each process when that process starts.
     pub timeout: Duration,
     /// Whether to set `--ginkgo.randomize-all`. The suite can also do that itself.
     pub randomize_all: bool,
@@ -122,7 +122,7 @@ pub enum ArgvError {
         /// Name of the flag.
         flag: String,
     },
-    /// Go's flag package would ignore everything after it.
+    /// Go's flag package would ignore everything after this argument.
     #[error(
         "expected a flag in the arguments of the suite, got {argument:?}; the suite would ignore all flags after it (hint: write --name=value)"
     )]
@@ -130,14 +130,14 @@ pub enum ArgvError {
         /// The argument.
         argument: String,
     },
-    /// It is too long for the kernel.
+    /// The argument is too long for the kernel.
     #[error(
         "expected arguments shorter than {MAX_ARGUMENT} bytes, got one of {length} bytes that begins with {start:?}"
     )]
     TooLong {
         /// Length in bytes.
         length: usize,
-        /// Its beginning.
+        /// The argument's beginning.
         start: String,
     },
     /// Programs cannot have arguments with NUL bytes.
@@ -151,24 +151,24 @@ pub enum ArgvError {
 /// What to do with a flag of the user.
 #[derive(Clone, Copy)]
 enum Fate<'a> {
-    /// Keep it as it was written.
+    /// Keep the flag as it was written.
     Keep,
-    /// Keep it, with name and value in a single argument.
+    /// Keep the flag, with name and value in a single argument.
     Join,
-    /// Set it to this value.
+    /// Set the flag to this value.
     Set(&'a str),
-    /// Leave it out.
+    /// Leave the flag out.
     Drop,
 }
 
 /// A process of a session.
 #[derive(Debug, Clone)]
 pub struct Process<'a> {
-    /// Its number, from 1.
+    /// The process's number, from 1.
     pub process: u32,
-    /// The number of processes that it is told. With less than 2, Ginkgo does not use a server.
+    /// The number of processes that the process is told. With less than 2, Ginkgo does not use a server.
     pub total: u32,
-    /// URL of its server, without a slash at the end.
+    /// URL of the process's server, without a slash at the end.
     pub host: &'a str,
     /// Seed of the target.
     pub seed: i64,
@@ -233,10 +233,7 @@ impl SuiteOptions {
     /// The user's setting for how output is captured, if there is one. Discovery uses Ginkgo's default
     /// instead, which can be seen from outside.
     pub fn interceptor_mode(&self) -> Option<String> {
-        let args = self.user_args(|name| match name == INTERCEPTOR {
-            true => Fate::Join,
-            false => Fate::Keep,
-        });
+        let args = self.user_args(|name| if name == INTERCEPTOR { Fate::Join } else { Fate::Keep });
         let value =
             |arg: &String| Some(flag(arg).filter(|(name, _)| *name == INTERCEPTOR)?.1?.to_owned());
         args.iter().rev().find_map(value)
@@ -276,7 +273,9 @@ impl SuiteOptions {
         }
         repeat(&mut args, "focus", &self.focus);
         repeat(&mut args, "skip", &self.skip);
-        args.extend(self.label_filter.iter().map(|it| format!("--ginkgo.label-filter={it}")));
+        args.extend(
+            self.label_filter.iter().map(|filter| format!("--ginkgo.label-filter={filter}")),
+        );
         args.extend(self.user_args(|name| match name {
             name if SELECTING.contains(&name) => Fate::Join,
             name if OUTPUT_DIRECTORIES.contains(&name) || without.contains(&name) => Fate::Drop,

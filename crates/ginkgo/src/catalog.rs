@@ -38,9 +38,9 @@ pub struct SerialIndex(pub u32);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Placement {
-    /// In any process, as part of this execution group.
+    /// The spec runs in any process, as part of this execution group.
     Parallel(GroupIndex),
-    /// In process 1 of a session, while nothing else runs on its cluster.
+    /// The spec runs in process 1 of a session, while nothing else runs on its cluster.
     Serial(SerialIndex),
 }
 
@@ -57,9 +57,9 @@ pub struct Spec {
     pub ordinal: u32,
     /// All labels, outermost first, without duplicates.
     pub labels: Vec<String>,
-    /// Whether the filters select it.
+    /// Whether the filters select the spec.
     pub selection: Selection,
-    /// How it is executed.
+    /// How the spec is executed.
     pub placement: Placement,
 }
 
@@ -92,7 +92,7 @@ pub struct RequiredTest {
     pub text: String,
     /// The release that promoted it, and those that changed it later: `v1.9, v1.18`.
     pub release: String,
-    /// What it demands of a cluster. Workers of earlier versions do not send it.
+    /// What the test demands of a cluster. Workers of earlier versions do not send it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
 }

@@ -8,7 +8,11 @@ use crate::serial::{Lasting, Neighbours};
 /// Most probes of a suite. One is enough for nearly all suites that shuffle all specs, and two for the
 /// others. If a suite has only a handful of specs, different orders can look the same. The result is then
 /// wrong for one in hundreds of tiny suites, but in a way that does no harm.
-pub const MOST: usize = 10;
+pub const MAX_PROBES: usize = 10;
+
+/// The earlier name of [`MAX_PROBES`].
+#[deprecated(note = "use `MAX_PROBES`")]
+pub const MOST: usize = MAX_PROBES;
 
 /// What follows from the probes of a suite.
 #[derive(Debug, PartialEq, Eq)]
@@ -49,8 +53,8 @@ pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
 /// order.
 fn is_last(orders: &[Order<'_>]) -> bool {
     let others = orders.split_last().map(|(last, others)| (last.shuffle(), others));
-    orders.len() >= MOST
-        || others.is_some_and(|(last, others)| others.iter().any(|it| it.shuffle() == last))
+    orders.len() >= MAX_PROBES
+        || others.is_some_and(|(last, others)| others.iter().any(|other| other.shuffle() == last))
 }
 
 /// The conclusion if exactly these containers are Ordered.
@@ -88,7 +92,7 @@ fn follow(
 /// the orders of the probes.
 fn take_as_reported(probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
     let neighbours =
-        |probe: &ProbeOutcome| Neighbours::of(probe.serial.iter().map(|it| &it.header));
+        |probe: &ProbeOutcome| Neighbours::of(probe.serial.iter().map(|spec| &spec.header));
     let mut lasting = Lasting::new(neighbours(&probes[0]));
     let mut further = probes[1..].iter();
     while may_be_divided(&probes[0]) && lasting.next().is_some() {

@@ -9,7 +9,7 @@ use thiserror::Error;
 #[derive(Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CoverError {
-    /// It is not a profile, or it is incomplete.
+    /// The file is not a profile, or it is incomplete.
     #[error("expected a coverage profile, but line {line} is something else")]
     Line {
         /// The line, from 1.
@@ -56,7 +56,7 @@ pub fn merge(profiles: &[&str]) -> Result<String, CoverError> {
 fn parse(line: &str) -> Option<(Block<'_>, u64)> {
     let (file, numbers) = line.rsplit_once(':')?;
     let (block, count) = numbers.rsplit_once(' ')?;
-    let block: Option<Vec<u32>> = block.split(['.', ',', ' ']).map(|it| it.parse().ok()).collect();
+    let block: Option<Vec<u32>> = block.split(['.', ',', ' ']).map(|n| n.parse().ok()).collect();
     Some(((file, block?.try_into().ok()?), count.parse().ok()?))
 }
 

@@ -16,12 +16,12 @@ use crate::spec::{SpecHeader, SpecState};
 /// Why a dry run cannot be read.
 #[derive(Debug, Error)]
 pub enum DryRunError {
-    /// It is not a list of reports as Ginkgo writes it.
+    /// The report is not a list of reports as Ginkgo writes it.
     #[error(
         "expected the JSON report of a Ginkgo dry run (hint: the suite may have ended before the report was complete)"
     )]
     Json(#[from] serde_json::Error),
-    /// It is not about exactly one suite.
+    /// The report is not about exactly one suite.
     #[error("expected the report of one suite, got {found}")]
     Suites {
         /// How many reports the file has.
@@ -53,11 +53,11 @@ pub struct PlannedSpec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Selection {
-    /// It will run.
+    /// The spec will run.
     Selected,
-    /// A filter or programmatic focus leaves it out.
+    /// A filter or programmatic focus leaves the spec out.
     Skipped,
-    /// It is marked as pending, and reported as such whatever the filters say.
+    /// The spec is marked as pending, and reported as such whatever the filters say.
     Pending,
 }
 

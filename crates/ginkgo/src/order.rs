@@ -38,14 +38,14 @@ pub struct Node<'a> {
 /// What Ginkgo shuffles: a spec, or all specs of an Ordered container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Group {
-    /// Its position after sorting. It is the same for groups that only Ginkgo can distinguish.
+    /// The group's position after sorting. It is the same for groups that only Ginkgo can distinguish.
     rank: usize,
-    /// The rank of the outermost node around it.
+    /// The rank of the outermost node around the group.
     outermost: usize,
     /// The highest priority of its specs.
     priority: Option<i64>,
     serial: bool,
-    /// The index of its first spec among all that were reported.
+    /// The index of the group's first spec among all that were reported.
     first: usize,
     length: usize,
 }
@@ -149,11 +149,12 @@ impl<'a> Order<'a> {
 
     /// The priorities of the parallel groups that were reported or assumed, if they explain the order.
     pub(crate) fn explaining_priorities(&self) -> Option<Vec<i64>> {
-        let fits = match self.randomize_all {
-            true => explanations(std::slice::from_ref(self)).is_ok(),
-            false => self.explain(&self.containers.keys().copied().collect()).is_some(),
+        let fits = if self.randomize_all {
+            explanations(std::slice::from_ref(self)).is_ok()
+        } else {
+            self.explain(&self.containers.keys().copied().collect()).is_some()
         };
-        fits.then(|| self.parallel.iter().map(|it| it.priority.unwrap_or_default()).collect())
+        fits.then(|| self.parallel.iter().map(|spec| spec.priority.unwrap_or_default()).collect())
     }
 
     /// The order in which a single process would run the specs, as positions in [`ProbeOutcome::specs`].
@@ -251,7 +252,8 @@ pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, Gap
     let mut orders = orders.iter().filter(|order| order.randomize_all);
     let first = orders.next().ok_or(Gap::Open)?;
     let others: Vec<&Order<'_>> = orders.collect();
-    let everywhere = |node: &&Node<'_>| others.iter().all(|it| it.containers.contains_key(*node));
+    let everywhere =
+        |node: &&Node<'_>| others.iter().all(|other| other.containers.contains_key(*node));
     let candidates: Vec<Node<'_>> = first.containers.keys().filter(everywhere).copied().collect();
 
     let mut found: Vec<(Containers<'_>, Vec<Group>)> = Vec::new();
@@ -270,9 +272,10 @@ pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, Gap
     }
     let nothing =
         if others.is_empty() && !candidates.is_empty() { Gap::Open } else { Gap::Unknown };
-    match found.is_empty() {
-        true => Err(nothing),
-        false => Ok(found.into_iter().map(|(guess, _)| guess).collect()),
+    if found.is_empty() {
+        Err(nothing)
+    } else {
+        Ok(found.into_iter().map(|(guess, _)| guess).collect())
     }
 }
 

@@ -21,8 +21,8 @@ use crate::version::Version;
 /// The key of an inferred priority in the dry run's report of a selected spec.
 pub(crate) const INFERRED: &str = "MultibeamPriority";
 
-/// With more groups than this, one shuffled order is trusted if it is as without priorities. A group with a
-/// priority is in its place by chance in one of this many orders.
+/// The number of groups above which one shuffled order without signs of priorities is trusted. A group with a priority
+/// is in its place by chance in one of this many orders.
 const FEW_GROUPS: usize = 100;
 
 /// The most shuffled orders of a suite with few groups. Two groups have the same order in all of them once in
@@ -164,7 +164,7 @@ pub fn turns(admission: &Admission) -> BTreeMap<GroupId, u32> {
     let of_spec = |spec: &SpecIndex| {
         let at = spec.0 as usize;
         let own = *own.get(at)?;
-        Some((container(at).and_then(|it| highest.get(&it).copied()).unwrap_or(own), own))
+        Some((container(at).and_then(|node| highest.get(&node).copied()).unwrap_or(own), own))
     };
     let groups: Vec<_> = catalog
         .selected_groups()

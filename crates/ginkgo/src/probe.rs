@@ -49,9 +49,9 @@ pub struct Probe {
     serial: Vec<ListedSpec>,
     /// How often the process asked whether to stop since the last report.
     questions: u32,
-    /// Whether it did so while its output was not captured.
+    /// Whether the process asked whether to stop while its output was not captured.
     asked: bool,
-    /// How often it has asked for the same group again.
+    /// How often the process has asked for the same group again.
     repeated: u32,
     suite: Option<SuiteReport>,
     ended: bool,
@@ -72,7 +72,7 @@ enum Phase {
     Interrupting {
         /// How many interrupts have arrived.
         taken: u32,
-        /// Whether it was told to stop. It asks for that every half second.
+        /// Whether the process was told to stop. It asks for that every half second.
         listed: bool,
     },
     Parallel,
@@ -87,7 +87,7 @@ pub struct ListedSpec {
     pub header: SpecHeader,
     /// The complete report, as sent.
     pub raw: Bytes,
-    /// Whether the filters select it. Only a quiet probe shows this.
+    /// Whether the filters select the spec. Only a quiet probe shows this.
     pub selected: bool,
     /// How often the process asked whether to stop, for this spec and its reporting nodes.
     pub questions: u32,
@@ -107,14 +107,14 @@ pub struct ProbeOutcome {
 /// What to do after a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Answer it.
+    /// Answer the request.
     Answer(Answer),
-    /// Do not answer it yet, and interrupt the process: send SIGINT, then SIGUSR1. The progress report that
+    /// Do not answer the request yet, and interrupt the process: send SIGINT, then SIGUSR1. The progress report that
     /// the second one requests shows that the first one has arrived.
     Hold,
-    /// Answer it, and interrupt the process in the same way.
+    /// Answer the request, and interrupt the process in the same way.
     Interrupt(Answer),
-    /// Answer it, and send [`Answer::Ok`] for the request that was not answered yet.
+    /// Answer the request, and send [`Answer::Ok`] for the request that was not answered yet.
     Release(Answer),
 }
 
@@ -176,7 +176,7 @@ impl Probe {
         Self::new(Kind::Quiet)
     }
 
-    /// The same, but faster for a small suite. Its [`ListedSpec::questions`] may be one too many, and so its
+    /// A probe that is faster for a small suite. Its [`ListedSpec::questions`] may be one too many, and so its
     /// [`ProbeOutcome::tells_selection`] false.
     pub fn hasty() -> Self {
         Self { is_hasty: true, ..Self::quiet() }

@@ -226,7 +226,7 @@ impl Answer {
 /// The outcome of process 1's before-suite.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BeforeSuite {
-    /// How it ended. Failures are passed on as well.
+    /// How the before-suite ended. Failures are passed on as well.
     pub state: SpecState,
     /// The JSON as sent, including the data.
     pub raw: Bytes,

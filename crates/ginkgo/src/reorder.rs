@@ -83,10 +83,7 @@ fn shuffled(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     let (mut parallel, mut serial) = (Vec::<Vec<ListedSpec>>::new(), Vec::new());
     for (is_serial, specs) in orders[0].shuffled(ordered, seed) {
         let specs = listed[specs].iter().map(|listed| (*listed).clone());
-        match is_serial {
-            true => serial.extend(specs),
-            false => parallel.push(specs.collect()),
-        }
+        if is_serial { serial.extend(specs) } else { parallel.push(specs.collect()) }
     }
     // Priorities that were only inferred are not part of the computation, and show if it is wrong.
     let selected = parallel.iter().flatten().filter(|listed| listed.selected);

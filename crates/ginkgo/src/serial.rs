@@ -54,7 +54,7 @@ pub struct Lasting {
 }
 
 impl Lasting {
-    const MOST: i64 = 4;
+    const MAX_ORDERS: i64 = 4;
 
     /// Starts with the pairs of the orders that are already known.
     pub fn new(pairs: Neighbours) -> Self {
@@ -63,8 +63,9 @@ impl Lasting {
 
     /// The number of the next order to compare, from 1; `None` if no more are needed.
     pub fn next(&self) -> Option<i64> {
-        let open =
-            !self.pairs.is_empty() && self.orders < Self::MOST && (self.orders < 2 || self.changed);
+        let open = !self.pairs.is_empty()
+            && self.orders < Self::MAX_ORDERS
+            && (self.orders < 2 || self.changed);
         open.then_some(self.orders + 1)
     }
 
@@ -176,7 +177,7 @@ mod tests {
                 }
             }
             for container in &containers {
-                let groups: BTreeSet<_> = container.iter().map(|it| group_of[&it.key()]).collect();
+                let groups: BTreeSet<_> = container.iter().map(|spec| group_of[&spec.key()]).collect();
                 prop_assert_eq!(groups.len(), 1);
             }
             prop_assert_eq!(group_of.len(), sizes.iter().sum::<usize>());

@@ -61,7 +61,7 @@ impl SpecState {
         )
     }
 
-    /// Ginkgo's word for it.
+    /// Ginkgo's word for this state.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Invalid => "INVALID SPEC STATE",
@@ -120,22 +120,22 @@ pub struct SpecHeader {
     /// Groups with a higher priority run first. Reported since Ginkgo 2.34.
     #[serde(deserialize_with = "null_is_default")]
     pub spec_priority: i64,
-    /// How it ended.
+    /// How the spec ended.
     #[serde(deserialize_with = "null_is_default")]
     pub state: SpecState,
-    /// RFC 3339 with nanoseconds, as Go writes it.
+    /// When the spec began: RFC 3339 with nanoseconds, as Go writes it.
     #[serde(deserialize_with = "null_is_default")]
     pub start_time: String,
-    /// RFC 3339 with nanoseconds, as Go writes it.
+    /// When the spec ended: RFC 3339 with nanoseconds, as Go writes it.
     #[serde(deserialize_with = "null_is_default")]
     pub end_time: String,
-    /// How long it ran, in nanoseconds.
+    /// How long the spec ran, in nanoseconds.
     #[serde(deserialize_with = "null_is_default")]
     pub run_time: i64,
-    /// Number of the process that reported it.
+    /// Number of the process that reported the spec.
     #[serde(deserialize_with = "null_is_default")]
     pub parallel_process: u32,
-    /// How often it can run until it passes, according to its own decorator.
+    /// How often the spec can run until it passes, according to its own decorator.
     #[serde(deserialize_with = "null_is_default")]
     pub max_flake_attempts: i64,
     /// Set for a failure and for Skip().
@@ -143,7 +143,7 @@ pub struct SpecHeader {
 }
 
 impl SpecHeader {
-    /// Whether it is a spec, and not a suite node such as `SynchronizedBeforeSuite`.
+    /// Whether the report is about a spec, and not about a suite node such as `SynchronizedBeforeSuite`.
     pub fn is_spec(&self) -> bool {
         self.leaf_node_type == "It"
     }

@@ -21,7 +21,7 @@ impl Version {
     /// The newest release whose protocol and reports are known.
     pub const NEWEST: Self = Self::new(2, 37, 0);
 
-    /// Whether it is a later minor release than [`Self::NEWEST`].
+    /// Whether this version is a later minor release than [`Self::NEWEST`].
     pub fn is_newer_than_known(self) -> bool {
         Self { patch: 0, ..self } > Self::NEWEST
     }

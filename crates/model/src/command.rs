@@ -25,22 +25,22 @@ pub enum Command {
     Claim {
         /// Who asks, for people.
         coordinator: String,
-        /// When it asked.
+        /// When the coordinator asked.
         at: Timestamp,
-        /// Whether it takes over even if another one is active and alive. Otherwise the leader of the
+        /// Whether the coordinator takes over even if another one is active and alive. Otherwise the leader of the
         /// aggregators refuses such a claim ([`Refusal::InOffice`]).
         take_over: bool,
     },
     /// A new run. A second one with the same id and the same bytes is a duplicate.
     CreateRun {
-        /// Its id.
+        /// The run's id.
         run: RunId,
         /// The [`crate::run::RunSpec`] as JSON.
         #[serde(with = "serde_bytes")]
         spec: Vec<u8>,
         /// The seed that every process of the run gets.
         seed: i64,
-        /// When it was made.
+        /// When the run was created.
         at: Timestamp,
     },
     /// Deletes runs that have ended, with all their reports.
@@ -85,7 +85,7 @@ pub enum Command {
     Note {
         /// The run.
         run: RunId,
-        /// What.
+        /// The incident to record.
         incident: Incident,
     },
 }
@@ -97,7 +97,7 @@ pub enum Change {
     Decide {
         /// The coordinator's epoch.
         epoch: Epoch,
-        /// What it decides.
+        /// What the coordinator decides.
         decision: Decision,
     },
     /// A worker reports one spec of an attempt.
@@ -117,7 +117,7 @@ pub enum Change {
         by: String,
         /// Whether running specs are killed instead of interrupted.
         force: bool,
-        /// When.
+        /// When this was decided.
         at: Timestamp,
     },
     /// A worker sends a part of a payload that is too large for one entry of the log. The report
@@ -130,7 +130,7 @@ pub enum Change {
 pub struct Part {
     /// The report that the payload belongs to.
     pub of: PartOf,
-    /// Its number within the payload, from 0. Parts come in order.
+    /// The part's number within the payload, from 0. Parts come in order.
     pub number: u32,
     /// The bytes.
     #[serde(with = "serde_bytes")]
@@ -142,16 +142,16 @@ pub struct Part {
 pub enum PartOf {
     /// The report of a spec.
     Report {
-        /// Its attempt.
+        /// The report's attempt.
         attempt: AttemptId,
-        /// Its number among the attempt's reports.
+        /// The report's number among the attempt's reports.
         ordinal: u32,
     },
     /// The report of a suite node.
     SuiteNode {
-        /// Its process.
+        /// The suite node's process.
         process: ProcessId,
-        /// Its number among the process's suite nodes.
+        /// The suite node's number among the process's suite nodes.
         ordinal: u32,
     },
 }
@@ -178,18 +178,18 @@ pub enum Decision {
     },
     /// A session begins.
     OpenSession {
-        /// Its number, new in the run.
+        /// The session's number, new in the run.
         session: SessionId,
-        /// Its target.
+        /// The session's target.
         target: TargetId,
-        /// Its cluster.
+        /// The session's cluster.
         cluster: ClusterId,
     },
     /// A session is over.
     CloseSession {
         /// The session.
         session: SessionId,
-        /// Whether it was lost. Then its suite-node reports do not count.
+        /// Whether the session was lost. Then its suite-node reports do not count.
         lost: bool,
     },
     /// A group is assigned to a process. Refused if the group has a live or sealed attempt, or if the number
@@ -201,14 +201,14 @@ pub enum Decision {
         process: ProcessId,
         /// The process's worker.
         worker: WorkerId,
-        /// How many spec reports seal it.
+        /// How many spec reports seal the attempt.
         reports: u32,
     },
     /// An attempt is lost. This has no effect if it was sealed before ([`Reply::AlreadySealed`]).
     Lose {
         /// The attempt.
         attempt: AttemptId,
-        /// Why.
+        /// Why the attempt was lost.
         cause: LossCause,
     },
     /// An attempt that never started is returned. It does not count as lost.
@@ -222,7 +222,7 @@ pub enum Decision {
         target: TargetId,
         /// The group.
         group: GroupId,
-        /// Why its last attempt was lost.
+        /// Why the group's last attempt was lost.
         cause: LossCause,
     },
     /// Objects were removed from a cluster before the work that left them is retried.
@@ -236,22 +236,22 @@ pub enum Decision {
     EndTarget {
         /// The target.
         target: TargetId,
-        /// How it ended.
+        /// How the target ended.
         verdict: Verdict,
         /// Why specs were not run, if any were not.
         cause: Option<Cause>,
-        /// When.
+        /// When this was decided.
         at: Timestamp,
     },
     /// The run is over.
     EndRun {
-        /// When.
+        /// When this was decided.
         at: Timestamp,
     },
     /// A run that has ended or was abandoned is resumed. The coordinator has already marked the live attempts
     /// of earlier epochs as lost. Targets that are not complete are open again.
     Resume {
-        /// When.
+        /// When this was decided.
         at: Timestamp,
     },
     /// A process is about to be started. This tells a later coordinator about every process that may be
@@ -259,9 +259,9 @@ pub enum Decision {
     StartProcess {
         /// The process, new in its session.
         process: ProcessId,
-        /// Its worker.
+        /// The process's worker.
         worker: WorkerId,
-        /// Ginkgo's `parallel.total` for it.
+        /// Ginkgo's `parallel.total` for the process.
         total: u32,
         /// The serial groups that it runs, if it is a process 1.
         share: Vec<GroupId>,
@@ -270,7 +270,7 @@ pub enum Decision {
     EndProcess {
         /// The process.
         process: ProcessId,
-        /// Whether it completed its suite.
+        /// Whether the process completed its suite.
         complete: bool,
     },
 }
@@ -278,13 +278,13 @@ pub enum Decision {
 /// A spec report for the ledger. Repetitions are recognised by attempt and ordinal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// The attempt it belongs to.
+    /// The attempt the report belongs to.
     pub attempt: AttemptId,
-    /// Its number among the attempt's reports, from 0.
+    /// The report's number among the attempt's reports, from 0.
     pub ordinal: u32,
     /// The spec.
     pub spec: SpecIndex,
-    /// Its state.
+    /// The spec's state.
     pub state: SpecState,
     /// Whether a `skipped` report has a message, which means that the spec called `Skip()` itself. Without
     /// one, a selected spec did not run.
@@ -300,11 +300,11 @@ pub struct Report {
 /// A suite-node report for the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuiteNode {
-    /// The process that reported it.
+    /// The process that reported the suite node.
     pub process: ProcessId,
-    /// Its number among that process's suite-node reports, from 0, or [`SuiteNode::END`].
+    /// The suite node's number among that process's suite-node reports, from 0, or [`SuiteNode::END`].
     pub ordinal: u32,
-    /// Its state.
+    /// The suite node's state.
     pub state: SpecState,
     /// Ginkgo's SpecReport JSON as received, compressed with zstd.
     #[serde(with = "serde_bytes")]
@@ -346,7 +346,7 @@ pub enum Refusal {
     /// Another coordinator is active and was heard from a short while ago.
     #[error("coordinator {coordinator} is active and alive")]
     InOffice {
-        /// Who.
+        /// The name of the active coordinator.
         coordinator: String,
     },
     /// The run has not ended.
@@ -370,7 +370,7 @@ pub enum Refusal {
     /// The attempt's number is not the next one.
     #[error("the next attempt of this group is number {expected}")]
     WrongNumber {
-        /// The number it should have.
+        /// The number that was expected.
         expected: u32,
     },
     /// The attempt was lost or returned before. Its reports never count.

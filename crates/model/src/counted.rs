@@ -33,13 +33,13 @@ pub struct Failure {
     pub attempt: Option<AttemptId>,
     /// The spec's full text, or the suite node's name.
     pub spec: String,
-    /// Its state.
+    /// The spec's state.
     pub state: SpecState,
-    /// Where it ran.
+    /// Where the spec ran.
     pub cluster: ClusterId,
     /// The failure's first lines.
     pub message: String,
-    /// Whether its state is not from the suite, because all its attempts were lost, and not by a forced
+    /// Whether the spec's state is not from the suite, because all its attempts were lost, and not by a forced
     /// cancellation.
     #[serde(default)]
     pub lost: bool,

@@ -21,7 +21,7 @@ pub const EVENT_FORMAT: u32 = 1;
 pub struct Event {
     /// When, by the coordinator's wall clock.
     pub at: Timestamp,
-    /// What.
+    /// What happened.
     #[serde(flatten)]
     pub what: What,
 }
@@ -32,59 +32,59 @@ pub struct Event {
 pub enum What {
     /// The run began, or was resumed.
     RunStarted {
-        /// Its id.
+        /// The run's id.
         run: RunId,
-        /// Its name.
+        /// The run's name.
         name: String,
-        /// Whether it can lead to a certificate.
+        /// Whether the run can lead to a certificate.
         certified: bool,
-        /// Its targets' names, by [`TargetId`].
+        /// The names of the run's targets, by [`TargetId`].
         targets: Vec<String>,
-        /// Its clusters' names, by [`ClusterId`].
+        /// The names of the run's clusters, by [`ClusterId`].
         clusters: Vec<String>,
         /// Which clusters serve which target.
         serves: Vec<Vec<ClusterId>>,
-        /// When it was submitted or last resumed. This is earlier than the event if one coordinator took over
-        /// from another.
+        /// When the run was submitted or last resumed. This is earlier than the event if one coordinator took over from
+        /// another.
         #[serde(default)]
         since: Timestamp,
-        /// Whether it was resumed.
+        /// Whether the run was resumed.
         #[serde(default)]
         resumed: bool,
     },
-    /// It waits for its turn, because another run uses one of its clusters or will use it first. Sent again
-    /// when it waits for a different run.
+    /// The run waits for its turn, because another run uses one of its clusters or will use it first. Sent again when
+    /// it waits for a different run.
     Queued {
-        /// The run that it waits for.
+        /// The run that this one waits for.
         behind: RunId,
         /// The cluster.
         cluster: ClusterId,
     },
-    /// Its turn has come. This ends the wait that [`What::Queued`] announced.
+    /// The run's turn has come. This ends the wait that [`What::Queued`] announced.
     Dequeued,
     /// A worker connected.
     WorkerJoined {
-        /// Its id.
+        /// The worker's id.
         worker: String,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
-        /// How many processes it offers.
+        /// How many processes the worker offers.
         slots: u32,
     },
     /// A worker was lost, or left.
     WorkerLeft {
-        /// Its id.
+        /// The worker's id.
         worker: String,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
-        /// Why.
+        /// The reason, as a message for users.
         reason: String,
     },
     /// A worker cannot serve a target.
     WorkerRefused {
-        /// Its id.
+        /// The worker's id.
         worker: String,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
         /// The target.
         target: TargetId,
@@ -93,7 +93,7 @@ pub enum What {
     },
     /// A worker that was refused may serve the target after all.
     WorkerAccepted {
-        /// Its id.
+        /// The worker's id.
         worker: String,
         /// The target.
         target: TargetId,
@@ -101,21 +101,21 @@ pub enum What {
     /// A worker has missed some heartbeats. It may be dead, or its specs may still run, so they are not
     /// assigned to others before its lease is over.
     WorkerSilent {
-        /// Its id.
+        /// The worker's id.
         worker: String,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
-        /// When it was last heard from. If it has not connected to a new coordinator yet: when that one
-        /// became active.
+        /// When the worker was last heard from. If it has not connected to a new coordinator yet: when that one became
+        /// active.
         since: Timestamp,
-        /// When it is given up.
+        /// When the worker is given up.
         until: Timestamp,
     },
     /// A worker that was silent is heard from again.
     WorkerHeard {
-        /// Its id.
+        /// The worker's id.
         worker: String,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
     },
     /// A target's suite is known.
@@ -135,7 +135,7 @@ pub enum What {
         /// How long the specs without a result should take if they run one after the other.
         #[serde(default)]
         work: Work,
-        /// When its time began to count. This is earlier than the event if one coordinator took over from
+        /// When the target's time began to count. This is earlier than the event if one coordinator took over from
         /// another.
         #[serde(default)]
         since: Timestamp,
@@ -167,11 +167,11 @@ pub enum What {
     SessionOpened {
         /// The session.
         session: SessionId,
-        /// Its target.
+        /// The session's target.
         target: TargetId,
-        /// Its cluster.
+        /// The session's cluster.
         cluster: ClusterId,
-        /// How many processes it starts with.
+        /// How many processes the session starts with.
         processes: u32,
     },
     /// A session entered its next phase.
@@ -192,46 +192,46 @@ pub enum What {
     SessionClosed {
         /// The session.
         session: SessionId,
-        /// Whether it was lost.
+        /// Whether the session was lost.
         lost: bool,
     },
     /// A suite process is gone.
     ProcessEnded {
         /// The process.
         process: ProcessId,
-        /// How.
+        /// How the process ended.
         end: ProcessEnd,
-        /// Whether it had completed its suite.
+        /// Whether the process had completed its suite.
         complete: bool,
     },
     /// A spec began.
     SpecStarted {
-        /// Its attempt.
+        /// The spec's attempt.
         attempt: AttemptId,
-        /// Where it runs.
+        /// Where the spec runs.
         process: ProcessId,
-        /// Its cluster.
+        /// The spec's cluster.
         cluster: ClusterId,
-        /// Its full text.
+        /// The spec's full text.
         spec: String,
     },
     /// What a spec that is late waits for, as far as its cluster shows it.
     SpecWaiting(Waiting),
     /// A spec ended. It counts once its attempt is sealed.
     SpecDone {
-        /// Its attempt.
+        /// The spec's attempt.
         attempt: AttemptId,
-        /// Where it ran.
+        /// Where the spec ran.
         process: ProcessId,
-        /// Its cluster.
+        /// The spec's cluster.
         cluster: ClusterId,
-        /// Its full text.
+        /// The spec's full text.
         spec: String,
-        /// Its state.
+        /// The spec's state.
         state: SpecState,
-        /// How long it ran.
+        /// How long the spec ran.
         run_time: Duration,
-        /// How long it was expected to run.
+        /// How long the spec was expected to run.
         #[serde(default)]
         expected: Duration,
         /// The failure's first lines.
@@ -246,7 +246,7 @@ pub enum What {
         session: SessionId,
         /// Ginkgo's name of the node.
         node: String,
-        /// Its state.
+        /// The suite node's state.
         state: SpecState,
         /// The failure's first lines.
         message: String,
@@ -262,7 +262,7 @@ pub enum What {
         attempt: AttemptId,
         /// The first spec of its group.
         spec: String,
-        /// Why.
+        /// Why the attempt was lost.
         cause: LossCause,
         /// Whether no further attempt is made.
         given_up: bool,
@@ -271,7 +271,7 @@ pub enum What {
     ClusterReady {
         /// The cluster.
         cluster: ClusterId,
-        /// Whether it answers.
+        /// Whether the API server answers.
         ready: bool,
         /// Details.
         detail: String,
@@ -280,7 +280,7 @@ pub enum What {
     ClusterGivenUp {
         /// The cluster.
         cluster: ClusterId,
-        /// Why.
+        /// The reason, as a message for users.
         reason: String,
     },
     /// Something was removed from a cluster.
@@ -304,14 +304,14 @@ pub enum What {
     TargetEnded {
         /// The target.
         target: TargetId,
-        /// How.
+        /// How the target ended.
         verdict: Verdict,
         /// Why specs were not run, if any were not.
         cause: Option<Cause>,
     },
     /// The run is over.
     RunEnded {
-        /// The worst of its targets' verdicts.
+        /// The worst verdict of the run's targets.
         verdict: Verdict,
     },
 }

@@ -93,9 +93,9 @@ impl ProcessNumber {
 /// incarnation tells the copies apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProcessId {
-    /// The session it belongs to.
+    /// The session the process belongs to.
     pub session: SessionId,
-    /// Its number in that session.
+    /// The process's number in that session.
     pub number: ProcessNumber,
     /// 1 for the first copy started under this number.
     pub incarnation: u32,

@@ -17,7 +17,7 @@ pub enum Incident {
     /// A spec was interrupted because it ran longer than its limit. Its own report only says that it was
     /// interrupted.
     OverLimit {
-        /// Its attempt.
+        /// The spec's attempt.
         attempt: AttemptId,
         /// The spec.
         spec: SpecIndex,
@@ -31,7 +31,7 @@ pub enum Incident {
         target: TargetId,
         /// The worker.
         worker: WorkerId,
-        /// Its cluster.
+        /// The spec's cluster.
         cluster: ClusterId,
         /// Why not; `None` if it can after all.
         reason: Option<String>,
@@ -50,7 +50,7 @@ impl Incident {
         }
     }
 
-    /// Whether it withdraws an earlier one.
+    /// Whether this incident withdraws an earlier one.
     #[must_use]
     pub fn is_withdrawal(&self) -> bool {
         matches!(self, Self::WorkerRefused { reason: None, .. })
@@ -60,7 +60,7 @@ impl Incident {
 /// Output that was not kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputCut {
-    /// How much of it so far, in bytes.
+    /// How many bytes of output were dropped so far.
     pub bytes: u64,
     /// The error of the disk, if that was the reason. Empty if the output was longer than the limit in the
     /// run file (`limits.spoolLimit`).

@@ -18,26 +18,26 @@ use crate::time::Moment;
 pub struct ListedProcess {
     /// The process.
     pub process: ProcessId,
-    /// Whether it has asked for a group, so that its before-suite is over.
+    /// Whether the process has asked for a group, so that its before-suite is over.
     pub asked: bool,
-    /// Whether it waits for a group.
+    /// Whether the process waits for a group.
     pub wants: bool,
     /// The group that was assigned to it and that it has not begun.
     pub queued: Option<AttemptId>,
-    /// The attempts that it runs.
+    /// The attempts that the process runs.
     pub running: Vec<ListedAttempt>,
     /// Serial attempts that have not begun, in suite order.
     pub serial: Vec<AttemptId>,
-    /// Whether it was told that there are no more groups.
+    /// Whether the process was told that there are no more groups.
     pub released: bool,
     /// For process 1: whether it was told that the others have ended.
     pub others_ended: bool,
-    /// How it is being stopped, if it is.
+    /// How the process is being stopped, if it is.
     pub stop: Option<StopHow>,
-    /// Whether it skips every group, because a spec was reported as not run or its before-suite did not pass.
+    /// Whether the process skips every group, because a spec was reported as not run or its before-suite did not pass.
     pub skips: bool,
-    /// Its news that still matters, in order: facts, suite nodes that did not pass, and the ends of attempts, of
-    /// the suite, and of itself.
+    /// The process's news that still matters, in order: facts, suite nodes that did not pass, and the ends of attempts,
+    /// of the suite, and of itself.
     pub news: Vec<ProcessNews>,
 }
 
@@ -46,9 +46,9 @@ pub struct ListedProcess {
 pub struct ListedAttempt {
     /// The attempt.
     pub attempt: AttemptId,
-    /// How long it has run.
+    /// How long the attempt has run.
     pub elapsed: Duration,
-    /// How long ago it began or last reported a spec.
+    /// How long ago the attempt began or last reported a spec.
     pub quiet: Duration,
 }
 
@@ -86,7 +86,7 @@ impl ListedProcess {
         }
     }
 
-    /// Whether it is gone.
+    /// Whether the process is gone.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.news.last(), Some(ProcessNews::Ended { .. }))

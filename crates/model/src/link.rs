@@ -41,9 +41,9 @@ pub enum WorkerMessage {
     },
     /// The cluster's API server began or stopped answering.
     ClusterReady {
-        /// Whether it answers now.
+        /// Whether the API server answers now.
         ready: bool,
-        /// Its last answer, as a message for users.
+        /// The API server's last answer, as a message for users.
         detail: String,
     },
     /// The clean-up that [`CoordinatorMessage::CleanUp`] asked for is done.
@@ -71,19 +71,19 @@ pub const ORDER_FORMAT: u32 = 1;
 /// A worker's id, and what it offers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// Its id, new at every start of the process.
+    /// The worker's id, new at every start of the process.
     pub worker: WorkerId,
-    /// The name of the cluster it belongs to.
+    /// The name of the cluster the worker belongs to.
     pub cluster: String,
-    /// How many suite processes it offers.
+    /// How many suite processes the worker offers.
     pub slots: u32,
-    /// The highest epoch that it has seen. A coordinator with a lower one refuses the worker.
+    /// The highest epoch that the worker has seen. A coordinator with a lower one refuses the worker.
     pub epoch: Epoch,
-    /// The host that it runs on, for messages.
+    /// The host that the worker runs on, for messages.
     pub host: String,
-    /// Suite processes that it still runs, by run. After a broken stream, both sides compare them.
+    /// Suite processes that the worker still runs, by run. After a broken stream, both sides compare them.
     pub processes: Vec<(RunId, ProcessId)>,
-    /// The newest orders it understands: [`ORDER_FORMAT`] of its version.
+    /// The newest orders the worker understands: [`ORDER_FORMAT`] of its version.
     pub format: u32,
 }
 
@@ -101,9 +101,9 @@ pub struct Prepared {
 /// What identifies a Kubernetes cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
-    /// The UID of its kube-system namespace.
+    /// The UID of the cluster's kube-system namespace.
     pub uid: String,
-    /// Its API server's version, such as `v1.36.2`.
+    /// The cluster's API server's version, such as `v1.36.2`.
     pub git_version: String,
 }
 

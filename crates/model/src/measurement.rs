@@ -24,7 +24,7 @@ pub struct Measurement {
 /// How long one spec took.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Took {
-    /// Its full text.
+    /// The spec's full text.
     pub spec: String,
     /// How long, in milliseconds.
     pub millis: u32,
@@ -35,7 +35,7 @@ pub struct Took {
 const PART_BYTES: usize = 128 << 10;
 
 impl Measurement {
-    /// Divides it into parts of a bounded size. There are none if it has no durations.
+    /// Divides the measurement into parts of a bounded size. There are none if it has no durations.
     #[must_use]
     pub fn parts(self) -> Vec<Self> {
         let Self { source, at, labels, durations } = self;

@@ -12,21 +12,21 @@ pub const SUITE_PROCESS: &str = "suite process";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SpecState {
-    /// It ran and passed.
+    /// The spec ran and passed.
     Passed,
-    /// It was not selected, not begun, or called `Skip()`.
+    /// The spec was not selected, not begun, or called `Skip()`.
     Skipped,
-    /// Its author marked it pending.
+    /// The spec's author marked it pending.
     Pending,
     /// An assertion failed.
     Failed,
-    /// It panicked.
+    /// The spec panicked.
     Panicked,
     /// A signal, or the loss of its process, ended it.
     Interrupted,
     /// `AbortSuite()` or another process's fail-fast ended it.
     Aborted,
-    /// A timeout ended it.
+    /// A timeout ended the spec.
     TimedOut,
 }
 
@@ -82,18 +82,18 @@ impl fmt::Display for SpecState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProcessEnd {
-    /// It exited by itself with this status.
+    /// The process exited by itself with this status.
     Exit(i32),
-    /// This signal killed it.
+    /// This signal killed the process.
     Signal(i32),
-    /// Its guard killed it because the worker had lost its lease.
+    /// The process's guard killed it because the worker had lost its lease.
     LeaseExpired,
-    /// It could not be started.
+    /// The process could not be started.
     NotStarted,
 }
 
 impl ProcessEnd {
-    /// It ended after SIGINT, as the processes of a worker that shuts down do.
+    /// The end of a process after SIGINT, as the processes of a worker that shuts down do.
     pub const INTERRUPTED: Self = Self::Signal(2);
 }
 
@@ -113,24 +113,24 @@ impl fmt::Display for ProcessEnd {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "camelCase")]
 pub enum LossCause {
-    /// Its suite process died.
+    /// The attempt's suite process died.
     ProcessDied {
-        /// How it ended.
+        /// How the process ended.
         end: ProcessEnd,
-        /// The last lines it wrote outside of captured specs; bounded.
+        /// The last lines the process wrote outside of captured specs; bounded.
         last_output: String,
     },
-    /// Its worker was silent for longer than the lease and its margin.
+    /// The attempt's worker was silent for longer than the lease and its margin.
     WorkerLost {
         /// The worker.
         worker: String,
     },
-    /// It failed while the cluster's API server did not answer.
+    /// The attempt failed while the cluster's API server did not answer.
     ClusterLost {
         /// The cluster's name.
         cluster: String,
     },
-    /// It ran longer than the run file's `specTimeout` allows and did not react to an interrupt.
+    /// The attempt ran longer than the run file's `specTimeout` allows and did not react to an interrupt.
     Hung {
         /// The limit that applied, in milliseconds.
         limit_ms: u64,
@@ -140,7 +140,7 @@ pub enum LossCause {
 }
 
 impl LossCause {
-    /// The same without the suite's own output, which may contain anything, for logs and traces.
+    /// Describes the cause without the suite's own output, which may contain anything, for logs and traces.
     #[must_use]
     pub fn summary(&self) -> String {
         match self {

@@ -18,14 +18,14 @@ pub struct TargetPlan {
 /// One execution group, with what the scheduler has to know about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupPlan {
-    /// Its id; for a parallel group also its `/counter` index.
+    /// The group's id; for a parallel group also its `/counter` index.
     pub id: GroupId,
-    /// Whether it needs its cluster to itself.
+    /// Whether the group needs its cluster to itself.
     pub serial: bool,
     /// How many spec reports one attempt of it produces: one for each spec, including unselected ones of an
     /// Ordered container. The last one seals the attempt.
     pub reports: u32,
-    /// How long it is expected to take.
+    /// How long the group is expected to take.
     pub expected: Duration,
     /// Serial groups with the same number contain specs with the same text. Serial shares are selected by
     /// text, so these groups have to be in the same share.
@@ -45,9 +45,9 @@ pub struct GroupPlan {
 /// A group with its selected specs, in the order in which it runs them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedGroup {
-    /// Its id.
+    /// The group's id.
     pub id: GroupId,
-    /// Its selected specs.
+    /// The group's selected specs.
     pub selected: Vec<SpecIndex>,
 }
 
@@ -55,11 +55,11 @@ pub struct PlannedGroup {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Planned {
-    /// How long it takes if every spec takes as long as expected.
+    /// How long the target takes if every spec takes as long as expected.
     pub expected: Duration,
-    /// One of ten such targets ends earlier. If the target would take even less with suites that start and
-    /// end at once, this is that time.
+    /// The low estimate: one run in ten ends earlier. If the target would take even less with suites that start and end
+    /// at once, this is that time.
     pub low: Duration,
-    /// One of ten such targets ends later.
+    /// The high estimate: one run in ten ends later.
     pub high: Duration,
 }

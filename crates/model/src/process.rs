@@ -9,13 +9,13 @@ use crate::outcome::{LossCause, ProcessEnd, SpecState};
 /// What happened to a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessNews {
-    /// It has built its spec tree and connected to the server.
+    /// The process has built its spec tree and connected to the server.
     Up,
     /// A fact of its session is in the ledger.
     Fact(SessionFact),
-    /// It needs another group, because it runs its last one or none.
+    /// The process needs another group, because it runs its last one or none.
     WantsGroup,
-    /// It asked for its next group and got this one.
+    /// The process asked for its next group and got this one.
     Started {
         /// The attempt.
         attempt: AttemptId,
@@ -26,18 +26,18 @@ pub enum ProcessNews {
         attempt: AttemptId,
         /// The spec.
         spec: SpecIndex,
-        /// Its state.
+        /// The spec's state.
         state: SpecState,
-        /// How long it ran, in microseconds.
+        /// How long the spec ran, in microseconds.
         run_time_us: u64,
         /// The failure's first lines; empty if it did not fail.
         message: String,
     },
     /// A suite node ended.
     SuiteNodeDone {
-        /// Ginkgo's name of it, such as `SynchronizedBeforeSuite`.
+        /// Ginkgo's name of the suite node, such as `SynchronizedBeforeSuite`.
         node: String,
-        /// Its state.
+        /// The suite node's state.
         state: SpecState,
         /// The failure's first lines; empty if it did not fail.
         message: String,
@@ -46,14 +46,14 @@ pub enum ProcessNews {
     Sealed {
         /// The attempt.
         attempt: AttemptId,
-        /// Whether one of its specs failed.
+        /// Whether one of the attempt's specs failed.
         failed: bool,
     },
     /// The attempt is lost, but the process continues.
     Lost {
         /// The attempt.
         attempt: AttemptId,
-        /// Why.
+        /// Why the attempt was lost.
         cause: LossCause,
     },
     /// A selected spec was reported as not run, because of an interrupt or the suite's timeout. The group is
@@ -74,16 +74,16 @@ pub enum ProcessNews {
     },
     /// The suite called `AbortSuite()`, or failed under its own fail-fast.
     Aborted,
-    /// A part of its output is not kept. Sent when that begins, and with the whole amount when the process
+    /// A part of the process's output is not kept. Sent when that begins, and with the whole amount when the process
     /// ends.
     OutputCut(OutputCut),
-    /// It is gone, and so are all its descendants.
+    /// The process is gone, and so are all its descendants.
     Ended {
-        /// How.
+        /// How the process ended.
         end: ProcessEnd,
-        /// Whether it had posted `/suite-did-end`. Only then did it end by itself.
+        /// Whether the process had posted `/suite-did-end`. Only then did it end by itself.
         complete: bool,
-        /// The last lines it wrote outside of captured specs; bounded.
+        /// The last lines the process wrote outside of captured specs; bounded.
         last_output: String,
     },
 }
@@ -93,12 +93,12 @@ pub enum ProcessNews {
 pub enum SessionFact {
     /// Process 1 has run the ReportBeforeSuite nodes.
     ReportBeforeSuite {
-        /// How they ended.
+        /// How the nodes ended.
         state: SpecState,
     },
     /// Process 1 has run its half of the before-suite.
     BeforeSuite {
-        /// How it ended.
+        /// How the before-suite ended.
         state: SpecState,
         /// What SynchronizedBeforeSuite returned for the others.
         data: Option<Vec<u8>>,
@@ -108,9 +108,9 @@ pub enum SessionFact {
 /// An order for a suite process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessOrder {
-    /// Start it.
+    /// Start the process.
     Start(StartProcess),
-    /// Assign this group to it when it asks for one.
+    /// Assign this group to the process when it asks for one.
     HandOut {
         /// The attempt; its group is the `/counter` index.
         attempt: AttemptId,
@@ -127,7 +127,7 @@ pub enum ProcessOrder {
         /// The attempts, in suite order.
         attempts: Vec<AttemptId>,
     },
-    /// End it.
+    /// End the process.
     Stop(StopHow),
 }
 
@@ -150,7 +150,7 @@ impl ProcessOrder {
 /// How a process is stopped. A later variant replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum StopHow {
-    /// Let it finish the running group, and begin no other: those that have not started are returned. This is
+    /// Let the process finish the running group, and begin no other: those that have not started are returned. This is
     /// for a process 1 in its serial phase whose share will be divided again.
     Recall,
     /// Interrupt the running spec through Ginkgo, so that its clean-up runs.
@@ -167,7 +167,7 @@ pub enum StopHow {
 pub struct StartProcess {
     /// The target.
     pub target: TargetId,
-    /// Ginkgo's `parallel.total` for it.
+    /// Ginkgo's `parallel.total` for the process.
     pub total: u32,
     /// The serial groups that process 1 runs; empty for others.
     pub serial_share: Vec<GroupId>,

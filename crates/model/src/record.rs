@@ -30,24 +30,24 @@ pub struct PayloadRef {
 /// One run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunRecord {
-    /// Its id.
+    /// The run's id.
     pub run: RunId,
     /// The [`crate::run::RunSpec`] as JSON.
     #[serde(with = "serde_bytes")]
     pub spec: Vec<u8>,
     /// The seed of every process.
     pub seed: i64,
-    /// When it was made.
+    /// When the run was made.
     pub created: Timestamp,
-    /// Set while it is cancelled. A later resume clears it.
+    /// Set while the run is cancelled. A later resume clears it.
     pub cancelled: Option<Cancelled>,
-    /// When it was resumed, in order.
+    /// When the run was resumed, in order.
     pub resumed: Vec<Timestamp>,
-    /// When it ended; `None` while it runs.
+    /// When the run ended; `None` while it runs.
     pub ended: Option<Timestamp>,
     /// The targets that the ledger knows.
     pub targets: BTreeMap<TargetId, TargetRecord>,
-    /// All its sessions.
+    /// All the run's sessions.
     pub sessions: BTreeMap<SessionId, SessionRecord>,
     /// What was removed from clusters, in order.
     pub cleaned: Vec<Cleaned>,
@@ -71,7 +71,7 @@ pub struct Cancelled {
     pub by: String,
     /// Whether by force.
     pub force: bool,
-    /// When.
+    /// When the run was cancelled.
     pub at: Timestamp,
 }
 
@@ -91,16 +91,16 @@ pub struct TargetRecord {
     pub catalog: Option<CatalogRecord>,
     /// Every group that was assigned at least once.
     pub groups: BTreeMap<GroupId, GroupRecord>,
-    /// How it ended; `None` while it is open.
+    /// How the target ended; `None` while it is open.
     pub end: Option<TargetEnd>,
 }
 
 /// The catalog of a target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CatalogRecord {
-    /// SHA-256 of its canonical JSON, in hex.
+    /// SHA-256 of the catalog's canonical JSON, in hex.
     pub digest: String,
-    /// Its JSON, compressed with zstd.
+    /// The catalog's JSON, compressed with zstd.
     pub payload: PayloadRef,
     /// When the target's clock started.
     pub at: Timestamp,
@@ -109,11 +109,11 @@ pub struct CatalogRecord {
 /// How a target ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetEnd {
-    /// How.
+    /// How the target ended.
     pub verdict: Verdict,
     /// Why specs were not run, if any were not.
     pub cause: Option<Cause>,
-    /// When.
+    /// When the target ended.
     pub at: Timestamp,
 }
 
@@ -122,26 +122,26 @@ pub struct TargetEnd {
 pub struct GroupRecord {
     /// All attempts. Number `n` is at index `n - 1`.
     pub attempts: Vec<AttemptRecord>,
-    /// Why its last attempt was lost, if it gets no further one.
+    /// Why the group's last attempt was lost, if it gets no further one.
     pub given_up: Option<LossCause>,
 }
 
 /// One attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptRecord {
-    /// Its number in the group, from 1.
+    /// The attempt's number in the group, from 1.
     pub number: u32,
-    /// The process that it was assigned to.
+    /// The process that the attempt was assigned to.
     pub process: ProcessId,
     /// The worker of that process.
     pub worker: WorkerId,
-    /// The epoch of the coordinator that assigned it.
+    /// The epoch of the coordinator that assigned the attempt.
     pub epoch: Epoch,
     /// The log index of its assignment. A process runs its attempts in this order.
     pub handed_out: u64,
-    /// How many reports seal it.
+    /// How many reports seal the attempt.
     pub reports: u32,
-    /// Its state.
+    /// The attempt's state.
     pub state: AttemptState,
     /// The reports that arrived in time, by ordinal.
     pub received: Reports,
@@ -152,13 +152,13 @@ pub struct AttemptRecord {
 /// The state of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttemptState {
-    /// It was assigned, and its end is not known.
+    /// The attempt was assigned, and its end is not known.
     Live,
-    /// All its reports are here and count.
+    /// All the attempt's reports are here and count.
     Sealed,
-    /// It was lost.
+    /// The attempt was lost.
     Lost(LossCause),
-    /// It never started, or its specs were reported as not run. It does not count as one of the group's
+    /// The attempt never started, or its specs were reported as not run. It does not count as one of the group's
     /// attempts.
     Returned,
 }
@@ -168,11 +168,11 @@ pub enum AttemptState {
 pub struct ReportRecord {
     /// The spec.
     pub spec: SpecIndex,
-    /// Its state.
+    /// The spec's state.
     pub state: SpecState,
     /// Whether a `skipped` report carries a message.
     pub explained: bool,
-    /// Whether it failed while the cluster's API server did not answer.
+    /// Whether the spec failed while the cluster's API server did not answer.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON, compressed with zstd.
     pub payload: PayloadRef,
@@ -183,37 +183,37 @@ pub struct ReportRecord {
 /// One session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionRecord {
-    /// Its target.
+    /// The session's target.
     pub target: TargetId,
-    /// Its cluster.
+    /// The session's cluster.
     pub cluster: ClusterId,
-    /// Whether it was lost; `None` while it is open.
+    /// Whether the session was lost; `None` while it is open.
     pub closed: Option<bool>,
-    /// Facts that its processes must agree on, in the order in which they arrived.
+    /// Facts that the session's processes must agree on, in the order in which they arrived.
     pub facts: Vec<SessionFact>,
     /// Every process that was to be started in it.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
-    /// Its suite-node reports, by process and ordinal.
+    /// The session's suite-node reports, by process and ordinal.
     pub nodes: BTreeMap<ProcessId, BTreeMap<u32, NodeRecord>>,
 }
 
 /// One process of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessRecord {
-    /// Its worker.
+    /// The process's worker.
     pub worker: WorkerId,
-    /// Ginkgo's `parallel.total` for it.
+    /// Ginkgo's `parallel.total` for the process.
     pub total: u32,
     /// The serial groups that it runs, if it is a process 1.
     pub share: Vec<GroupId>,
-    /// Whether it completed its suite; `None` if its end is not known.
+    /// Whether the process completed its suite; `None` if its end is not known.
     pub ended: Option<bool>,
 }
 
 /// The header of a suite-node report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// Its state.
+    /// The suite node's state.
     pub state: SpecState,
     /// Ginkgo's SpecReport JSON, compressed with zstd.
     pub payload: PayloadRef,
@@ -224,13 +224,13 @@ pub struct NodeRecord {
 /// One line of the list of runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunLine {
-    /// Its id.
+    /// The run's id.
     pub run: RunId,
-    /// When it was made.
+    /// When the run was made.
     pub created: Timestamp,
-    /// When it ended; `None` while it runs.
+    /// When the run ended; `None` while it runs.
     pub ended: Option<Timestamp>,
-    /// Whether it is cancelled.
+    /// Whether the run is cancelled.
     pub cancelled: bool,
     /// The worst verdict of its targets that have ended; `None` if none has.
     pub verdict: Option<Verdict>,
@@ -239,7 +239,7 @@ pub struct RunLine {
 // === impl RunRecord ===
 
 impl RunRecord {
-    /// Its line in the list of runs.
+    /// The run's line in the list of runs.
     #[must_use]
     pub fn line(&self) -> RunLine {
         let ends = self.targets.values().filter_map(|target| target.end.as_ref());
@@ -327,7 +327,7 @@ impl SessionRecord {
         nodes.filter(move |(_, ordinal, _)| !lost || *ordinal == SuiteNode::END)
     }
 
-    /// Whether one of its suite nodes that count has failed.
+    /// Whether one of the session's suite nodes that count has failed.
     #[must_use]
     pub fn has_failed_node(&self) -> bool {
         self.counting_nodes().any(|(_, _, node)| node.state.is_failure())

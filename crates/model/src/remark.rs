@@ -5,7 +5,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{AttemptId, ProcessId};
 
 /// The most bytes of a remark as JSON.
-pub const MOST_REMARK: usize = 16 << 10;
+pub const MAX_REMARK_BYTES: usize = 16 << 10;
+
+/// The earlier name of [`MAX_REMARK_BYTES`].
+#[deprecated(note = "use `MAX_REMARK_BYTES`")]
+pub const MOST_REMARK: usize = MAX_REMARK_BYTES;
 
 /// A remark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,16 +22,16 @@ pub enum Remark {
     },
     /// What a spec waits for.
     Waiting(Waiting),
-    /// The same for something that specs also bring about on purpose. It is only shown if the spec is late.
+    /// A spec waits for something that specs also bring about on purpose. It is only shown if the spec is late.
     WaitingIfLate(Waiting),
 }
 
 /// What a running spec waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waiting {
-    /// Where it runs.
+    /// Where the spec runs.
     pub process: ProcessId,
-    /// Its attempt.
+    /// The spec's attempt.
     pub attempt: AttemptId,
     /// One line for people; empty when that is over.
     pub note: String,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunSpec {
-    /// Its name, for people.
+    /// The run's name, for people.
     pub name: String,
     /// Whether the results are meant for certification. Then skips and programmatic focus are refused, and flake
     /// attempts get a warning.
@@ -32,7 +32,7 @@ pub struct RunSpec {
     pub limits: Limits,
     /// Whether to write one JUnit file for the whole matrix.
     pub matrix_junit: bool,
-    /// The pods that its workers run in; `None` for workers on hosts.
+    /// The pods that the run's workers run in; `None` for workers on hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<PodSpec>,
 }
@@ -57,7 +57,7 @@ pub struct PodSpec {
     pub memory: String,
     /// The program that is copied into them; `None` for the running one.
     pub program: Option<String>,
-    /// How long they wait for somebody who resumes the run.
+    /// How long the pods wait for somebody who resumes the run.
     pub patience: Duration,
     /// A file on the user's host with logins for registries. The pods get it as a Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,9 +91,10 @@ impl PodSpec {
     #[must_use]
     pub fn image_for(&self, release: &str) -> String {
         let name = self.image.rsplit('/').next().unwrap_or_default();
-        match name.contains([':', '@']) {
-            true => self.image.clone(),
-            false => format!("{}:{release}", self.image),
+        if name.contains([':', '@']) {
+            self.image.clone()
+        } else {
+            format!("{}:{release}", self.image)
         }
     }
 }
@@ -102,9 +103,9 @@ impl PodSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunMode {
-    /// Its name, such as `quick`.
+    /// The mode's name, such as `quick`.
     pub name: String,
-    /// Why its results cannot be used for a certificate; `None` when they can.
+    /// Why the mode's results cannot be used for a certificate; `None` when they can.
     pub cannot_certify: Option<String>,
 }
 
@@ -112,19 +113,19 @@ pub struct RunMode {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetSpec {
-    /// Its name, unique in the run.
+    /// The target's name, unique in the run.
     pub name: String,
-    /// The directory of its results, unique in the run and safe as a file name.
+    /// The directory of the target's results, unique in the run and safe as a file name.
     pub dir_name: String,
     /// Free labels such as `cni` and `kube-proxy`.
     pub labels: BTreeMap<String, String>,
-    /// The suite it runs.
+    /// The suite the target runs.
     pub suite: SuiteSpec,
     /// The SHA-256 of the suite's binary, in lower-case hex: workers with a different one are refused. If
     /// there is none, the suite is the one that most workers have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suite_digest: Option<String>,
-    /// Its interchangeable clusters, as indices into [`RunSpec::clusters`].
+    /// The target's interchangeable clusters, as indices into [`RunSpec::clusters`].
     pub clusters: Vec<u32>,
 }
 
@@ -179,7 +180,7 @@ impl ImageSource {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterSpec {
-    /// Its name, unique in the run.
+    /// The cluster's name, unique in the run.
     pub name: String,
     /// The kubeconfig on the worker's host; `None` for suites that need no cluster.
     pub kubeconfig: Option<String>,
@@ -261,7 +262,7 @@ impl RunMode {
 }
 
 impl SpecTimeout {
-    /// Whether it applies to a spec. Its tag must occur in the full text or be one of the labels, with or
+    /// Whether the timeout applies to a spec. Its tag must occur in the full text or be one of the labels, with or
     /// without brackets. Labels have to match as a whole: `Slow` does not match `Slower`.
     #[must_use]
     pub fn applies(&self, full_text: &str, labels: &[String]) -> bool {
@@ -270,7 +271,7 @@ impl SpecTimeout {
 }
 
 impl TagLimit {
-    /// Whether it applies to a spec, as [`SpecTimeout::applies`].
+    /// Whether the limit applies to a spec, as [`SpecTimeout::applies`].
     #[must_use]
     pub fn applies(&self, full_text: &str, labels: &[String]) -> bool {
         has_tag(&self.tag, full_text, labels)

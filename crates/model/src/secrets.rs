@@ -120,7 +120,8 @@ pub fn is_secret(name: &str, value: &str) -> bool {
 fn has_secret_name(name: &str, value: &str) -> bool {
     let words = words(name);
     // `TOKEN_FOR_NAMESPACE` is a token.
-    let words: Vec<&str> = words.iter().map(String::as_str).take_while(|it| *it != "for").collect();
+    let words: Vec<&str> =
+        words.iter().map(String::as_str).take_while(|word| *word != "for").collect();
     if words.last().is_some_and(|last| POINTERS.contains(last)) {
         return false;
     }
@@ -181,7 +182,7 @@ fn has_secret_form(value: &str) -> bool {
 
 /// Whether a word is the token of a known service, or long and random.
 fn is_token(word: &str) -> bool {
-    let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "+_-.~".contains(it));
+    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "+_-.~".contains(c));
     let is_known = TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
     is_plain && ((is_known && word.len() >= 16) || (is_mixed(word) && word.len() >= 32))
 }
@@ -192,7 +193,7 @@ fn is_base64(value: &str) -> bool {
     let capitals = letters.bytes().filter(u8::is_ascii_uppercase).count();
     value.len() >= 24
         && value.len().is_multiple_of(4)
-        && letters.bytes().all(|it| it.is_ascii_alphanumeric() || b"+/".contains(&it))
+        && letters.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte))
         && is_mixed(letters)
         && capitals * 5 >= letters.len()
 }
@@ -213,7 +214,7 @@ fn replace_in_arguments(args: &mut [String], replace: &mut impl FnMut(&str, &str
             && !before.as_ref().is_some_and(|name| {
                 let is_odd = !word.starts_with("--")
                     && !word.contains('=')
-                    && word.contains(|it: char| !it.is_ascii_lowercase() && !"-._".contains(it));
+                    && word.contains(|c: char| !c.is_ascii_lowercase() && !"-._".contains(c));
                 is_token(word) || (is_odd && has_secret_name(name, word))
             });
         if !is_flag {

@@ -120,10 +120,7 @@ pub(crate) fn tag_set(text: &str) -> Vec<Cow<'_, str>> {
 
 fn single_blanks(text: &str) -> Cow<'_, str> {
     let is_word = |word: &str| !word.is_empty() && !word.contains(char::is_whitespace);
-    match text.split(' ').all(is_word) {
-        true => Cow::Borrowed(text),
-        false => Cow::Owned(squeeze(text)),
-    }
+    if text.split(' ').all(is_word) { Cow::Borrowed(text) } else { Cow::Owned(squeeze(text)) }
 }
 
 /// The positions of the tags, including their brackets.

@@ -23,29 +23,29 @@ pub use apply::waiting_for;
 pub struct RunStatus {
     /// The run's id.
     pub run: String,
-    /// Its name.
+    /// The run's name.
     pub name: String,
-    /// Whether it can lead to a certificate.
+    /// Whether the run can lead to a certificate.
     pub certified: bool,
-    /// When it was submitted or last resumed.
+    /// When the run was submitted or last resumed.
     pub started: Timestamp,
-    /// Whether it was resumed. Nothing from before [`RunStatus::started`] is included here.
+    /// Whether the run was resumed. Nothing from before [`RunStatus::started`] is included here.
     #[serde(default)]
     pub resumed: bool,
     /// The time of the last event.
     pub updated: Timestamp,
-    /// What it waits for before it begins.
+    /// What the run waits for before it begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued: Option<Queue>,
-    /// Its targets.
+    /// The run's targets.
     pub targets: Vec<TargetStatus>,
-    /// Its clusters.
+    /// The run's clusters.
     pub clusters: Vec<ClusterStatus>,
     /// Sessions that are open.
     pub sessions: BTreeMap<SessionId, SessionStatus>,
-    /// Whether it is being cancelled.
+    /// Whether the run is being cancelled.
     pub cancelling: bool,
-    /// How it ended, if it has.
+    /// How the run ended, if it has.
     pub verdict: Option<Verdict>,
     /// Warnings so far.
     pub warnings: Vec<String>,
@@ -61,13 +61,13 @@ impl RunStatus {
     #[must_use]
     pub fn running(&self, process: ProcessId, attempt: AttemptId) -> Option<&RunningSpec> {
         let running = &self.sessions.get(&process.session)?.running;
-        running.iter().find(|it| it.process == process && it.attempt == attempt)
+        running.iter().find(|spec| spec.process == process && spec.attempt == attempt)
     }
 
     /// What the spec of a process waits for; empty if that is not known.
     #[must_use]
     pub fn note_of(&self, process: ProcessId) -> &str {
-        self.waiting.iter().find(|it| it.process == process).map_or("", |it| &it.note)
+        self.waiting.iter().find(|wait| wait.process == process).map_or("", |wait| &wait.note)
     }
 }
 
@@ -85,15 +85,15 @@ pub struct Queue {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetStatus {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// Its clusters.
+    /// The target's clusters.
     pub clusters: Vec<ClusterId>,
     /// Whether discovery is done.
     pub prepared: bool,
     /// Specs to run.
     pub selected: u32,
-    /// How many of these are serial.
+    /// How many of the selected specs are serial.
     pub serial: u32,
     /// Specs whose report has arrived.
     pub done: u32,
@@ -104,9 +104,9 @@ pub struct TargetStatus {
     /// Suite nodes that failed.
     #[serde(default)]
     pub failed_suite_nodes: u32,
-    /// How long it was expected to take when it was prepared.
+    /// How long the target was expected to take when it was prepared.
     pub expected: Duration,
-    /// Its forecast from before it began, once that is known.
+    /// The target's forecast from before it began, once that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<Planned>,
     /// The last forecast of how long it will still take.
@@ -115,22 +115,22 @@ pub struct TargetStatus {
     /// What is still to be run, including running specs.
     #[serde(default)]
     pub left: Work,
-    /// When it was prepared or last resumed.
+    /// When the target was prepared or last resumed.
     pub prepared_at: Timestamp,
     /// The sum of the run times of all specs that are done.
     pub ran: Duration,
-    /// The sum of their expected run times.
+    /// The sum of the expected run times of the specs that have run.
     pub ran_expected: Duration,
     /// Failures, in the order in which they arrived.
     pub failures: Vec<Failure>,
-    /// How it ended, if it has.
+    /// How the target ended, if it has.
     pub verdict: Option<Verdict>,
     /// Why specs were not run, if any were not.
     pub cause: Option<Cause>,
-    /// Workers that cannot serve it.
+    /// Workers that cannot serve the target.
     #[serde(default)]
     pub refused: Vec<RefusedWorker>,
-    /// When it ended.
+    /// When the target ended.
     pub ended: Option<Timestamp>,
     /// Reports of attempts that are not sealed yet. They are removed again if the attempt is lost.
     pub unsealed: Vec<Unsealed>,
@@ -140,9 +140,9 @@ pub struct TargetStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusedWorker {
-    /// Its id.
+    /// The worker's id.
     pub worker: String,
-    /// Its cluster.
+    /// The worker's cluster.
     pub cluster: ClusterId,
     /// Why, and what to do.
     pub reason: String,
@@ -151,7 +151,7 @@ pub struct RefusedWorker {
 // === impl RefusedWorker ===
 
 impl RefusedWorker {
-    /// The same as a sentence.
+    /// Describes the refusal in a sentence.
     #[must_use]
     pub fn text(&self, target: &str) -> String {
         format!("worker {} cannot serve target {target}: {}", self.worker, self.reason)
@@ -174,9 +174,9 @@ pub struct Outlook {
 pub struct Unsealed {
     /// The attempt.
     pub attempt: AttemptId,
-    /// The states of its selected specs so far.
+    /// The states of the attempt's selected specs so far.
     pub states: Vec<SpecState>,
-    /// Their share of [`TargetStatus::left`].
+    /// The share of the reported specs in [`TargetStatus::left`].
     #[serde(default)]
     pub work: Work,
 }
@@ -185,20 +185,20 @@ pub struct Unsealed {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterStatus {
-    /// Its name.
+    /// The cluster's name.
     pub name: String,
-    /// Its workers and their slots.
+    /// The cluster's workers and their slots.
     pub workers: BTreeMap<String, u32>,
     /// Workers that are silent. This includes those that an earlier coordinator knew and that have not come
     /// back.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub silent: BTreeMap<String, Silence>,
-    /// Whether its API server does not answer.
+    /// Whether the cluster's API server does not answer.
     pub unready: bool,
     /// What is wrong with it then, if a worker has said so.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    /// Why it is no longer used, if it is not.
+    /// Why the cluster is no longer used, if it is not.
     pub given_up: Option<String>,
 }
 
@@ -208,7 +208,7 @@ pub struct ClusterStatus {
 pub struct Silence {
     /// Since when.
     pub since: Timestamp,
-    /// When it is given up, and its specs are run elsewhere.
+    /// When the worker is given up, and its specs are run elsewhere.
     pub until: Timestamp,
 }
 
@@ -216,18 +216,18 @@ pub struct Silence {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SessionStatus {
-    /// Its target.
+    /// The session's target.
     pub target: TargetId,
-    /// Its cluster.
+    /// The session's cluster.
     pub cluster: ClusterId,
-    /// Its phase.
+    /// The session's phase.
     pub phase: Phase,
-    /// How many processes it started with.
+    /// How many processes the session started with.
     pub processes: u32,
     /// What is left of its serial share; `None` before the serial phase.
     #[serde(default)]
     pub serial_left: Option<Duration>,
-    /// What runs in it now.
+    /// What runs in the session now.
     pub running: Vec<RunningSpec>,
 }
 
@@ -235,13 +235,13 @@ pub struct SessionStatus {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunningSpec {
-    /// Where it runs.
+    /// Where the spec runs.
     pub process: ProcessId,
-    /// Its attempt.
+    /// The spec's attempt.
     pub attempt: AttemptId,
-    /// Its full text.
+    /// The spec's full text.
     pub spec: String,
-    /// When it began.
+    /// When the spec began.
     pub since: Timestamp,
 }
 

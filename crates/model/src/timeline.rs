@@ -9,7 +9,7 @@ use crate::ids::{AttemptId, ClusterId};
 use crate::time::Timestamp;
 
 /// How many troubles are kept. An API server can come and go for days.
-const MOST_TROUBLES: usize = 1000;
+const MAX_TROUBLES: usize = 1000;
 
 /// How many bytes of the details of a trouble are kept.
 const DETAIL: usize = 300;
@@ -32,7 +32,7 @@ pub struct Timeline {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedSpan {
-    /// The name of its target.
+    /// The name of the span's target.
     pub target: String,
     /// The name of the cluster.
     pub cluster: String,
@@ -40,18 +40,18 @@ pub struct PlannedSpan {
     pub process: u32,
     /// The full texts of its selected specs.
     pub specs: Vec<String>,
-    /// Its beginning, in milliseconds after the start of its target.
+    /// The span's beginning, in milliseconds after the start of its target.
     pub from_ms: u32,
-    /// Its end.
+    /// The span's end.
     pub to_ms: u32,
 }
 
 /// When an attempt was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
-    /// When it began. The same as `to` if that is not known.
+    /// When the attempt began. The same as `to` if that is not known.
     pub from: Timestamp,
-    /// When it was given up.
+    /// When the attempt was given up.
     pub to: Timestamp,
 }
 
@@ -60,13 +60,13 @@ pub struct Loss {
 pub struct Trouble {
     /// The name of the cluster.
     pub cluster: String,
-    /// What it was.
+    /// What the trouble was.
     pub kind: TroubleKind,
-    /// When it was noticed.
+    /// When the trouble was noticed.
     pub from: Timestamp,
     /// When the API server was ready again, if it was.
     pub to: Option<Timestamp>,
-    /// More about it, for people.
+    /// More about the trouble, for people.
     pub detail: String,
 }
 
@@ -74,11 +74,11 @@ pub struct Trouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TroubleKind {
-    /// Its API server was not ready.
+    /// The cluster's API server was not ready.
     Outage,
     /// A worker was lost, or stopped.
     WorkerLeft,
-    /// It was given up.
+    /// The cluster was given up.
     GivenUp,
 }
 
@@ -104,7 +104,7 @@ impl Timeline {
         // An outage may have ended since.
         let is_same =
             |a: &Trouble, b: &Trouble| (a.from, a.kind, &a.cluster) == (b.from, b.kind, &b.cluster);
-        self.troubles.retain(|known| !later.troubles.iter().any(|it| is_same(it, known)));
+        self.troubles.retain(|known| !later.troubles.iter().any(|new| is_same(new, known)));
         self.troubles.extend(later.troubles);
     }
 }
@@ -155,13 +155,15 @@ impl Recorder {
     fn outage(&mut self, cluster: ClusterId) -> Option<&mut Trouble> {
         let name = self.clusters.get(cluster.0 as usize)?;
         let mut all = self.timeline.troubles.iter_mut();
-        all.rfind(|it| it.kind == TroubleKind::Outage && it.to.is_none() && it.cluster == *name)
+        all.rfind(|open| {
+            open.kind == TroubleKind::Outage && open.to.is_none() && open.cluster == *name
+        })
     }
 
     fn note(&mut self, cluster: ClusterId, kind: TroubleKind, from: Timestamp, detail: &str) {
         let troubles = &mut self.timeline.troubles;
         if let Some(cluster) = self.clusters.get(cluster.0 as usize).cloned()
-            && troubles.len() < MOST_TROUBLES
+            && troubles.len() < MAX_TROUBLES
         {
             let detail = detail[..detail.floor_char_boundary(DETAIL)].to_owned();
             troubles.push(Trouble { cluster, kind, from, to: None, detail });
@@ -187,7 +189,7 @@ mod tests {
             kept.add(recorder.timeline().clone());
         }
         let times: Vec<_> =
-            kept.troubles.iter().map(|it| (it.from.0, it.to.map(|to| to.0))).collect();
+            kept.troubles.iter().map(|span| (span.from.0, span.to.map(|to| to.0))).collect();
         assert_eq!(times, [(1, Some(4)), (5, None)]);
 
         // After a resume, another coordinator knows nothing of this.

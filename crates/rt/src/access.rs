@@ -18,15 +18,15 @@ use crate::tls::ConnectInfo;
 /// Where a request comes from. Services find it in the request's extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Peer {
-    /// From the holder of a certificate that the TLS handshake has accepted.
+    /// A call from the holder of a certificate that the TLS handshake has accepted.
     Certified(Identity),
-    /// From a program that this one has started, over a connection that this one has opened.
+    /// A call from a program that this one has started, over a connection that this one has opened.
     Reached(Identity),
-    /// From this process.
+    /// A call from this process.
     Embedded,
-    /// From a process of the same user, over a Unix socket: it acts as a user of the service.
+    /// A call from a process of the same user, over a Unix socket: it acts as a user of the service.
     Local,
-    /// From this machine in plain text, because the server was told to accept that.
+    /// A call from this machine in plain text, because the server was told to accept that.
     Plaintext,
 }
 

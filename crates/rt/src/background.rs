@@ -23,9 +23,9 @@ pub enum Priority {
     Tenth,
     /// On a busy machine, it gets the smallest share. For short work.
     SmallShare,
-    /// It gets only the time that nobody else wants, and any thread that wakes up interrupts it at once
-    /// (`SCHED_IDLE` in `sched(7)`). With a share, it would keep a processor for milliseconds, again and
-    /// again. For work that takes seconds.
+    /// The thread gets only the time that nobody else wants, and any thread that wakes up interrupts it at once
+    /// (`SCHED_IDLE` in `sched(7)`). With a share, it would keep a processor for milliseconds, again and again. For
+    /// work that takes seconds.
     Leftovers,
 }
 

@@ -38,7 +38,7 @@ pub enum InvalidBackoff {
 }
 
 impl Backoff {
-    /// For calls between services: 100 ms growing to 5 s, lengthened by up to half.
+    /// The backoff for calls between services: 100 ms growing to 5 s, lengthened by up to half.
     pub const SERVICE: Self =
         Self { min: Duration::from_millis(100), max: Duration::from_secs(5), jitter: 0.5 };
 

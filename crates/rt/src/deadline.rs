@@ -4,15 +4,12 @@
 //! answers with `DEADLINE_EXCEEDED`.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tonic::Status;
-use tonic::body::Body;
-use tower::{Layer, Service};
 
+use crate::layer::{Answer, BoxedAnswer, wrapping_layer};
 use crate::limits;
 
 /// A layer that ends calls that are not answered in time with `DEADLINE_EXCEEDED`. The handler is dropped.
@@ -25,6 +22,8 @@ use crate::limits;
 pub struct Deadlines {
     table: Arc<BTreeMap<&'static str, Option<Duration>>>,
 }
+
+wrapping_layer!(Deadlines, WithDeadlines);
 
 impl Deadlines {
     /// [`limits::CALL_DEADLINE`] for every method.
@@ -54,45 +53,14 @@ impl Deadlines {
         self.table.contains_key(path)
     }
 
-    fn of(&self, path: &str) -> Option<Duration> {
-        self.table.get(path).copied().unwrap_or(Some(limits::CALL_DEADLINE))
-    }
-}
-
-impl<S> Layer<S> for Deadlines {
-    type Service = WithDeadlines<S>;
-
-    fn layer(&self, inner: S) -> WithDeadlines<S> {
-        WithDeadlines { deadlines: self.clone(), inner }
-    }
-}
-
-/// See [`Deadlines`].
-#[derive(Clone, Debug)]
-pub struct WithDeadlines<S> {
-    deadlines: Deadlines,
-    inner: S,
-}
-
-impl<S, B> Service<http::Request<B>> for WithDeadlines<S>
-where
-    S: Service<http::Request<B>, Response = http::Response<Body>>,
-    S::Future: Send + 'static,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<S::Response, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(cx)
-    }
-
-    fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        let Some(deadline) = self.deadlines.of(request.uri().path()) else {
-            return Box::pin(self.inner.call(request));
-        };
-        let path = request.uri().path().to_owned();
-        let answer = tokio::time::timeout(deadline, self.inner.call(request));
+    /// Limits the wait for an answer to the deadline of the method at `path`.
+    fn wrap<E, F>(&self, path: String, answer: F) -> BoxedAnswer<E>
+    where
+        F: Future<Output = Answer<E>> + Send + 'static,
+    {
+        let deadline = self.table.get(path.as_str()).unwrap_or(&Some(limits::CALL_DEADLINE));
+        let Some(deadline) = *deadline else { return Box::pin(answer) };
+        let answer = tokio::time::timeout(deadline, answer);
         Box::pin(async move {
             answer.await.unwrap_or_else(|_| {
                 tracing::warn!(path, ?deadline, "ended a call that was not answered in time");

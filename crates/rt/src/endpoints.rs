@@ -36,7 +36,7 @@ pub struct Endpoints {
 /// One address.
 struct Server {
     url: String,
-    /// Its channel, and how many there were before it.
+    /// The server's channel, and how many channels it has had before.
     channel: Mutex<(u64, Channel)>,
     dial: Option<Dial>,
 }
@@ -75,19 +75,19 @@ impl Endpoints {
     /// Without any.
     #[must_use]
     pub fn new(servers: impl IntoIterator<Item = (String, Channel)>) -> Self {
-        Self::of(servers.into_iter().map(|(url, channel)| (url, channel, None)))
+        Self::from_servers(servers.into_iter().map(|(url, channel)| (url, channel, None)))
     }
 
-    /// The same for addresses that may stand for several servers each.
+    /// Creates endpoints from addresses that may stand for several servers each.
     ///
     /// # Panics
     /// Without any.
     #[must_use]
     pub fn dialling(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
-        Self::of(servers.into_iter().map(|(url, dial)| (url, dial(), Some(dial))))
+        Self::from_servers(servers.into_iter().map(|(url, dial)| (url, dial(), Some(dial))))
     }
 
-    fn of(servers: impl Iterator<Item = (String, Channel, Option<Dial>)>) -> Self {
+    fn from_servers(servers: impl Iterator<Item = (String, Channel, Option<Dial>)>) -> Self {
         let server = |(url, channel, dial)| Server { url, channel: Mutex::new((0, channel)), dial };
         let servers: Arc<[_]> = servers.map(server).collect();
         assert!(!servers.is_empty(), "a client needs at least one server");

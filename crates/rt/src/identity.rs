@@ -73,19 +73,19 @@ impl FromStr for Role {
 /// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identity {
-    /// Its role.
+    /// The holder's role.
     pub role: Role,
-    /// Its name; for a worker, the name of its cluster.
+    /// The holder's name; for a worker, the name of its cluster.
     pub name: String,
 }
 
 /// A certificate does not say who its holder is.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    /// It is not an X.509 certificate.
+    /// The certificate is not an X.509 certificate.
     #[error("damaged certificate")]
     Damaged(#[source] webpki::Error),
-    /// It does not have exactly one name that begins with `multibeam://`.
+    /// The certificate does not have exactly one name that begins with `multibeam://`.
     #[error(
         "the certificate has {found} subject alternative names that begin with `multibeam://`, \
          expected one (hint: make certificates with `multibeam pki`)"

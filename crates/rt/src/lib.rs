@@ -25,6 +25,7 @@ pub mod trace;
 pub mod uds;
 pub mod walk;
 
+mod layer;
 mod transport;
 
 /// The names of [`background`] before 0.3.0.

@@ -22,45 +22,45 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client may take for its TLS handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// TLS handshakes at a time per server. Further connections wait in the kernel's queue: without a
-/// certificate, a peer gets no further than the handshake.
+/// The most TLS handshakes at a time per server. Further connections wait in the kernel's queue: without a certificate,
+/// a peer gets no further than the handshake.
 pub const HANDSHAKES: usize = 512;
 
-/// Connections at a time per server. Further ones wait in the kernel's queue.
+/// The most connections at a time per server. Further ones wait in the kernel's queue.
 pub const CONNECTIONS: usize = 4096;
 
-/// Calls at a time per connection, including streams. A client with more calls waits.
+/// The most calls at a time per connection, including streams. A client with more calls waits.
 pub const CONCURRENT_STREAMS: u32 = 256;
 
-/// Bytes of the headers of a request.
+/// The most bytes of the headers of a request.
 pub const REQUEST_HEADER_BYTES: u32 = 16 << 10;
 
-/// Bytes of the headers of a response, which carry the message of an error.
+/// The most bytes of the headers of a response, which carry the message of an error.
 pub const ANSWER_HEADER_BYTES: u32 = 64 << 10;
 
-/// Bytes in flight per stream. HTTP/2's default (64 KiB) makes a single large spec report wait
-/// for several round trips.
+/// The most bytes in flight per stream. HTTP/2's default (64 KiB) makes a single large spec report wait for several
+/// round trips.
 pub const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
-/// Bytes in flight per connection.
+/// The most bytes in flight per connection.
 pub const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
-/// Changed certificates are noticed within this time, without a signal.
+/// How often certificate files are checked for changes, without a signal.
 pub const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Bytes of a certificate or key file.
+/// The most bytes of a certificate or key file.
 pub const CERTIFICATE_BYTES: u64 = 1 << 20;
 
 /// How long a service may take to shut down: calls in progress are answered, and streams end.
 pub const DRAIN_GRACE: Duration = Duration::from_secs(10);
 
-/// Connections at a time to the admin pages.
+/// The most connections at a time to the admin pages.
 pub const ADMIN_CONNECTIONS: usize = 64;
 
 /// How long a connection to the admin pages may stay idle, or take for its request.
 pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of a request to the admin pages.
+/// The most bytes of a request to the admin pages.
 pub const ADMIN_REQUEST_BYTES: usize = 16 << 10;
 
 /// The most that a variable may ask for: spans in the exporter's queue or in a batch, and attributes, events, or

@@ -1,8 +1,9 @@
-//! Unpacks compressed data of others.
+//! Unpacks compressed data from other programs, up to a size limit.
 
 use std::cell::Cell;
-use std::io::{self, Read as _};
+use std::io;
 
+use multibeam_files::read_at_most;
 use zstd::stream::read::Decoder;
 use zstd::zstd_safe::DCtx;
 
@@ -29,12 +30,10 @@ pub struct TooLarge {
 /// [`TooLarge`] within an error of kind [`io::ErrorKind::InvalidData`], or another error if the data is
 /// damaged.
 pub fn unpack(packed: &[u8], most: usize) -> io::Result<Vec<u8>> {
-    let (mut bytes, mut context) = (Vec::new(), CONTEXT.take().unwrap_or_default());
-    Decoder::with_context(packed, &mut context).take(most as u64 + 1).read_to_end(&mut bytes)?;
-    if bytes.len() > most {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, TooLarge { most }));
-    }
-    // After an error it would be in the middle of a frame.
+    let mut context = CONTEXT.take().unwrap_or_default();
+    let bytes = read_at_most(Decoder::with_context(packed, &mut context), most as u64)?
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, TooLarge { most }))?;
+    // After an error the context would be in the middle of a frame.
     CONTEXT.set(Some(context).filter(|context| context.sizeof() <= KEPT));
     Ok(bytes)
 }

@@ -30,7 +30,7 @@ use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::transport;
 
-/// After this time an unused connection is replaced: something on its way may have forgotten it.
+/// How long an unused connection is kept before it is replaced: a proxy on its way may have forgotten it.
 const FRESH: Duration = Duration::from_secs(15);
 
 /// How many new connections may wait for the server.

@@ -187,7 +187,7 @@ impl Spawner {
         self.task(id)
     }
 
-    /// The same for a task that has nothing to finish: it is dropped when the group drains.
+    /// Spawns a task that has nothing to finish: it is dropped when the group drains.
     ///
     /// # Panics
     /// Outside of a tokio runtime.

@@ -33,7 +33,7 @@ pub struct Telemetry {
 /// The form of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people; with colours when standard error is a terminal.
+    /// Lines for people; with colours when standard error is a terminal.
     #[default]
     Human,
     /// One JSON object per line.
@@ -156,7 +156,9 @@ fn resource(service: &'static str) -> opentelemetry_sdk::Resource {
 }
 
 #[cfg(feature = "otlp")]
-fn exporter(endpoint: &str) -> Result<opentelemetry_otlp::SpanExporter, String> {
+fn exporter(
+    endpoint: &str,
+) -> Result<opentelemetry_otlp::SpanExporter, environment::ExporterError> {
     use opentelemetry_otlp::tonic_types::transport::{Certificate, ClientTlsConfig, Identity};
     use opentelemetry_otlp::{WithExportConfig, WithTonicConfig};
 
@@ -176,7 +178,7 @@ fn exporter(endpoint: &str) -> Result<opentelemetry_otlp::SpanExporter, String> 
         }
         builder = builder.with_tls_config(tls);
     }
-    builder.build().map_err(|error| error.to_string())
+    Ok(builder.build()?)
 }
 
 /// Exports the spans of a run and the events in them, but nothing of the gRPC stack: that would trace its own

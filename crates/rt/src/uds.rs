@@ -33,7 +33,7 @@ pub struct SocketFile {
 /// A socket cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SocketError {
-    /// Another process is listening on it.
+    /// Another process is listening on the socket.
     #[error("another process is listening on {path} (hint: the same run may be in progress)")]
     InUse {
         /// The socket.

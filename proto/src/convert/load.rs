@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use multibeam_model::load::{Load, MOST_PROCESSES, Room};
+use multibeam_model::load::{Capacity, Load, MAX_PROCESSES};
 
 use crate::coordinator::v1 as wire;
 
 impl From<Load> for wire::Load {
     fn from(load: Load) -> Self {
         let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-        let room = |Room { nodes, millicores, memory, pods }| wire::Room {
+        let room = |Capacity { nodes, millicores, memory, pods }| wire::Room {
             nodes,
             millicores,
             memory,
@@ -27,14 +27,14 @@ impl From<Load> for wire::Load {
 
 impl From<wire::Load> for Load {
     fn from(load: wire::Load) -> Self {
-        let room = |wire::Room { nodes, millicores, memory, pods }| Room {
+        let room = |wire::Room { nodes, millicores, memory, pods }| Capacity {
             nodes,
             millicores,
             memory,
             pods,
         };
         Self {
-            processes: load.processes.clamp(1, MOST_PROCESSES),
+            processes: load.processes.clamp(1, MAX_PROCESSES),
             room: load.room.map(room),
             api_delay: Duration::from_millis(load.api_delay_ms.into()),
             pod_wait: Duration::from_millis(load.pod_wait_ms.into()),

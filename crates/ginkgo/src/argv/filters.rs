@@ -9,17 +9,17 @@ use crate::report::SuiteConfig;
 /// exactly these.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filters {
-    /// For `--ginkgo.focus`.
+    /// The values of `--ginkgo.focus`.
     pub focus: Vec<String>,
-    /// For `--ginkgo.skip`.
+    /// The values of `--ginkgo.skip`.
     pub skip: Vec<String>,
-    /// For `--ginkgo.focus-file`.
+    /// The values of `--ginkgo.focus-file`.
     pub focus_files: Vec<String>,
-    /// For `--ginkgo.skip-file`.
+    /// The values of `--ginkgo.skip-file`.
     pub skip_files: Vec<String>,
-    /// For `--ginkgo.label-filter`; empty for none.
+    /// The value of `--ginkgo.label-filter`; empty for none.
     pub label_filter: String,
-    /// For `--ginkgo.sem-ver-filter`; empty for none.
+    /// The value of `--ginkgo.sem-ver-filter`; empty for none.
     pub sem_ver_filter: String,
 }
 

@@ -7,7 +7,7 @@ use super::flag;
 /// The file with the complete JSON report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JSON: &str = "ginkgo/report.json";
 
-/// The same for the complete JUnit report.
+/// The file with the complete JUnit report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JUNIT: &str = "ginkgo/report.xml";
 
 /// Removes the flags with these names, and gives their values in order.
@@ -85,13 +85,13 @@ pub fn boolean(text: &str) -> Option<bool> {
 /// A duration as Go reads it, such as `1h30m` or `1.5s`. It must not be negative.
 #[must_use]
 pub fn duration(text: &str) -> Option<Duration> {
-    let is_digit = |it: char| it.is_ascii_digit() || it == '.';
+    let is_digit = |c: char| c.is_ascii_digit() || c == '.';
     let (mut rest, mut sum) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
     if rest == "0" {
         return Some(sum);
     }
     loop {
-        let (number, after) = rest.split_at(rest.find(|it| !is_digit(it))?);
+        let (number, after) = rest.split_at(rest.find(|c| !is_digit(c))?);
         let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
         let unit = match unit {
             "ns" => 1e-9,

@@ -8,7 +8,7 @@ use super::{Catalog, FORMAT, GroupIndex, Placement, SerialIndex};
 /// Why a stored catalog cannot be used.
 #[derive(Debug, Error)]
 pub enum ReadError {
-    /// It is incomplete, damaged, or not a catalog.
+    /// The file is incomplete, damaged, or not a catalog.
     #[error("expected a stored catalog")]
     Json(#[from] serde_json::Error),
     /// Written by another version of this program.
@@ -17,7 +17,7 @@ pub enum ReadError {
         /// Format of the file.
         found: u32,
     },
-    /// Its specs and groups contradict each other.
+    /// The catalog's specs and groups contradict each other.
     #[error("expected every spec of the catalog to be in its group, and nothing else there")]
     Torn,
 }
@@ -42,10 +42,7 @@ impl Catalog {
             return Err(ReadError::Format { found });
         }
         let catalog: Self = serde_json::from_slice(bytes)?;
-        match catalog.is_whole() {
-            true => Ok(catalog),
-            false => Err(ReadError::Torn),
-        }
+        if catalog.is_whole() { Ok(catalog) } else { Err(ReadError::Torn) }
     }
 
     /// Whether each spec is in its group exactly once, and no group has anything else. Catalogs come from

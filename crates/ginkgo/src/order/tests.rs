@@ -3,7 +3,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::conclude::{Conclusion, MOST, conclude};
+use crate::conclude::{Conclusion, MAX_PROBES, conclude};
 use crate::protocol::Request;
 use crate::serial::Lasting;
 
@@ -83,7 +83,7 @@ fn find(suite: &[Made], first: i64) -> Result<(Vec<ProbeOutcome>, Conclusion), G
         probes.push(probe(&shuffled(suite, seed), seed));
         match conclude(first, &probes) {
             Ok(found) => return Ok((probes, found)),
-            Err(Gap::Open) => assert!(probes.len() < MOST),
+            Err(Gap::Open) => assert!(probes.len() < MAX_PROBES),
             Err(gap) => return Err(gap),
         }
     }
@@ -113,7 +113,7 @@ proptest! {
         let expected: Vec<SpecHeader> = order(seed).collect();
         let (probes, found) = find(&suite, seed).unwrap();
         // By chance, none of the orders may reveal it.
-        prop_assume!(probes.len() < MOST);
+        prop_assume!(probes.len() < MAX_PROBES);
         prop_assert_eq!(alone(&probes, &found), texts(&expected));
 
         // The result of dry runs in all these orders.
@@ -160,13 +160,13 @@ fn if_the_rules_do_not_explain_an_order_it_is_used_as_reported() {
         probe.parallel.iter_mut().flatten().chain(&mut probe.serial).for_each(hide);
         probes.push(probe);
         match conclude(5, &probes) {
-            Err(Gap::Open) => assert!(probes.len() < MOST),
+            Err(Gap::Open) => assert!(probes.len() < MAX_PROBES),
             found => break found.unwrap(),
         }
     };
     assert_eq!(found.alone, Vec::from_iter(0..22));
     let groups =
-        crate::serial::groups(probes[0].serial.iter().map(|it| &it.header), &found.lasting);
+        crate::serial::groups(probes[0].serial.iter().map(|spec| &spec.header), &found.lasting);
     let mut sizes: Vec<usize> = groups.iter().map(Vec::len).collect();
     sizes.sort_unstable();
     assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, 1, 4]);

@@ -16,7 +16,7 @@ pub struct PreRunStats {
     /// All specs of the suite.
     #[serde(deserialize_with = "null_is_default")]
     pub total_specs: u32,
-    /// Those that the filters select.
+    /// How many specs the filters select.
     #[serde(deserialize_with = "null_is_default")]
     pub specs_that_will_run: u32,
 }

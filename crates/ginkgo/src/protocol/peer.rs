@@ -14,12 +14,12 @@ use crate::version::Version;
 /// What is known about one suite process from its messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Peer {
-    /// It has not reported its suite yet.
+    /// The process has not reported its suite yet.
     #[default]
     Starting,
-    /// It speaks the protocol of Ginkgo 2.0 to 2.36.
+    /// The process speaks the protocol of Ginkgo 2.0 to 2.36.
     Before2_37,
-    /// It speaks the protocol of Ginkgo 2.37.
+    /// The process speaks the protocol of Ginkgo 2.37.
     Since2_37,
 }
 
@@ -27,11 +27,11 @@ pub enum Peer {
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub enum Message {
-    /// It needs a decision.
+    /// The message needs a decision.
     Request(Request),
-    /// It says nothing that is needed, and only has to be acknowledged.
+    /// The message says nothing that is needed, and only has to be acknowledged.
     Notice,
-    /// It is posted to an unknown endpoint. Ginkgo goes on whatever the answer is.
+    /// The message is posted to an unknown endpoint. Ginkgo goes on whatever the answer is.
     UnknownNotice,
 }
 
@@ -53,7 +53,7 @@ pub enum MessageError {
         /// Path after the process number.
         path: String,
     },
-    /// It did not understand the answer to `/counter`.
+    /// The process did not understand the answer to `/counter`.
     #[error("it does not understand the answer to /counter")]
     Counter,
     /// The body is too large, and cannot be cut.
@@ -82,7 +82,7 @@ impl MessageError {
 #[derive(Debug, Error)]
 #[error(
     "it is built with {}, and its parallel protocol is unknown: {detail} (hint: this Multibeam supports Ginkgo {}.{} to {}.{}; use a newer Multibeam, or build the suite with one of these)",
-    .ginkgo.map_or_else(|| "a Ginkgo that does not tell its version".to_owned(), |it| format!("Ginkgo {it}")),
+    .ginkgo.map_or_else(|| "a Ginkgo that does not tell its version".to_owned(), |version| format!("Ginkgo {version}")),
     Dialect::OLDEST.major, Dialect::OLDEST.minor, Version::NEWEST.major, Version::NEWEST.minor
 )]
 pub struct UnknownProtocol {

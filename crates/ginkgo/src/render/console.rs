@@ -106,12 +106,13 @@ fn print_spec<W: Write>(
     };
     let mut moments = timeline::moments(spec, detail);
     moments
-        .retain(|it| !matches!(it, Moment::Entry(it) if it.visibility == EntryVisibility::Never));
+        .retain(|moment| !matches!(moment, Moment::Entry(entry) if entry.visibility == EntryVisibility::Never));
     let with_timeline = (verbose || failed)
         && (shows_timeline(spec, &moments) || (very_verbose && !moments.is_empty()));
     let entries = spec.report_entries.iter();
-    let entries: Vec<_> =
-        entries.filter(|it| !with_timeline && it.visibility == EntryVisibility::Always).collect();
+    let entries: Vec<_> = entries
+        .filter(|entry| !with_timeline && entry.visibility == EntryVisibility::Always)
+        .collect();
     let with_output = !spec.captured_std_out_err.is_empty();
     let skip_message = skipped && !spec.failure.message.is_empty();
     let with_content = very_verbose

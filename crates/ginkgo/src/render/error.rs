@@ -15,7 +15,7 @@ pub enum RenderError {
     /// The source could not load a spec report.
     #[error("cannot load spec report {index}")]
     Load {
-        /// Its position in the source, from 0.
+        /// The report's position in the source, from 0.
         index: usize,
         /// The error of the source.
         #[source]
@@ -24,9 +24,9 @@ pub enum RenderError {
     /// The bytes from the source are not a spec report.
     #[error("spec report {index} cannot be read")]
     Spec {
-        /// Its position in the source, from 0.
+        /// The report's position in the source, from 0.
         index: usize,
-        /// What is wrong with it.
+        /// What is wrong with the report.
         #[source]
         source: ReportError,
     },

@@ -39,9 +39,9 @@ pub fn write_complete<S: ReportSource + ?Sized>(
 /// How much a file has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Extent {
-    /// As much as that of Kubernetes.
+    /// As much as Kubernetes' JUnit report has.
     Short,
-    /// As much as Ginkgo's own.
+    /// As much as Ginkgo's own JUnit report has.
     Complete,
 }
 
@@ -54,7 +54,7 @@ fn write_as<S: ReportSource + ?Sized>(
     let mut out = BufWriter::new(out);
     out.write_all(HEADER.as_bytes())?;
     let mut xml = XmlWriter::new(&mut out);
-    let counts = Counts::of(source);
+    let counts = Counts::new(source);
     open_root(&mut xml, &counts, duration::seconds(source.suite().run_time))?;
     write_suite(&mut xml, source, dialect, "", extent)?;
     xml.close("testsuites")?;
@@ -97,7 +97,7 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
     extent: Extent,
 ) -> Result<(), RenderError> {
     let suite = source.suite();
-    let counts = Counts::of(source);
+    let counts = Counts::new(source);
     let attributes = [
         ("name", format!("{prefix}{}", suite.suite_description)),
         ("package", suite.suite_path.clone()),
@@ -275,7 +275,7 @@ fn write_outcome<W: Write>(
 /// The outcome of a case in a JUnit file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// There is no element for it.
+    /// A spec that passed has no such element.
     Passed,
     /// `<skipped>` with this message.
     Skipped(String),
@@ -283,9 +283,9 @@ pub enum Outcome {
     Failed {
         /// The element's name.
         element: &'static str,
-        /// Its `type`.
+        /// The XML element's `type`.
         kind: &'static str,
-        /// Its text.
+        /// The XML element's text.
         text: Vec<u8>,
     },
 }
@@ -332,7 +332,7 @@ fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {
 // === impl Counts ===
 
 impl Counts {
-    pub(super) fn of<S: ReportSource + ?Sized>(source: &S) -> Self {
+    pub(super) fn new<S: ReportSource + ?Sized>(source: &S) -> Self {
         let mut counts = Self { tests: source.len(), ..Self::default() };
         for index in 0..source.len() {
             match source.summary(index).state {

@@ -8,11 +8,11 @@ use crate::report::{FailureContext, Location, SpecReport};
 /// The locations in the block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ShownLocation {
-    /// That of the leaf, and also that of the failed node if it is a different one.
+    /// The location of the leaf, and also that of the failed node if it is a different one.
     Node,
     /// The line that failed.
     Failure,
-    /// That of each container and of the leaf, as with `-vv`.
+    /// The location of each container and of the leaf, as with `-vv`.
     Each,
 }
 
@@ -20,7 +20,7 @@ pub(super) enum ShownLocation {
 struct Level<'a> {
     text: String,
     location: Option<&'a Location>,
-    /// Its labels, and its version constraints.
+    /// The level's labels, and its version constraints.
     lists: [&'a [String]; 2],
 }
 

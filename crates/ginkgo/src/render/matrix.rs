@@ -12,9 +12,9 @@ use crate::report::duration;
 pub struct MatrixTarget<'a, S: ?Sized> {
     /// Name of the target, which is printed in brackets before the name of its suite.
     pub name: &'a str,
-    /// Its merged report.
+    /// The target's merged report.
     pub source: &'a S,
-    /// The dialect of its suite.
+    /// The dialect of the target's suite.
     pub dialect: Dialect,
 }
 
@@ -30,7 +30,7 @@ pub fn matrix_junit<S: ReportSource + ?Sized>(
     let mut counts = Counts::default();
     let mut seconds = 0.0;
     for target in targets {
-        counts.add(Counts::of(target.source));
+        counts.add(Counts::new(target.source));
         seconds += duration::seconds(target.source.suite().run_time);
     }
     let mut out = BufWriter::new(out);
@@ -38,13 +38,8 @@ pub fn matrix_junit<S: ReportSource + ?Sized>(
     let mut xml = XmlWriter::new(&mut out);
     open_root(&mut xml, &counts, seconds)?;
     for target in targets {
-        write_suite(
-            &mut xml,
-            target.source,
-            target.dialect,
-            &format!("[{}] ", target.name),
-            Extent::Short,
-        )?;
+        let prefix = format!("[{}] ", target.name);
+        write_suite(&mut xml, target.source, target.dialect, &prefix, Extent::Short)?;
     }
     xml.close("testsuites")?;
     out.flush()?;

@@ -26,7 +26,7 @@ const STYLES: [(&str, &str); 15] = [
 /// Whether styles become escape sequences, or nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Palette {
-    /// As with `--no-color`.
+    /// No colours, as with `--no-color`.
     #[default]
     Plain,
     /// Ginkgo's default colours.

@@ -17,7 +17,7 @@ pub enum Verbosity {
 /// What the console shows. The default is Ginkgo's.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// How much.
+    /// How much is shown.
     pub verbosity: Verbosity,
     /// `--silence-skips`.
     pub silence_skips: bool,

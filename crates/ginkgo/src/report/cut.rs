@@ -63,9 +63,9 @@ struct Text {
     start: usize,
     /// Where the current part begins in `out`.
     part: usize,
-    /// Its length so far, without escapes.
+    /// The text's length so far, without escapes.
     length: usize,
-    /// The end of its beginning: the place in `out`, and the length without escapes.
+    /// The end of the text's beginning: the place in `out`, and the length without escapes.
     head: Option<(usize, usize)>,
     /// The length without escapes up to the current part.
     before_part: usize,
@@ -100,13 +100,13 @@ struct Gap {
 }
 
 impl Cutter {
-    /// For the report of a spec or suite node that is larger than `limit` bytes.
+    /// A cutter for the report of a spec or suite node that is larger than `limit` bytes.
     #[must_use]
     pub fn of_spec(limit: usize) -> Self {
         Self::new(limit, limit / 256, 0)
     }
 
-    /// For the report of a suite that is larger than `limit` bytes. Each of its specs keeps little.
+    /// A cutter for the report of a suite that is larger than `limit` bytes. Each of its specs keeps little.
     #[must_use]
     pub fn of_suite(limit: usize) -> Self {
         Self::new(limit, limit / 8192, 2)
@@ -336,7 +336,8 @@ fn repair(value: &mut Value, writer: Option<Gap>) {
                         *value = value.to_string().into();
                     }
                     ("Offset", Value::Number(offset), Some(Gap { at, cut, notice })) => {
-                        let offset = offset.as_u64().and_then(|it| usize::try_from(it).ok());
+                        let offset =
+                            offset.as_u64().and_then(|offset| usize::try_from(offset).ok());
                         if let Some(offset) = offset.filter(|offset| *offset > at) {
                             *value =
                                 offset.saturating_sub(cut).max(at).saturating_add(notice).into();

@@ -20,7 +20,7 @@ macro_rules! words {
             /// The words of all values but zero, in Ginkgo's order.
             pub(crate) const WORDS: &[&str] = &[$($word,)*];
 
-            /// Ginkgo's word for it.
+            /// Ginkgo's word for this value.
             pub fn as_str(self) -> &'static str {
                 match self {
                     Self::$zero => $zero_word,
@@ -130,11 +130,11 @@ words! {
     FailureContext {
         /// No failure.
         Invalid = "INVALID FAILURE NODE CONTEXT",
-        /// In the leaf itself.
+        /// The failure is in the leaf itself.
         LeafNode = "leaf-node",
-        /// In a node outside of all containers.
+        /// The failure is in a node outside of all containers.
         TopLevel = "top-level",
-        /// In a node of one of the containers.
+        /// The failure is in a node of one of the containers.
         InContainer = "in-container",
     }
 }

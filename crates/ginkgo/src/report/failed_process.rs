@@ -11,11 +11,11 @@ use super::{GoTime, SpecReport};
 pub struct FailedProcess {
     /// The reason, as far as it is known.
     pub reason: String,
-    /// The end of its output outside of specs and suite nodes.
+    /// The end of the process's output outside of specs and suite nodes.
     pub output: String,
-    /// Its number.
+    /// The process's number.
     pub process: u32,
-    /// When it ended.
+    /// When the process ended.
     pub ended: GoTime,
 }
 

@@ -353,7 +353,7 @@ impl ProgressReport {
 // === impl Goroutine ===
 
 impl Goroutine {
-    /// Whether one of its calls is marked as interesting.
+    /// Whether one of the goroutine's calls is marked as interesting.
     pub fn has_highlights(&self) -> bool {
         self.stack.iter().any(|call| call.highlight)
     }

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use super::{ReportError, SuiteHeader};
 
-/// Some editors put this in front of text in UTF-8.
+/// The byte order mark, which some editors put in front of text in UTF-8.
 const MARK: &[u8] = &[0xef, 0xbb, 0xbf];
 
 /// Reads the file that `--ginkgo.json-report` writes, and calls `each` with every spec report as a `T`, in
@@ -27,9 +27,8 @@ pub fn read_reports<T: DeserializeOwned>(
     mut json: impl Read,
     mut each: impl FnMut(T),
 ) -> Result<Vec<SuiteHeader>, ReportError> {
-    let mut head = Vec::new();
-    let read = json.by_ref().take(MARK.len() as u64).read_to_end(&mut head);
-    read.map_err(|error| ReportError::Stream(serde_json::Error::custom(error)))?;
+    let head = multibeam_files::read_head(&mut json, MARK.len() as u64)
+        .map_err(|error| ReportError::Stream(serde_json::Error::custom(error)))?;
     if head.starts_with(&[0xff, 0xfe]) || head.starts_with(&[0xfe, 0xff]) {
         let what = "it is UTF-16 (hint: save it as UTF-8)";
         return Err(ReportError::Stream(serde_json::Error::custom(what)));

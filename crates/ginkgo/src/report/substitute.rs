@@ -15,9 +15,9 @@ pub struct Substitute {
     pub state: SpecState,
     /// The reason, which becomes the failure message. Empty for a spec that was skipped with its whole suite.
     pub message: String,
-    /// When it began, or the zero time if it never did.
+    /// When the spec began, or the zero time if it never did.
     pub start_time: GoTime,
-    /// When it was lost, or the zero time if it never began.
+    /// When the spec was lost, or the zero time if it never began.
     pub end_time: GoTime,
     /// The process that ran it, or 0 if there was none.
     pub parallel_process: i64,

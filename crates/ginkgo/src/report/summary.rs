@@ -12,7 +12,7 @@ use crate::version::Version;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "Wire")]
 pub struct SpecSummary {
-    /// How it ended.
+    /// How the spec ended.
     pub state: SpecState,
     /// `It` for a spec; anything else is a suite node.
     pub leaf_node_type: NodeType,
@@ -26,15 +26,15 @@ pub struct SpecSummary {
     pub line: i64,
     /// All labels, outermost first, without duplicates.
     pub labels: Vec<String>,
-    /// When it began, or when it was skipped.
+    /// When the spec began, or when it was skipped.
     pub start_time: GoTime,
-    /// When it ended; zero for a spec that did not run.
+    /// When the spec ended; zero for a spec that did not run.
     pub end_time: GoTime,
-    /// How long it ran, in nanoseconds.
+    /// How long the spec ran, in nanoseconds.
     pub run_time: i64,
     /// Number of the process in its session.
     pub parallel_process: i64,
-    /// Whether it ran in parallel. Only in the JSON of Ginkgo since 2.33.1.
+    /// Whether the spec ran in parallel. Only in the JSON of Ginkgo since 2.33.1.
     pub running_in_parallel: bool,
     /// How many attempts this report covers.
     pub num_attempts: i64,
@@ -100,7 +100,7 @@ impl SpecSummary {
             .map_err(|source| ReportError::Spec { bytes: json.len(), source })
     }
 
-    /// Whether it is a spec, and not a suite node.
+    /// Whether the report is about a spec, and not about a suite node.
     pub fn is_spec(&self) -> bool {
         self.leaf_node_type == NodeType::It
     }

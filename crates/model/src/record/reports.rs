@@ -56,12 +56,12 @@ impl Reports {
         }
     }
 
-    /// All of them, by ordinal.
+    /// All reports with their ordinals, in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (u32, &ReportRecord)> {
         self.0.iter().map(|(ordinal, report)| (*ordinal, report))
     }
 
-    /// All of them without their ordinals, in that order.
+    /// All reports without their ordinals, in ascending order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &ReportRecord> {
         self.iter().map(|(_, report)| report)
     }
@@ -81,9 +81,10 @@ impl<'de> Deserialize<'de> for Reports {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let reports = Vec::<(u32, ReportRecord)>::deserialize(deserializer)?;
         // Binary search needs them in order.
-        match reports.is_sorted_by(|(a, _), (b, _)| a < b) {
-            true => Ok(Self(reports)),
-            false => Err(D::Error::custom("reports that are not in the order of their ordinals")),
+        if reports.is_sorted_by(|(a, _), (b, _)| a < b) {
+            Ok(Self(reports))
+        } else {
+            Err(D::Error::custom("reports that are not in the order of their ordinals"))
         }
     }
 }

@@ -7,7 +7,7 @@ const SHORTEST_WRAPPED: usize = 60;
 
 /// A kind of escape.
 pub(super) struct Escape {
-    /// The byte with which it begins.
+    /// The byte with which the escape begins.
     marker: u8,
     /// Reads what follows the marker. Gives the meaning, and how many bytes were read.
     read: fn(&[u8]) -> Option<(Meaning, usize)>,
@@ -18,7 +18,7 @@ enum Meaning {
     Letter(char),
 }
 
-/// Those of JSON, YAML, Go, and shells; of URLs; and of XML and HTML.
+/// The escape sequences of JSON, YAML, Go, and shells; of URLs; and of XML and HTML.
 pub(super) const ESCAPES: [Escape; 3] = [
     Escape { marker: b'\\', read: backslash },
     Escape { marker: b'%', read: hex_byte },

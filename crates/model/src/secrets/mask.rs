@@ -8,13 +8,14 @@ use percent_encoding::percent_decode_str;
 
 use super::{REDACTED, Redactor, is_secret};
 
-/// No shorter word is a secret because of its form.
+/// The minimum length of a word that counts as a secret because of its form.
 const SHORTEST_TOKEN: usize = 16;
 
-/// No shorter word is decoded, or looked at in any other way.
+/// The minimum length of a word that is decoded or examined at all.
 const SHORTEST_BASE64: usize = 11;
 
-/// Shorter values that a program got (`1`, `eu`, `true`) are no secrets, and would hide the words of its error.
+/// The minimum length of a masked value that a program was given. Shorter ones (`1`, `eu`, `true`) would hide the words
+/// of its error.
 const SHORTEST_GIVEN: usize = 6;
 
 /// Shorter than any access token, and longer than a UUID.
@@ -172,7 +173,7 @@ pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
         let (head, tail) = rest.split_at(at + 1);
         rest = tail;
         let name = head[..at].trim_end_matches(['"', '\'', '\\']);
-        let name = name.rsplit(|it: char| !it.is_alphanumeric() && !"-_.".contains(it)).next();
+        let name = name.rsplit(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).next();
         let name = name.unwrap_or_default();
         let is_setting = match head.as_bytes()[at] {
             b' ' => {
@@ -201,21 +202,23 @@ pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
 
 /// Whether a text begins with a number of at most five digits.
 fn is_number(text: &str) -> bool {
-    let word = text.split(|it: char| !it.is_alphanumeric()).next().unwrap_or_default();
+    let word = text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
     word.parse::<u16>().is_ok()
 }
 
 /// The value at the beginning of a text, and the rest.
 fn split_value(text: &str) -> (&str, &str) {
     let value = text.trim_start_matches([' ', '\t', '=']);
-    let value = ["Bearer ", "Basic "].iter().find_map(|it| value.strip_prefix(it)).unwrap_or(value);
-    let quoted = ["\\\"", "\"", "'"].into_iter().find_map(|it| Some((it, value.strip_prefix(it)?)));
+    let value =
+        ["Bearer ", "Basic "].iter().find_map(|scheme| value.strip_prefix(scheme)).unwrap_or(value);
+    let quoted =
+        ["\\\"", "\"", "'"].into_iter().find_map(|quote| Some((quote, value.strip_prefix(quote)?)));
     let (value, end) = match quoted {
         Some((quote, value)) => {
             let mut ends = value.match_indices(quote).map(|(at, _)| at);
             (value, ends.find(|at| !value[..*at].ends_with('\\')))
         }
-        None => (value, value.find(|it: char| it.is_whitespace() || it == '"')),
+        None => (value, value.find(|c: char| c.is_whitespace() || c == '"')),
     };
     value.split_at(end.unwrap_or(value.trim_end().len()))
 }
@@ -226,9 +229,9 @@ fn mask_words(line: &str) -> String {
     let is_address = |word: &str| {
         word.contains('@') || word.split_once("://").is_some_and(|(_, rest)| !rest.contains(':'))
     };
-    let ends_word = |it: char| it.is_whitespace() || "\"'`<>\\".contains(it);
+    let ends_word = |c: char| c.is_whitespace() || "\"'`<>\\".contains(c);
     let line = replace_words(line, ends_word, |word| is_address(word) && is_token(word));
-    let ends_token = |it: char| !it.is_ascii_alphanumeric() && !"+/_.~-".contains(it);
+    let ends_token = |c: char| !c.is_ascii_alphanumeric() && !"+/_.~-".contains(c);
     replace_words(&line, ends_token, |word| {
         // Base64 has lost its padding here. With `=`, a name would look like a setting.
         let padded = format!("{word}{}", &word[..word.len().wrapping_neg() % 4]);

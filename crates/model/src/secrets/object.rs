@@ -37,9 +37,10 @@ fn mask_fields(fields: &mut Map<String, Value>) {
             ("data" | "stringData" | "binaryData", Value::Object(data)) => {
                 for (name, value) in data {
                     let text = value.as_str().unwrap_or_default();
-                    match has_secrets || key == "binaryData" || names_secret(name, text) {
-                        true => *value = REDACTED.into(),
-                        false => mask_object(value),
+                    if has_secrets || key == "binaryData" || names_secret(name, text) {
+                        *value = REDACTED.into()
+                    } else {
+                        mask_object(value)
                     }
                 }
             }
@@ -58,14 +59,14 @@ fn mask_fields(fields: &mut Map<String, Value>) {
                 if inner
                     .get("value")
                     .and_then(Value::as_str)
-                    .is_some_and(|it| names_secret(name, it)) =>
+                    .is_some_and(|text| names_secret(name, text)) =>
             {
                 inner.insert("value".to_owned(), REDACTED.into());
                 mask_fields(inner);
             }
             (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
                 let is_secret =
-                    |item: &&mut Value| item.as_str().is_some_and(|it| names_secret(name, it));
+                    |item: &&mut Value| item.as_str().is_some_and(|text| names_secret(name, text));
                 items.iter_mut().filter(is_secret).for_each(|item| *item = REDACTED.into());
                 mask_object(value);
             }

@@ -13,7 +13,7 @@ use super::escapes::{Decoded, ESCAPES};
 use super::forms::{forms, is_ordinary, parts};
 use crate::run::SuiteSpec;
 
-/// Shorter secrets are not searched for in other texts, where they would be found by chance.
+/// The minimum length of a secret that is searched for in texts: shorter ones would be found by chance.
 const SHORTEST_SEARCHED: usize = 8;
 
 /// How many kinds of escapes within one another are undone, as for a URL in JSON in a quoted string.
@@ -45,7 +45,7 @@ pub enum Place {
 // === impl Redactor ===
 
 impl Redactor {
-    /// For the secrets of this suite.
+    /// A redactor for the secrets of this suite.
     #[must_use]
     pub fn of(suite: &SuiteSpec) -> Self {
         let mut secrets = Vec::new();
@@ -56,7 +56,7 @@ impl Redactor {
         Self::of_values(secrets)
     }
 
-    /// For the secrets in the arguments of a suite.
+    /// A redactor for the secrets in the arguments of a suite.
     #[doc(hidden)]
     #[must_use]
     pub fn from_arguments(args: &[String]) -> Self {
@@ -68,7 +68,7 @@ impl Redactor {
         Self::of_values(secrets)
     }
 
-    /// For these secrets.
+    /// A redactor for these secrets.
     #[must_use]
     pub fn of_values(secrets: Vec<String>) -> Self {
         Self::with_shortest(secrets, SHORTEST_SEARCHED)
@@ -95,21 +95,21 @@ impl Redactor {
         Self { secrets, patterns }
     }
 
-    /// The same without the secrets that `is_public` holds for.
+    /// This redactor without the secrets that `is_public` holds for.
     #[must_use]
     pub fn except(mut self, is_public: impl Fn(&str) -> bool) -> Self {
         self.secrets.retain(|secret| !is_public(secret));
         Self::of_values(self.secrets)
     }
 
-    /// The same with more secrets.
+    /// This redactor with more secrets.
     #[doc(hidden)]
     #[must_use]
     pub fn with(&self, more: &[String]) -> Self {
         Self::of_values([&self.secrets, more].concat())
     }
 
-    /// The secrets that it looks for.
+    /// The secrets that the redactor looks for.
     #[must_use]
     pub fn secrets(&self) -> &[String] {
         &self.secrets

@@ -67,16 +67,17 @@ impl RunStatus {
         let at = event.at;
         // After a takeover, earlier ends are replayed with their old times.
         self.updated = self.updated.max(at);
-        self.waiting.retain(|it| match &event.what {
+        self.waiting.retain(|wait| match &event.what {
             What::SpecStarted { process, .. }
             | What::SpecDone { process, .. }
             | What::ProcessEnded { process, .. }
-            | What::SpecWaiting(Waiting { process, .. }) => it.process != *process,
-            What::SessionClosed { session, .. } => it.process.session != *session,
+            | What::SpecWaiting(Waiting { process, .. }) => wait.process != *process,
+            What::SessionClosed { session, .. } => wait.process.session != *session,
             _ => true,
         });
         match &event.what {
-            What::SpecWaiting(it) => self.waiting.extend((!it.note.is_empty()).then(|| it.clone())),
+            What::SpecWaiting(wait) if wait.note.is_empty() => {}
+            What::SpecWaiting(wait) => self.waiting.push(wait.clone()),
             What::RunStarted {
                 run,
                 name,
@@ -326,7 +327,9 @@ impl RunStatus {
     /// Removes a worker from the refused ones, and the warning about it.
     fn accept(&mut self, worker: &str, target: TargetId) {
         let Some(target) = self.targets.get_mut(target.0 as usize) else { return };
-        let Some(place) = target.refused.iter().position(|it| it.worker == worker) else { return };
+        let Some(place) = target.refused.iter().position(|refused| refused.worker == worker) else {
+            return;
+        };
         let text = target.refused.remove(place).text(&target.name);
         self.warnings.retain(|warning| *warning != text);
     }

@@ -43,7 +43,7 @@ impl fmt::Display for Unready {
 type Held = Option<Cow<'static, str>>;
 
 impl Readiness {
-    /// No latches yet.
+    /// Creates a readiness without latches.
     #[must_use]
     pub fn new() -> Self {
         Self::default()

@@ -21,12 +21,13 @@ use prometheus_client::registry::{Registry, Unit};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::{Code, Status};
-use tower::{Layer, Service};
+
+use crate::layer::{Answer, BoxedAnswer, wrapping_layer};
 
 /// The label for calls that no service answered: their path can be anything.
 const OTHER: &str = "other";
 
-/// From calls that are answered from memory to calls that reach the deadline.
+/// The histogram's buckets, in seconds: from calls that are answered from memory to calls that reach the deadline.
 const BUCKETS: [f64; 12] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0, 30.0];
 
@@ -52,6 +53,8 @@ struct CallLabels {
 struct MethodLabel {
     method: String,
 }
+
+wrapping_layer!(CallMetrics, CountCalls);
 
 impl CallMetrics {
     /// Registers `grpc_server_calls_total` by `method` and `code`, `grpc_server_answer_seconds` by `method`
@@ -104,39 +107,13 @@ impl CallMetrics {
         let method = self.method(path, code);
         self.calls.get_or_create(&CallLabels { method, code: word(code) }).inc();
     }
-}
 
-impl<S> Layer<S> for CallMetrics {
-    type Service = CountCalls<S>;
-
-    fn layer(&self, inner: S) -> CountCalls<S> {
-        CountCalls { metrics: self.clone(), inner }
-    }
-}
-
-/// See [`CallMetrics`].
-#[derive(Clone, Debug)]
-pub struct CountCalls<S> {
-    metrics: CallMetrics,
-    inner: S,
-}
-
-impl<S, B> Service<http::Request<B>> for CountCalls<S>
-where
-    S: Service<http::Request<B>, Response = http::Response<Body>>,
-    S::Future: Send + 'static,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<S::Response, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(cx)
-    }
-
-    fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        let mut call = Call::begin(&self.metrics, request.uri().path());
-        let answer = self.inner.call(request);
+    /// Counts a call from now until the end of its response.
+    fn wrap<E, F>(&self, path: String, answer: F) -> BoxedAnswer<E>
+    where
+        F: Future<Output = Answer<E>> + Send + 'static,
+    {
+        let mut call = Call::begin(self, path);
         Box::pin(async move {
             let begun = Instant::now();
             let answer = answer.await;
@@ -157,14 +134,14 @@ where
 struct Call {
     metrics: CallMetrics,
     path: String,
-    /// How it ended, once that is known.
+    /// How the call ended, once that is known.
     code: Option<Code>,
 }
 
 impl Call {
-    fn begin(metrics: &CallMetrics, path: &str) -> Self {
+    fn begin(metrics: &CallMetrics, path: String) -> Self {
         metrics.in_flight.inc();
-        Self { metrics: metrics.clone(), path: path.to_owned(), code: None }
+        Self { metrics: metrics.clone(), path, code: None }
     }
 }
 

@@ -1,8 +1,6 @@
 //! What OpenTelemetry's environment variables say about traces. They are often set for all programs of a
 //! host, so they never make a command fail: problems are only warnings.
 
-use std::path::Path;
-
 /// Where traces go, according to the environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Collector {
@@ -56,6 +54,15 @@ impl Collector {
     }
 }
 
+/// Why the exporter of traces cannot be set up.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ExporterError {
+    #[error("{name}: cannot read {path}: {source}")]
+    Read { name: String, path: String, source: std::io::Error },
+    #[error(transparent)]
+    Build(#[from] opentelemetry_otlp::ExporterBuildError),
+}
+
 /// The files for TLS that the variables name. The exporter does not read them itself.
 pub(super) struct TlsFiles {
     /// The authorities that may have signed the collector's certificate.
@@ -65,11 +72,11 @@ pub(super) struct TlsFiles {
 }
 
 impl TlsFiles {
-    /// Reads them.
+    /// Reads the files that the variables name.
     ///
     /// # Errors
     /// A file that cannot be read, with its variable.
-    pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
+    pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, ExporterError> {
         let file = |what: &str| {
             let names =
                 [format!("OTEL_EXPORTER_OTLP_TRACES_{what}"), format!("OTEL_EXPORTER_OTLP_{what}")];
@@ -78,8 +85,11 @@ impl TlsFiles {
                 Some((name, path))
             });
             let Some((name, path)) = named else { return Ok(None) };
-            let read = std::fs::read(Path::new(&path));
-            read.map(Some).map_err(|error| format!("{name}: cannot read {path}: {error}"))
+            std::fs::read(&path).map(Some).map_err(|source| ExporterError::Read {
+                name,
+                path,
+                source,
+            })
         };
         let authorities = file("CERTIFICATE")?;
         let identity = file("CLIENT_CERTIFICATE")?.zip(file("CLIENT_KEY")?);

@@ -136,9 +136,10 @@ impl Credentials {
                 tokio::time::sleep(limits::CERTIFICATE_INTERVAL).await;
                 let now = now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
                 let path = this.0.files.certificate.display();
-                match this.current().not_after.is_some_and(|end| end < now) {
-                    true => latch.unready(format!("{path} has expired")),
-                    false => latch.ready(),
+                if this.current().not_after.is_some_and(|end| end < now) {
+                    latch.unready(format!("{path} has expired"))
+                } else {
+                    latch.ready()
                 }
             }
         });

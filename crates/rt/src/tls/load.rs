@@ -1,7 +1,6 @@
 //! Reads the files of a service or user, checks that they fit together, and makes TLS settings from them.
 
 use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,8 +27,8 @@ pub(super) struct Contents {
     key: Vec<u8>,
 }
 
-/// The TLS settings made from them. Both are replaced as a whole, not through resolvers inside of them. That
-/// way the sessions that a config remembers disappear with it, and nobody can resume a session that began
+/// The TLS settings made from the certificate and key files. Both are replaced as a whole, not through resolvers inside
+/// of them. That way the sessions that a config remembers disappear with it, and nobody can resume a session that began
 /// with a certificate of an authority that is no longer trusted.
 pub(super) struct Loaded {
     pub(super) contents: Contents,
@@ -52,13 +51,9 @@ impl Contents {
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     let failed = |source| TlsError::Read { path: path.to_owned(), source };
-    let (mut bytes, limit) = (Vec::new(), limits::CERTIFICATE_BYTES);
-    let file = File::open(path).map_err(failed)?;
-    file.take(limit + 1).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > limit {
-        return Err(TlsError::TooLarge { path: path.to_owned(), limit });
-    }
-    Ok(bytes)
+    let limit = limits::CERTIFICATE_BYTES;
+    let bytes = File::open(path).and_then(|file| multibeam_files::read_at_most(file, limit));
+    bytes.map_err(failed)?.ok_or_else(|| TlsError::TooLarge { path: path.to_owned(), limit })
 }
 
 /// Checks the content of the files and makes TLS settings from it.

@@ -41,7 +41,7 @@ pub enum Security {
 pub struct PemFiles {
     /// The authority's certificate.
     pub authority: PathBuf,
-    /// Its own certificate; intermediate ones may follow.
+    /// The certificate of the service or user; intermediate ones may follow.
     pub certificate: PathBuf,
     /// The key of that certificate.
     pub key: PathBuf,
@@ -64,7 +64,7 @@ pub enum TlsError {
     Pem {
         /// The file.
         path: PathBuf,
-        /// What it should contain.
+        /// What the file should contain.
         expected: &'static str,
     },
     /// The certificate was not issued by the authority, or it is not valid at this time.

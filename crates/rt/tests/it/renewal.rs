@@ -219,7 +219,7 @@ async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced(
     worker.keep_fresh(&group.spawner());
     worker.watch_expiry(&group.spawner(), readiness.latch("certificate"), in_half_a_year);
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
-    let reasons: Vec<_> = readiness.unready().into_iter().map(|it| it.reason).collect();
+    let reasons: Vec<_> = readiness.unready().into_iter().map(|part| part.reason).collect();
     assert_eq!(reasons, [format!("{} has expired", files.certificate.display())]);
 
     place.issue("worker", old, Role::Worker, "w");

@@ -37,9 +37,9 @@ pub(super) struct Type {
 #[derive(Debug)]
 pub(super) enum Kind {
     Struct(Vec<Field>),
-    /// With the type of its items.
+    /// A slice, with the type of its items.
     Slice(TypeId),
-    /// With the type of its values. The keys are strings.
+    /// A map, with the type of its values. The keys are strings.
     Map(TypeId),
     /// A type that encodes itself as bytes, such as `time.Time`.
     Opaque,
