@@ -10,7 +10,7 @@ use crate::bound::limit_on;
 use crate::course::{Bar, Course};
 use crate::draw::Draw;
 use crate::play::Takes;
-use crate::scene::{ClusterScene, Conditions, Costs, Scene};
+use crate::scene::{ClusterScenario, Conditions, Costs, Scenario};
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
 /// [`GROUPS`] groups are simulated in total, but never fewer than [`FEWEST`].
@@ -109,7 +109,7 @@ impl std::error::Error for ForecastError {}
 ///
 /// # Errors
 /// [`ForecastError`] if a target has nothing to run on.
-pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
+pub fn forecast(scene: &Scenario) -> Result<Forecast, ForecastError> {
     Conditions::default().forecast(scene)
 }
 
@@ -117,7 +117,7 @@ pub fn forecast(scene: &Scene) -> Result<Forecast, ForecastError> {
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+pub fn planned(scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
     Conditions::default().planned(scene)
 }
 
@@ -125,7 +125,7 @@ pub fn planned(scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastErr
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned_course(scene: &Scene) -> Result<Course, ForecastError> {
+pub fn planned_course(scene: &Scenario) -> Result<Course, ForecastError> {
     Conditions::default().planned_course(scene)
 }
 
@@ -134,8 +134,8 @@ impl Conditions {
     ///
     /// # Errors
     /// The same.
-    pub fn forecast(&self, scene: &Scene) -> Result<Forecast, ForecastError> {
-        let courses = Courses::of(scene, self)?;
+    pub fn forecast(&self, scene: &Scenario) -> Result<Forecast, ForecastError> {
+        let courses = Courses::new(scene, self)?;
         let targets = scene.targets().map(|(id, _)| of_target(scene, self, id, &courses));
         let targets = targets.collect::<Result<_, _>>()?;
         Ok(Forecast { course: courses.course, targets })
@@ -145,8 +145,8 @@ impl Conditions {
     ///
     /// # Errors
     /// The same.
-    pub fn planned(&self, scene: &Scene) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-        let courses = Courses::of(scene, self)?;
+    pub fn planned(&self, scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+        let courses = Courses::new(scene, self)?;
         Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
     }
 
@@ -154,7 +154,7 @@ impl Conditions {
     ///
     /// # Errors
     /// The same.
-    pub fn planned_course(&self, scene: &Scene) -> Result<Course, ForecastError> {
+    pub fn planned_course(&self, scene: &Scenario) -> Result<Course, ForecastError> {
         check(scene)?;
         self.play(scene, &Takes::new()).ok_or(ForecastError::Endless)
     }
@@ -162,7 +162,7 @@ impl Conditions {
 
 /// How many groups [`planned`] simulates, which determines how long a call takes.
 #[must_use]
-pub fn planned_groups(scene: &Scene) -> usize {
+pub fn planned_groups(scene: &Scenario) -> usize {
     let groups = scene.groups();
     groups * (2 + samples(groups))
 }
@@ -185,12 +185,12 @@ struct Courses {
 // === impl Courses ===
 
 impl Courses {
-    fn of(scene: &Scene, conditions: &Conditions) -> Result<Self, ForecastError> {
+    fn new(scene: &Scenario, conditions: &Conditions) -> Result<Self, ForecastError> {
         let course = conditions.planned_course(scene)?;
         let sample =
             |seed| conditions.play(scene, &perturbed(scene, seed)).ok_or(ForecastError::Endless);
         let samples = (0..samples(scene.groups()) as u64).map(sample).collect::<Result<_, _>>()?;
-        let at_once = Scene { costs: Costs::NOTHING, ..scene.clone() };
+        let at_once = Scenario { costs: Costs::NOTHING, ..scene.clone() };
         let at_once = conditions.planned_course(&at_once)?;
         Ok(Self { course, at_once, samples })
     }
@@ -206,7 +206,7 @@ impl Courses {
     }
 }
 
-fn check(scene: &Scene) -> Result<(), ForecastError> {
+fn check(scene: &Scenario) -> Result<(), ForecastError> {
     for (id, target) in scene.targets() {
         let clusters: Vec<_> = clusters_of(scene, id).collect();
         let target = target.name.clone();
@@ -221,20 +221,20 @@ fn check(scene: &Scene) -> Result<(), ForecastError> {
     Ok(())
 }
 
-fn clusters_of(scene: &Scene, target: TargetId) -> impl Iterator<Item = &ClusterScene> {
+fn clusters_of(scene: &Scenario, target: TargetId) -> impl Iterator<Item = &ClusterScenario> {
     let target = scene.targets.get(target.0 as usize);
     let ids = target.into_iter().flat_map(|target| &target.clusters);
     ids.filter_map(|id| scene.clusters.get(id.0 as usize))
 }
 
 fn of_target(
-    scene: &Scene,
+    scene: &Scenario,
     conditions: &Conditions,
     id: TargetId,
     courses: &Courses,
 ) -> Result<TargetForecast, ForecastError> {
     let Planned { expected, low, high } = courses.planned(id);
-    let again = |(scene, conditions): (Scene, Conditions)| {
+    let again = |(scene, conditions): (Scenario, Conditions)| {
         let course = conditions.planned_course(&scene)?;
         Ok::<Duration, ForecastError>(course.ends.get(&id).copied().unwrap_or_default())
     };
@@ -249,14 +249,14 @@ fn of_target(
 }
 
 /// The limit of a target on its clusters.
-fn limit_of(scene: &Scene, id: TargetId) -> Duration {
+fn limit_of(scene: &Scenario, id: TargetId) -> Duration {
     let sizes: Vec<u32> = clusters_of(scene, id).map(|cluster| scene.slots(cluster)).collect();
     let target = scene.targets.get(id.0 as usize);
     target.and_then(|target| limit_on(&target.plan, &sizes)).unwrap_or_default()
 }
 
 /// Random durations around the expected ones.
-fn perturbed(scene: &Scene, seed: u64) -> Takes {
+fn perturbed(scene: &Scenario, seed: u64) -> Takes {
     let mut draw = Draw(seed);
     let groups = scene.targets().flat_map(|(id, target)| {
         target.plan.groups.iter().map(move |group| {
@@ -268,14 +268,18 @@ fn perturbed(scene: &Scene, seed: u64) -> Takes {
     groups.map(|(key, time, spread)| (key, time.mul_f64(draw.log_normal(spread)))).collect()
 }
 
-fn one_more_cluster(scene: &Scene, conditions: &Conditions, id: TargetId) -> (Scene, Conditions) {
+fn one_more_cluster(
+    scene: &Scenario,
+    conditions: &Conditions,
+    id: TargetId,
+) -> (Scenario, Conditions) {
     let (mut more, mut conditions) = (scene.clone(), conditions.clone());
     let Some(target) = more.targets.get_mut(id.0 as usize) else { return (more, conditions) };
     let own = scene.clusters().filter(|(id, _)| target.clusters.contains(id));
     if let Some((like, largest)) = own.max_by_key(|(_, cluster)| cluster.slots()) {
         let new = ClusterId(u32::try_from(scene.clusters.len()).unwrap_or(u32::MAX));
         target.clusters.push(new);
-        more.clusters.push(ClusterScene { name: "one more".to_owned(), ..largest.clone() });
+        more.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
         if let Some(load) = conditions.loads.get(&like).copied() {
             conditions.loads.insert(new, load);
         }
@@ -284,7 +288,11 @@ fn one_more_cluster(scene: &Scene, conditions: &Conditions, id: TargetId) -> (Sc
 }
 
 /// With `processes: auto`, this is as if there was memory for more.
-fn more_processes(scene: &Scene, conditions: &Conditions, id: TargetId) -> (Scene, Conditions) {
+fn more_processes(
+    scene: &Scenario,
+    conditions: &Conditions,
+    id: TargetId,
+) -> (Scenario, Conditions) {
     let (mut scene, mut conditions) = (scene.clone(), conditions.clone());
     let ids = scene.targets.get(id.0 as usize).map(|t| t.clusters.clone()).unwrap_or_default();
     for id in ids {

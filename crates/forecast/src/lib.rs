@@ -26,4 +26,9 @@ pub use forecast::{
 pub use orders::{Next, Orders};
 pub use play::{Takes, play, record};
 pub use rest::rest;
-pub use scene::{ClusterScene, Conditions, Costs, Scene, TargetScene};
+pub use scene::{ClusterScenario, Conditions, Costs, Scenario, TargetScenario};
+
+/// The earlier names of the scenario types.
+pub use scene::{
+    ClusterScenario as ClusterScene, Scenario as Scene, TargetScenario as TargetScene,
+};

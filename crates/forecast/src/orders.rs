@@ -93,10 +93,7 @@ impl Orders {
         } else {
             return Next::Ask;
         };
-        match skips {
-            true => Next::Skip { attempt, asks },
-            false => Next::Begin { attempt, asks },
-        }
+        if skips { Next::Skip { attempt, asks } } else { Next::Begin { attempt, asks } }
     }
 }
 

@@ -13,7 +13,7 @@ use multibeam_sched::{Input, Order, Output, Scheduler};
 
 use crate::course::Course;
 use crate::process::Process;
-use crate::scene::{Conditions, Scene};
+use crate::scene::{Conditions, Scenario};
 
 /// How long each group really takes, by target and group. A missing group takes as long as expected.
 pub type Takes = BTreeMap<(TargetId, GroupId), Duration>;
@@ -41,20 +41,20 @@ pub(crate) enum Event {
 
 /// Simulates a run. `None` if it would never end, which the scheduler's own limits should make impossible.
 #[must_use]
-pub fn play(scene: &Scene, takes: &Takes) -> Option<Course> {
+pub fn play(scene: &Scenario, takes: &Takes) -> Option<Course> {
     Conditions::default().play(scene, takes)
 }
 
 impl Conditions {
     /// [`play`] under these conditions.
     #[must_use]
-    pub fn play(&self, scene: &Scene, takes: &Takes) -> Option<Course> {
+    pub fn play(&self, scene: &Scenario, takes: &Takes) -> Option<Course> {
         Play::beginning(scene, self, takes).run()
     }
 
     /// The scheduler of a simulated run at each of these times, which ascend, until the run is over.
     #[must_use]
-    pub fn replay(&self, scene: &Scene, takes: &Takes, times: &[Moment]) -> Vec<Scheduler> {
+    pub fn replay(&self, scene: &Scenario, takes: &Takes, times: &[Moment]) -> Vec<Scheduler> {
         let mut play = Play::beginning(scene, self, takes);
         let at = |moment: &Moment| {
             while play.queue.first_key_value().is_some_and(|((at, _), _)| at <= moment) {
@@ -69,7 +69,7 @@ impl Conditions {
 /// Simulates a run, and returns all inputs of the scheduler with their times. A scheduler that gets the same
 /// inputs makes the same decisions.
 #[must_use]
-pub fn record(scene: &Scene, takes: &Takes) -> Option<Vec<(Moment, Input)>> {
+pub fn record(scene: &Scenario, takes: &Takes) -> Option<Vec<(Moment, Input)>> {
     let mut play = Play::beginning(scene, &Conditions::default(), takes);
     play.recorded = Some(Vec::new());
     play.go()?;
@@ -77,7 +77,7 @@ pub fn record(scene: &Scene, takes: &Takes) -> Option<Vec<(Moment, Input)>> {
 }
 
 pub(crate) struct Play<'a> {
-    pub(crate) scene: &'a Scene,
+    pub(crate) scene: &'a Scenario,
     pub(crate) takes: &'a Takes,
     pub(crate) plans: BTreeMap<(TargetId, GroupId), &'a GroupPlan>,
     pub(crate) sched: Scheduler,
@@ -100,14 +100,14 @@ pub(crate) struct Play<'a> {
 
 impl<'a> Play<'a> {
     /// A run from its beginning.
-    fn beginning(scene: &'a Scene, conditions: &Conditions, takes: &'a Takes) -> Self {
+    fn beginning(scene: &'a Scenario, conditions: &Conditions, takes: &'a Takes) -> Self {
         let mut play = Self::new(scene, takes, Scheduler::new(scene.shape(), None));
         play.set_up(conditions);
         play
     }
 
     /// A scheduler without any worker.
-    pub(crate) fn new(scene: &'a Scene, takes: &'a Takes, sched: Scheduler) -> Self {
+    pub(crate) fn new(scene: &'a Scenario, takes: &'a Takes, sched: Scheduler) -> Self {
         let plans = scene.targets().flat_map(|(id, target)| {
             target.plan.groups.iter().map(move |group| ((id, group.id), group))
         });
@@ -137,9 +137,9 @@ impl<'a> Play<'a> {
         for (target, hints) in &conditions.hints {
             self.sched.set_hints(*target, hints.clone());
         }
-        for (cluster, it) in self.scene.clusters() {
-            for (n, &slots) in it.workers.iter().enumerate() {
-                let worker = WorkerId(format!("{}-{n:04}", it.name));
+        for (cluster, setup) in self.scene.clusters() {
+            for (n, &slots) in setup.workers.iter().enumerate() {
+                let worker = WorkerId(format!("{}-{n:04}", setup.name));
                 self.workers.insert(worker.clone(), cluster);
                 if let Some(load) = conditions.loads.get(&cluster) {
                     // This has no effect before the worker joins.
@@ -147,15 +147,15 @@ impl<'a> Play<'a> {
                 }
                 let joined = Input::WorkerJoined { worker: worker.clone(), cluster, slots };
                 self.after(Duration::ZERO, Event::Tell(joined));
-                for (target, it) in self.scene.targets() {
-                    if it.clusters.contains(&cluster) {
+                for (target, target_setup) in self.scene.targets() {
+                    if target_setup.clusters.contains(&cluster) {
                         let worker = worker.clone();
                         let prepared = Input::WorkerPrepared { worker, target };
                         self.after(Duration::ZERO, Event::Tell(prepared));
                     }
                 }
             }
-            if let Some(at) = it.dies {
+            if let Some(at) = setup.dies {
                 self.after(at, Event::Die(cluster));
             }
         }

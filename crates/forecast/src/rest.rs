@@ -11,7 +11,7 @@ use multibeam_sched::{Input, ProcessView, Scheduler};
 use crate::orders::Orders;
 use crate::play::{Event, Play, Takes};
 use crate::process::{Process, Stage};
-use crate::scene::Scene;
+use crate::scene::Scenario;
 
 /// Simulates the rest of a run from the current state of its scheduler. Returns how long each target that has
 /// not ended will still take, at the pace measured so far. `None` if that is not known, because the run is
@@ -21,7 +21,7 @@ use crate::scene::Scene;
 #[must_use]
 pub fn rest(
     scheduler: &Scheduler,
-    scene: &Scene,
+    scene: &Scenario,
     now: Moment,
 ) -> Option<BTreeMap<TargetId, Duration>> {
     if scheduler.is_over() || scheduler.is_cancelled() {
@@ -44,7 +44,7 @@ pub fn rest(
 }
 
 /// How long the groups take at the pace measured so far.
-fn at_pace(scheduler: &Scheduler, scene: &Scene, now: Moment) -> Takes {
+fn at_pace(scheduler: &Scheduler, scene: &Scenario, now: Moment) -> Takes {
     let groups = scene.targets().flat_map(|(id, target)| {
         let paces = scheduler.paces(id, now);
         target.plan.groups.iter().map(move |group| ((id, group.id), paces.of(group.expected)))
@@ -130,12 +130,12 @@ mod tests {
     use super::*;
     use crate::draw::Draw;
     use crate::play::play;
-    use crate::scene::{ClusterScene, Conditions, Costs, TargetScene};
+    use crate::scene::{ClusterScenario, Conditions, Costs, TargetScenario};
 
     const TARGET: TargetId = TargetId(0);
 
     /// Three clusters with four processes each. A sixth of the groups is serial.
-    fn scene() -> Scene {
+    fn scene() -> Scenario {
         let mut draw = Draw(7);
         let group = |id: u32| GroupPlan {
             id: GroupId(id),
@@ -148,16 +148,16 @@ mod tests {
             tag_limits: Vec::new(),
         };
         let plan = TargetPlan { target: TARGET, groups: (0..120).map(group).collect() };
-        let clusters = (0..3).map(|n| ClusterScene::new(&format!("c{n}"), 4)).collect();
+        let clusters = (0..3).map(|n| ClusterScenario::new(&format!("c{n}"), 4)).collect();
         let ids = (0..3).map(ClusterId).collect();
         let spread = BTreeMap::new();
-        let target = TargetScene { name: "t".to_owned(), clusters: ids, plan, spread };
+        let target = TargetScenario { name: "t".to_owned(), clusters: ids, plan, spread };
         let (costs, concurrency) = (Costs::default(), Concurrency::default());
-        Scene { targets: vec![target], clusters, costs, concurrency }
+        Scenario { targets: vec![target], clusters, costs, concurrency }
     }
 
     /// At twenty moments of a run: how long the rest should take, and how long it took.
-    fn rests(scene: &Scene, takes: &Takes) -> Vec<(f64, f64)> {
+    fn rests(scene: &Scenario, takes: &Takes) -> Vec<(f64, f64)> {
         let end = play(scene, takes).expect("it ends").end();
         let moments = (0..20).map(|twentieth| end * twentieth / 20);
         let said = moments.map(|at| {
@@ -184,7 +184,7 @@ mod tests {
     fn the_pace_corrects_estimates_that_are_all_wrong_by_one_factor() {
         let scene = scene();
         let groups = &scene.targets[0].plan.groups;
-        let takes = groups.iter().map(|it| ((TARGET, it.id), it.expected * 3)).collect();
+        let takes = groups.iter().map(|group| ((TARGET, group.id), group.expected * 3)).collect();
         let said = rests(&scene, &takes);
         assert!(
             said[0].0 < 0.5 * said[0].1,

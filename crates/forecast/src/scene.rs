@@ -11,11 +11,11 @@ use multibeam_sched::{Hints, RunShape, TargetShape};
 
 /// A run that has not begun.
 #[derive(Clone, Debug)]
-pub struct Scene {
+pub struct Scenario {
     /// The targets, by [`TargetId`].
-    pub targets: Vec<TargetScene>,
+    pub targets: Vec<TargetScenario>,
     /// The clusters, by [`ClusterId`].
-    pub clusters: Vec<ClusterScene>,
+    pub clusters: Vec<ClusterScenario>,
     /// The time that processes need in addition to their specs.
     pub costs: Costs,
     /// How much runs on a cluster at once. The adaptive limit has no effect, because no simulated cluster
@@ -23,7 +23,7 @@ pub struct Scene {
     pub concurrency: Concurrency,
 }
 
-/// What is known of a run besides its [`Scene`]. By default nothing is.
+/// What is known of a run besides its [`Scenario`]. By default nothing is.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
     /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
@@ -32,9 +32,9 @@ pub struct Conditions {
     pub hints: BTreeMap<TargetId, Hints>,
 }
 
-/// One target of a [`Scene`].
+/// One target of a [`Scenario`].
 #[derive(Clone, Debug)]
-pub struct TargetScene {
+pub struct TargetScenario {
     /// Its name.
     pub name: String,
     /// The clusters that serve it.
@@ -46,9 +46,9 @@ pub struct TargetScene {
     pub spread: BTreeMap<GroupId, f64>,
 }
 
-/// One cluster of a [`Scene`].
+/// One cluster of a [`Scenario`].
 #[derive(Clone, Debug)]
-pub struct ClusterScene {
+pub struct ClusterScenario {
     /// Its name.
     pub name: String,
     /// The slots of each of its workers.
@@ -77,7 +77,7 @@ pub struct Costs {
     pub latency: Duration,
 }
 
-impl ClusterScene {
+impl ClusterScenario {
     /// A cluster with one worker.
     #[must_use]
     pub fn new(name: &str, slots: u32) -> Self {
@@ -112,7 +112,7 @@ impl Costs {
     };
 }
 
-impl Scene {
+impl Scenario {
     /// How many groups its targets have.
     #[must_use]
     pub fn groups(&self) -> usize {
@@ -122,7 +122,7 @@ impl Scene {
     /// The run's shape for the scheduler.
     #[must_use]
     pub fn shape(&self) -> RunShape {
-        let target = |target: &TargetScene| TargetShape {
+        let target = |target: &TargetScenario| TargetShape {
             name: target.name.clone(),
             clusters: target.clusters.clone(),
         };
@@ -137,17 +137,17 @@ impl Scene {
     }
 
     /// How many processes a cluster can have at a time.
-    pub(crate) fn slots(&self, cluster: &ClusterScene) -> u32 {
+    pub(crate) fn slots(&self, cluster: &ClusterScenario) -> u32 {
         cluster.slots().min(self.concurrency.per_cluster.unwrap_or(u32::MAX))
     }
 
     /// The targets with their ids.
-    pub fn targets(&self) -> impl Iterator<Item = (TargetId, &TargetScene)> {
+    pub fn targets(&self) -> impl Iterator<Item = (TargetId, &TargetScenario)> {
         (0..).map(TargetId).zip(&self.targets)
     }
 
     /// The clusters with their ids.
-    pub fn clusters(&self) -> impl Iterator<Item = (ClusterId, &ClusterScene)> {
+    pub fn clusters(&self) -> impl Iterator<Item = (ClusterId, &ClusterScenario)> {
         (0..).map(ClusterId).zip(&self.clusters)
     }
 }

@@ -24,7 +24,7 @@ use crate::table::Table;
 /// How many of the newest durations an estimate uses.
 const NEWEST: usize = 9;
 
-/// From this many specs of a SIG in the history on, their median replaces that of the table.
+/// How many specs of a SIG the history needs before their median replaces the built-in table's.
 const ENOUGH: usize = 5;
 
 /// The estimate if nothing at all is known, which needs an empty table.
@@ -36,16 +36,16 @@ const NOTHING_KNOWN: Robust =
 const WORKS: Duration = Duration::from_secs(8);
 
 /// The least weight of a spec that is not in the table. Nobody has looked at whether it really waits.
-const LEAST_WEIGHT: f64 = 0.25;
+const MIN_WEIGHT: f64 = 0.25;
 
 /// How long a spec should take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Estimate {
     /// The expected duration.
     pub expected: Duration,
-    /// By how much it may differ: about the standard deviation.
+    /// By how much the duration may differ: about the standard deviation.
     pub spread: Duration,
-    /// Where it comes from.
+    /// Where the estimate comes from.
     pub basis: Basis,
 }
 
@@ -80,7 +80,7 @@ pub struct Durations {
 // === impl Basis ===
 
 impl Basis {
-    /// All of them, the best first.
+    /// All bases of estimates, the best first.
     pub const ALL: [Self; 5] =
         [Self::SameLabels, Self::OtherLabels, Self::Table, Self::Sig, Self::Anything];
 
@@ -96,7 +96,7 @@ impl Basis {
         }
     }
 
-    /// Whether it comes from earlier runs.
+    /// Whether the estimate comes from earlier runs.
     #[must_use]
     pub fn is_history(self) -> bool {
         self <= Self::OtherLabels
@@ -135,7 +135,9 @@ impl Durations {
                 same.insert(key, known);
             }
             let newest = row.seen.iter().map(|seen| seen.took).take(NEWEST);
-            sigs.entry(sig(row.spec)).or_default().extend(robust(newest).map(|it| it.typical));
+            sigs.entry(sig(row.spec))
+                .or_default()
+                .extend(robust(newest).map(|stats| stats.typical));
             folded.entry(fold(row.spec)).or_default().extend(row.seen);
         }
         let any = folded.into_iter().filter_map(|(text, mut seen)| {
@@ -144,9 +146,10 @@ impl Durations {
         });
         let any = any.collect();
         let known: usize = sigs.values().map(Vec::len).sum();
-        let anything = match known >= ENOUGH {
-            true => robust(sigs.values().flatten().copied()),
-            false => robust(table.sigs.values().flatten().copied()),
+        let anything = if known >= ENOUGH {
+            robust(sigs.values().flatten().copied())
+        } else {
+            robust(table.sigs.values().flatten().copied())
         };
         let enough = sigs.into_iter().filter(|(_, known)| known.len() >= ENOUGH);
         let enough = enough.map(|(sig, known)| (sig.to_owned(), known));
@@ -191,7 +194,7 @@ impl Durations {
         match self.table.filter(|table| table.specs.contains_key(&folded)) {
             Some(table) => table.weights.get(&folded).copied().unwrap_or(of_duration),
             None if estimate.basis.is_guess() => 1.0,
-            None => of_duration.max(LEAST_WEIGHT),
+            None => of_duration.max(MIN_WEIGHT),
         }
     }
 }

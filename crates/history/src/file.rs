@@ -28,10 +28,10 @@ use crate::history::{History, LONGEST, Labels};
 use records::{Records, width};
 
 /// How many problems are reported one by one.
-const MOST_PROBLEMS: usize = 20;
+const MAX_PROBLEMS: usize = 20;
 
 /// How many bytes of a file are read: far more than the largest history has.
-const MOST_BYTES: u64 = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 const COLUMNS: [&str; 6] = ["spec", "seconds", "labels", "run", "ended", "marked"];
 
@@ -43,7 +43,7 @@ const SUMS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
 pub struct Origin {
     /// The source, such as a run.
     pub source: String,
-    /// When it ended.
+    /// When the source ended.
     pub at: Timestamp,
     /// The labels of the target.
     pub labels: Labels,
@@ -52,7 +52,7 @@ pub struct Origin {
 /// The content of a file.
 #[derive(Clone, Debug, Default)]
 pub struct Learned {
-    /// One for each source and set of labels.
+    /// One measurement for each source and set of labels.
     pub lessons: Vec<Measurement>,
     /// Lines that make no sense.
     pub problems: Problems,
@@ -63,7 +63,7 @@ pub struct Learned {
 pub struct Problems {
     /// The first ones.
     pub told: Vec<Problem>,
-    /// All of them.
+    /// How many problems there are, including those that are not listed.
     pub count: usize,
 }
 
@@ -79,21 +79,21 @@ pub struct Problem {
 /// What is wrong with a line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Mistake {
-    /// It has no spec.
+    /// The row has no spec.
     #[error("expected the text of a spec, got nothing")]
     NoSpec,
-    /// Its duration is not valid.
+    /// The row's duration is not valid.
     #[error("expected seconds from 0 to {most}, got {0:?}", most = LONGEST.as_secs())]
     Seconds(String),
-    /// Its labels are not valid.
+    /// The row's labels are not valid.
     #[error(
         "expected labels as a JSON object of strings, such as {{\"cni\":\"cilium\"}}, got {0:?}"
     )]
     Labels(String),
-    /// Its time is not valid.
+    /// The row's time is not valid.
     #[error("expected a time such as 2026-11-29T02:31:07Z, got {0:?}")]
     Ended(String),
-    /// It has more or fewer fields than the header.
+    /// The row has more or fewer fields than the header.
     #[error("expected {expected} fields, got {found}")]
     Fields {
         /// Columns of the header.
@@ -101,7 +101,7 @@ pub enum Mistake {
         /// Fields of the line.
         found: u64,
     },
-    /// It is not text.
+    /// The row is not text.
     #[error("expected text in UTF-8")]
     Encoding,
 }
@@ -109,15 +109,15 @@ pub enum Mistake {
 /// A file is not a history.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// It has other columns.
+    /// The file has other columns.
     #[error(
         "expected a history: CSV with the columns spec and seconds in its first line, got {found} (hint: `multibeam durations export` writes one)"
     )]
     Columns {
-        /// Its first line, in short.
+        /// The file's first line, in short.
         found: String,
     },
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("it cannot be read")]
     Io(#[from] io::Error),
 }
@@ -128,7 +128,7 @@ impl Problems {
     /// Adds one.
     pub fn push(&mut self, line: u64, what: Mistake) {
         self.count += 1;
-        if self.told.len() < MOST_PROBLEMS {
+        if self.told.len() < MAX_PROBLEMS {
             self.told.push(Problem { line, what });
         }
     }
@@ -172,9 +172,9 @@ pub fn millis(seconds: f64) -> Option<u32> {
 /// # Errors
 /// [`FileError`] if it is not a history or cannot be read.
 pub fn read(input: impl Read, origin: &Origin) -> Result<Learned, FileError> {
-    let is_header = |record: &StringRecord| Columns::of(record).is_ok();
-    let mut records = Records::new(input.take(MOST_BYTES), is_header).map_err(not_a_history)?;
-    let mut columns = Columns::of(&records.header)?;
+    let is_header = |record: &StringRecord| Columns::from_header(record).is_ok();
+    let mut records = Records::new(input.take(MAX_BYTES), is_header).map_err(not_a_history)?;
+    let mut columns = Columns::from_header(&records.header)?;
     columns.decimal_comma = records.decimal_comma;
     let mut learned = Learned::default();
     let mut measurements: BTreeMap<(String, Labels), Measurement> = BTreeMap::new();
@@ -230,7 +230,7 @@ struct Line {
 // === impl Columns ===
 
 impl Columns {
-    fn of(header: &StringRecord) -> Result<Self, FileError> {
+    fn from_header(header: &StringRecord) -> Result<Self, FileError> {
         let [spec, seconds, labels, run, ended, marked] = COLUMNS
             .map(|name| header.iter().position(|column| column.trim().eq_ignore_ascii_case(name)));
         let (Some(spec), Some(seconds)) = (spec, seconds) else {
@@ -329,9 +329,10 @@ pub fn write(out: impl Write, history: &History) -> io::Result<()> {
     for row in history.rows() {
         for seen in &row.seen {
             let seconds = seen.took.as_secs_f64().to_string();
-            let labels = match seen.labels.is_empty() {
-                true => String::new(),
-                false => serde_json::to_string(seen.labels)?,
+            let labels = if seen.labels.is_empty() {
+                String::new()
+            } else {
+                serde_json::to_string(seen.labels)?
             };
             let ended = jiff::Timestamp::from_nanosecond(seen.at.0.into()).unwrap_or_default();
             let ended = ended.to_string();

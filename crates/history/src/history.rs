@@ -31,7 +31,7 @@ const OF_ONE: u64 = 25_000;
 /// How many durations are kept altogether. Each takes about 6 bytes of a snapshot, and each spec its text.
 const SAMPLES: u64 = 500_000;
 
-/// Bytes of a spec's text. Nobody writes longer ones.
+/// The most bytes of a spec's text. Nobody writes longer ones.
 const TEXT_BYTES: usize = 4096;
 
 /// The longest possible duration of a spec: one day.
@@ -46,7 +46,7 @@ pub type Labels = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     sources: BTreeMap<u32, Source>,
-    /// By text, with single spaces; the newest first.
+    /// The durations of each spec, newest first, by the spec's text with single spaces.
     specs: BTreeMap<String, Vec<Sample>>,
     samples: u64,
 }
@@ -57,7 +57,7 @@ struct Source {
     name: String,
     at: Timestamp,
     labels: Labels,
-    /// How many durations come from it.
+    /// How many durations come from the source.
     samples: u64,
 }
 
@@ -70,22 +70,22 @@ struct Sample {
 /// One duration of a spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seen<'a> {
-    /// How long it took.
+    /// How long the spec took.
     pub took: Duration,
     /// The labels of the target that it ran in.
     pub labels: &'a Labels,
-    /// Its source.
+    /// The source of the duration.
     pub source: &'a str,
-    /// When its source ended.
+    /// When the source ended.
     pub at: Timestamp,
 }
 
 /// A spec with everything that is remembered about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row<'a> {
-    /// Its text, with single spaces.
+    /// The spec's text, with single spaces.
     pub spec: &'a str,
-    /// Its durations, the newest first; there is at least one.
+    /// The spec's durations, the newest first; there is at least one.
     pub seen: Vec<Seen<'a>>,
 }
 
@@ -134,13 +134,13 @@ impl History {
         self.specs.is_empty()
     }
 
-    /// How many specs it knows.
+    /// How many specs the history knows.
     #[must_use]
     pub fn specs(&self) -> usize {
         self.specs.len()
     }
 
-    /// How many sources it remembers.
+    /// How many sources the history remembers.
     #[must_use]
     pub fn sources(&self) -> usize {
         self.sources.len()
@@ -230,7 +230,7 @@ impl History {
     /// The number of a measurement's source. A new source gets the lowest free number, so that numbers stay small.
     fn source_of(&mut self, measurement: &Measurement) -> u32 {
         let Measurement { source: name, at, labels, .. } = measurement;
-        let same = |(_, it): &(&u32, &Source)| it.name == *name && it.labels == *labels;
+        let same = |(_, known): &(&u32, &Source)| known.name == *name && known.labels == *labels;
         if let Some((id, _)) = self.sources.iter().find(same) {
             return *id;
         }
@@ -260,8 +260,8 @@ impl History {
             return false;
         }
         let place =
-            samples.partition_point(|it| age(sources, it.source) > age(sources, sample.source));
-        let newer = samples[..place].iter().filter(|it| alike.contains(&it.source)).count();
+            samples.partition_point(|old| age(sources, old.source) > age(sources, sample.source));
+        let newer = samples[..place].iter().filter(|old| alike.contains(&old.source)).count();
         if newer >= KEPT {
             return false;
         }

@@ -14,13 +14,13 @@ const CONSISTENCY: f64 = 1.4826;
 /// duration.
 pub const USUAL_SPREAD: f64 = 0.3;
 
-/// From this many values on, their own spread is used: two may agree by chance.
+/// How many values are needed before their own spread is used: two may agree by chance.
 const ENOUGH: usize = 3;
 
 /// The summary of several durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Robust {
-    /// Their median.
+    /// The median of the values.
     pub typical: Duration,
     /// About their standard deviation, hardly affected by outliers.
     pub spread: Duration,
@@ -63,7 +63,8 @@ mod tests {
     #[test]
     fn small_numbers() {
         let of = |values: &[u64]| {
-            robust(millis(values)).map(|it| (it.typical.as_millis(), it.spread.as_millis()))
+            robust(millis(values))
+                .map(|stats| (stats.typical.as_millis(), stats.spread.as_millis()))
         };
         assert_eq!(of(&[]), None);
         assert_eq!(of(&[1000]), Some((1000, 300)));

@@ -12,7 +12,7 @@ const TABLE: &str = include_str!("../data/durations.csv");
 /// What is known by spec, and by SIG.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    /// By folded text, because names change between versions mostly in their white space and tags.
+    /// Durations by folded text, because names change between versions mostly in their white space and tags.
     pub(crate) specs: BTreeMap<String, Duration>,
     /// The weights that do not follow from the duration, by folded text.
     pub(crate) weights: BTreeMap<String, f64>,

@@ -113,11 +113,10 @@ pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> 
     if let Some(old) = attempt.received.get(report.ordinal)
         && !plant::is(Plant::SealTwice)
     {
-        return match same_report(old, &record) {
-            true if sealed => Reply::Sealed,
-            true => Reply::Duplicate,
-            false => Reply::Refused(Refusal::Conflict),
-        };
+        if !same_report(old, &record) {
+            return Reply::Refused(Refusal::Conflict);
+        }
+        return if sealed { Reply::Sealed } else { Reply::Duplicate };
     }
     // A sealed attempt has every ordinal, so this one can only be beyond the end.
     let beyond = report.ordinal >= attempt.reports;

@@ -20,7 +20,7 @@ pub(crate) struct Digests {
     expectations: Option<Hash>,
 }
 
-/// They are derived from the state, so they do not matter when two states are compared.
+/// Digests are derived from the state, so they do not matter when two states are compared.
 impl PartialEq for Digests {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -30,7 +30,7 @@ impl PartialEq for Digests {
 impl Eq for Digests {}
 
 impl Digests {
-    /// The run has changed, or is gone.
+    /// Drops the digest of a run that has changed or is gone.
     pub(crate) fn forget(&mut self, run: &RunId) {
         self.runs.remove(run);
     }
@@ -49,29 +49,29 @@ impl Ledger {
         digest.update(encode(&(self.applied, self.format, &self.members, &self.claim)));
         for (id, run) in &self.runs {
             // The record of a run contains its id.
-            digest.update(self.digests.runs.get(id).copied().unwrap_or_else(|| of(run)));
+            digest.update(self.digests.runs.get(id).copied().unwrap_or_else(|| hash_of(run)));
         }
         // If this is empty, nothing is added, so that members with an earlier version get the same hash.
         if !self.expectations.is_empty() {
-            digest.update(self.digests.expectations.unwrap_or_else(|| of(&self.expectations)));
+            digest.update(self.digests.expectations.unwrap_or_else(|| hash_of(&self.expectations)));
         }
         digest.finalize().into()
     }
 
-    /// The same, but keeps the hashes of the parts for the next time.
+    /// Hashes the state, and keeps the hashes of the parts for the next time.
     pub(crate) fn hash_and_keep(&mut self) -> Hash {
         let Self { runs, expectations, digests, .. } = self;
         for (id, run) in runs {
             if !digests.runs.contains_key(id) {
-                digests.runs.insert(id.clone(), of(run));
+                digests.runs.insert(id.clone(), hash_of(run));
             }
         }
-        digests.expectations.get_or_insert_with(|| of(expectations));
+        digests.expectations.get_or_insert_with(|| hash_of(expectations));
         self.hash()
     }
 }
 
-fn of(value: &impl Serialize) -> Hash {
+fn hash_of(value: &impl Serialize) -> Hash {
     Sha256::digest(encode(value)).into()
 }
 

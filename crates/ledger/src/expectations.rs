@@ -59,7 +59,7 @@ impl Ledger {
         Reply::Done
     }
 
-    /// The run has expired. What was learned from it stays.
+    /// Drops the plan of an expired run. What was learned from it stays.
     pub(crate) fn forget_plan(&mut self, run: &RunId) {
         // A copy may share them. Then any change first copies all of them.
         let Expectations { planned, incidents, .. } = self.expectations.as_ref();

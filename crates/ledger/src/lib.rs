@@ -52,7 +52,7 @@ pub struct Ledger {
     applied: u64,
     /// The newest format of commands that is accepted.
     format: u8,
-    /// The members that replicate it.
+    /// The members that replicate the ledger.
     members: BTreeMap<NodeId, Member>,
     /// The latest claim of a coordinator.
     claim: Option<Claim>,
@@ -61,7 +61,7 @@ pub struct Ledger {
     /// empty, because earlier versions do not know it.
     #[serde(skip)]
     expectations: Arc<Expectations>,
-    /// Not a part of the state.
+    /// Cached hashes, which are not a part of the state.
     #[serde(skip)]
     digests: Digests,
 }
@@ -86,11 +86,11 @@ impl Default for Ledger {
 /// A coordinator's claim to be the active one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
-    /// The epoch it was given.
+    /// The epoch the coordinator was given.
     pub epoch: Epoch,
     /// Who, for people.
     pub coordinator: String,
-    /// When it asked.
+    /// When the coordinator asked.
     pub at: Timestamp,
 }
 
@@ -102,7 +102,7 @@ impl Ledger {
         Self { applied: node::FOUNDING_INDEX, members, ..Self::default() }
     }
 
-    /// The members that replicate it, and their addresses.
+    /// The members that replicate the ledger, and their addresses.
     #[must_use]
     pub fn members(&self) -> &BTreeMap<NodeId, Member> {
         &self.members

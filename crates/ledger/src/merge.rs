@@ -27,16 +27,16 @@ pub enum Item {
     SuiteNode {
         /// The process that reported it.
         process: ProcessId,
-        /// Its state.
+        /// The suite node's state.
         state: SpecState,
-        /// Its report.
+        /// The suite node's report.
         payload: PayloadRef,
     },
     /// A suite process failed, and its own reports do not say so.
     FailedProcess {
         /// The process.
         process: ProcessId,
-        /// The report that its worker has made about this.
+        /// The report that the process's worker has made about this.
         payload: PayloadRef,
     },
     /// A spec, as received.
@@ -47,9 +47,9 @@ pub enum Item {
         attempt: AttemptId,
         /// The process that reported it.
         process: ProcessId,
-        /// Its state.
+        /// The spec's state.
         state: SpecState,
-        /// Its report.
+        /// The spec's report.
         payload: PayloadRef,
     },
     /// A spec without a report whose group began and was lost for good.
@@ -58,9 +58,9 @@ pub enum Item {
         spec: SpecIndex,
         /// The last attempt.
         attempt: AttemptId,
-        /// The process to which it was assigned.
+        /// The process to which the attempt was assigned.
         process: ProcessId,
-        /// Why it was lost.
+        /// Why the attempt was lost.
         cause: LossCause,
     },
     /// A spec of a suite that skipped itself in its before-suite.
@@ -144,9 +144,12 @@ pub fn merge(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge 
             }
             Some((_, Contribution::Nothing)) | None => {
                 let cause = not_run_cause(run, record);
-                let item = |&spec| match has_skipped_itself(record) {
-                    true => Item::Skipped { spec },
-                    false => Item::NotRun { spec, cause: cause.clone() },
+                let item = |&spec| {
+                    if has_skipped_itself(record) {
+                        Item::Skipped { spec }
+                    } else {
+                        Item::NotRun { spec, cause: cause.clone() }
+                    }
                 };
                 missing.extend(group.selected.iter().map(item));
             }

@@ -8,7 +8,7 @@ use crate::Ledger;
 
 /// How many parts a payload may have; with [`multibeam_model::command::PART_BYTES`] far more than a report
 /// needs.
-const MOST: usize = 1024;
+const MAX_PARTS: usize = 1024;
 
 pub(crate) fn part(run: &mut RunRecord, here: PayloadRef, part: &Part) -> Reply {
     if is_known(run, part.of) {
@@ -21,7 +21,7 @@ pub(crate) fn part(run: &mut RunRecord, here: PayloadRef, part: &Part) -> Reply 
     let parts = run.parts.open.entry(part.of).or_default();
     match (part.number as usize).cmp(&parts.len()) {
         std::cmp::Ordering::Less => Reply::Duplicate,
-        std::cmp::Ordering::Equal if parts.len() < MOST => {
+        std::cmp::Ordering::Equal if parts.len() < MAX_PARTS => {
             parts.push(here.index);
             Reply::Done
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::GroupId;
 
-/// See the module.
+/// What is known of the groups of a target besides their plan.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Hints {
     /// The load of each group while it runs, for `processes: auto`. An ordinary one has 1, as do those that are not

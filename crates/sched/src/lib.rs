@@ -79,9 +79,9 @@ pub struct RunShape {
 /// One target of a [`RunShape`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetShape {
-    /// Its name, for messages.
+    /// The target's name, for messages.
     pub name: String,
-    /// The clusters that serve it.
+    /// The clusters that serve the target.
     pub clusters: Vec<ClusterId>,
 }
 
@@ -104,14 +104,14 @@ impl Scheduler {
     /// and could begin instead. Groups that are not listed have 0. This has no effect after
     /// [`Input::TargetPrepared`].
     pub fn set_turns(&mut self, target: TargetId, turns: BTreeMap<GroupId, u32>) {
-        if let Some(target) = self.run.targets.get_mut(&target).filter(|it| !it.prepared) {
+        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
             target.turns = state::turns::Turns::new(turns);
         }
     }
 
     /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].
     pub fn set_hints(&mut self, target: TargetId, hints: Hints) {
-        if let Some(target) = self.run.targets.get_mut(&target).filter(|it| !it.prepared) {
+        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
             target.hints = hints;
         }
     }

@@ -17,9 +17,9 @@ pub enum Input {
     WorkerJoined {
         /// The worker.
         worker: WorkerId,
-        /// Its cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
-        /// How many processes it offers.
+        /// How many processes the worker offers.
         slots: u32,
     },
     /// A worker can run a target's suite: its discovery agrees with the target's catalog. Until then it gets
@@ -46,7 +46,7 @@ pub enum Input {
     Adopt {
         /// The worker.
         worker: WorkerId,
-        /// Its processes of this run, also those that have ended.
+        /// The worker's processes of this run, also those that have ended.
         processes: Vec<ListedProcess>,
     },
     /// The catalog of a target is in the ledger, and this is what is to run. In a run that was taken over
@@ -65,7 +65,7 @@ pub enum Input {
     ClusterReady {
         /// The cluster.
         cluster: ClusterId,
-        /// Whether it answers.
+        /// Whether the API server answers.
         ready: bool,
     },
     /// A cluster can never serve a target, because it has the wrong version, for example.
@@ -100,7 +100,7 @@ pub enum Input {
     LossVoided {
         /// The attempt, which counts after all.
         attempt: AttemptId,
-        /// Whether one of its specs failed.
+        /// Whether one of the attempt's specs failed.
         failed: bool,
     },
     /// A clean-up that [`Output::CleanUp`] asked for is done, or the worker has given it up.
@@ -155,9 +155,9 @@ pub enum Output {
     AttemptLost {
         /// The attempt.
         attempt: AttemptId,
-        /// Why.
+        /// Why the attempt was lost.
         cause: LossCause,
-        /// Whether its group gets no further attempt.
+        /// Whether the attempt's group gets no further attempt.
         given_up: bool,
     },
     /// A target is over and all its sessions are closed. The shell commits `EndTarget`, with the worse of
@@ -165,7 +165,7 @@ pub enum Output {
     TargetEnded {
         /// The target.
         target: TargetId,
-        /// How it ended, by its groups.
+        /// How the target ended, by its groups.
         verdict: Verdict,
         /// Why groups were not run, if any were not.
         cause: Option<Cause>,
@@ -180,7 +180,7 @@ pub enum Output {
 /// An order to a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The worker that runs it.
+    /// The worker that runs the process.
     pub worker: WorkerId,
     /// The process.
     pub process: ProcessId,

@@ -13,31 +13,31 @@ use crate::state::session::{BeforeSuite, Session};
 /// A process that has been started and has not ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessView {
-    /// Which one.
+    /// The id of the process.
     pub process: ProcessId,
-    /// Its worker.
+    /// The process's worker.
     pub worker: WorkerId,
-    /// Its target.
+    /// The process's target.
     pub target: TargetId,
-    /// Its cluster.
+    /// The process's cluster.
     pub cluster: ClusterId,
-    /// When it was ordered to start.
+    /// When the process was ordered to start.
     pub since: Moment,
     /// Whether process 1 of its session has finished its before-suite.
     pub before_suite_done: bool,
-    /// Whether it has finished its own, and so has asked for a group.
+    /// Whether the process has finished its before-suite, and so has asked for a group.
     pub asked: bool,
-    /// Whether it waits for a group, with or without another one that it runs.
+    /// Whether the process waits for a group, with or without another one that it runs.
     pub wants: bool,
-    /// What it was assigned and has not begun.
+    /// What the process was assigned and has not begun.
     pub queued: Option<AttemptId>,
-    /// What it runs, and how long that should still take.
+    /// What the process runs, and how long that should still take.
     pub running: Option<(AttemptId, Duration)>,
     /// For a process 1 that was told that the others have ended: its serial attempts that have not begun.
     pub serial: Option<Vec<AttemptId>>,
-    /// Whether it was told that there are no more groups.
+    /// Whether the process was told that there are no more groups.
     pub released: bool,
-    /// Whether it was ordered to stop.
+    /// Whether the process was ordered to stop.
     pub stopping: bool,
 }
 
@@ -63,10 +63,10 @@ impl Scheduler {
 
     fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
         // One that is late needs as long again as it is late, but no longer than until it counts as hung.
-        let left = |it: &Running| {
-            let elapsed = now.since(it.since);
-            let until_hung = it.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
-            elapsed.abs_diff(paces.of(it.expected)).min(until_hung)
+        let left = |run: &Running| {
+            let elapsed = now.since(run.since);
+            let until_hung = run.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
+            elapsed.abs_diff(paces.of(run.expected)).min(until_hung)
         };
         ProcessView {
             process: process.id,
@@ -78,7 +78,7 @@ impl Scheduler {
             asked: process.has_asked(),
             wants: process.wants_group(),
             queued: process.queued(),
-            running: process.running().first().map(|it| (it.attempt, left(it))),
+            running: process.running().first().map(|run| (run.attempt, left(run))),
             serial: process.is_told_alone().then(|| process.waiting_serial().collect()),
             released: process.is_released(),
             stopping: process.stopping().is_some(),
@@ -96,7 +96,7 @@ impl Scheduler {
         self.run.pace(target)
     }
 
-    /// The same by the length of groups, as of a moment.
+    /// How long a target's groups take compared with what was expected, by their length, as of `now`.
     #[must_use]
     pub fn paces(&self, target: TargetId, now: Moment) -> Paces {
         let Some(state) = self.run.target(target) else { return Paces::default() };
@@ -117,7 +117,7 @@ impl Scheduler {
         open.filter(|(_, target)| !target.prepared).map(|(id, _)| *id)
     }
 
-    /// From now on the limit of each cluster stays as it is.
+    /// Keeps the limit of each cluster as it is from now on.
     pub fn freeze_concurrency(&mut self) {
         self.run.fixed_concurrency = true;
     }

@@ -4,9 +4,9 @@ use multibeam_model::run::Concurrency;
 
 use super::*;
 use crate::play::play;
-use crate::scene::TargetScene;
+use crate::scene::TargetScenario;
 
-fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scene {
+fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
     let group = |(id, (serial, secs)): (u32, &(bool, u64))| GroupPlan {
         id: GroupId(id),
         serial: *serial,
@@ -18,16 +18,16 @@ fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scene {
         tag_limits: Vec::new(),
     };
     let groups = (0..).zip(groups).map(group).collect();
-    let scenes = (0..).zip(clusters).map(|(n, workers): (u32, _)| ClusterScene {
+    let scenes = (0..).zip(clusters).map(|(n, workers): (u32, _)| ClusterScenario {
         workers: workers.to_vec(),
-        ..ClusterScene::new(&format!("c{n}"), 1)
+        ..ClusterScenario::new(&format!("c{n}"), 1)
     });
-    let clusters: Vec<ClusterScene> = scenes.collect();
+    let clusters: Vec<ClusterScenario> = scenes.collect();
     let ids = (0..).map(ClusterId).take(clusters.len()).collect();
     let plan = TargetPlan { target: TargetId(0), groups };
     let spread = BTreeMap::new();
-    let targets = vec![TargetScene { name: "t".to_owned(), clusters: ids, plan, spread }];
-    Scene { targets, clusters, costs: Costs::NOTHING, concurrency: Default::default() }
+    let targets = vec![TargetScenario { name: "t".to_owned(), clusters: ids, plan, spread }];
+    Scenario { targets, clusters, costs: Costs::NOTHING, concurrency: Default::default() }
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn no_target_is_expected_to_beat_its_limit() {
 #[test]
 fn a_suite_may_start_faster_than_is_assumed() {
     let all = scene(&[&[1]], &[(false, 10), (true, 20)]);
-    let scene = Scene { costs: Costs::default(), ..all };
+    let scene = Scenario { costs: Costs::default(), ..all };
     let planned = planned(&scene).expect("it can run")[&TargetId(0)];
     assert!(planned.expected > Duration::from_secs(30), "{planned:?}");
     assert!(planned.low <= Duration::from_secs(30), "{planned:?}");
@@ -71,7 +71,7 @@ fn a_suite_may_start_faster_than_is_assumed() {
 fn limits_of_concurrency_count() {
     let groups = &[(false, 10); 4];
     let planned = |concurrency| {
-        let scene = Scene { concurrency, ..scene(&[&[2, 2]], groups) };
+        let scene = Scenario { concurrency, ..scene(&[&[2, 2]], groups) };
         let target = &forecast(&scene).expect("it can run").targets[0];
         (target.expected.as_secs(), target.limit.as_secs())
     };

@@ -38,8 +38,7 @@ impl<R: Read> Records<R> {
         is_header: impl Fn(&StringRecord) -> bool,
     ) -> Result<Self, csv::Error> {
         let mut input = DecodeReaderBytes::new(input);
-        let mut start = Vec::new();
-        input.by_ref().take(START).read_to_end(&mut start)?;
+        let start = multibeam_files::read_head(&mut input, START)?;
         let lines = || start.split(|byte| *byte == b'\n').take(HEADER_ROWS);
         let has_header = |delimiter: &u8| {
             lines().any(|line| is_header(&fields(&String::from_utf8_lossy(line), *delimiter)))

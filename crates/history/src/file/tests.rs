@@ -38,7 +38,8 @@ fn nonsense_is_named_by_its_line_and_left_out() {
         j,86400,,,\n";
     let (durations, problems) = told(text);
     assert_eq!(durations, [("a".to_owned(), 1000), ("j".to_owned(), 86_400_000)]);
-    let lines: Vec<&str> = problems.iter().filter_map(|it| it.split(':').next()).collect();
+    let lines: Vec<&str> =
+        problems.iter().filter_map(|problem| problem.split(':').next()).collect();
     let expected = [3, 4, 5, 6, 7, 8, 9, 10, 11].map(|line| format!("line {line}"));
     assert_eq!(lines, expected);
     assert_eq!(problems[0], "line 3: expected seconds from 0 to 86400, got \"-1\"");
@@ -49,7 +50,7 @@ fn nonsense_is_named_by_its_line_and_left_out() {
 fn many_problems_are_counted_and_few_are_shown() {
     let text = format!("spec,seconds\n{}", "a,-1\n".repeat(1000));
     let problems = read(text.as_bytes(), &origin()).unwrap().problems;
-    assert_eq!((problems.told.len(), problems.count, problems.more()), (MOST_PROBLEMS, 1000, 980));
+    assert_eq!((problems.told.len(), problems.count, problems.more()), (MAX_PROBLEMS, 1000, 980));
 }
 
 #[test]
@@ -172,7 +173,8 @@ fn tables_are_read_as_spreadsheets_save_them() {
 fn lines_are_counted_whatever_ends_them() {
     for end in ["\n", "\r\n"] {
         let (_, problems) = told(&["spec,seconds", "a,1", "b,x", "c,y", ""].join(end));
-        let lines: Vec<&str> = problems.iter().filter_map(|it| it.split(':').next()).collect();
+        let lines: Vec<&str> =
+            problems.iter().filter_map(|problem| problem.split(':').next()).collect();
         assert_eq!(lines, ["line 3", "line 4"], "{end:?}");
     }
 }

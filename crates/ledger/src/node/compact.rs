@@ -16,7 +16,7 @@ pub struct Compaction {
 }
 
 impl Compaction {
-    /// Encodes it for the disk. Call [`Node::compacted`] when the disk has stored the result.
+    /// Encodes the state for the disk. Call [`Node::compacted`] when the disk has stored the result.
     #[must_use]
     pub fn make(self) -> Compact {
         Compact {
@@ -29,8 +29,8 @@ impl Compaction {
 }
 
 impl<L: ReadLog> Node<L> {
-    /// The disk has stored the result of the last [`Compaction`], whose state has this many bytes. Call this
-    /// after every compaction that no install has made void: until then there is no other one.
+    /// Records that the disk has stored the result of the last [`Compaction`], whose state has this many bytes. Call
+    /// this after every compaction that no install has made void: until then there is no other one.
     pub fn compacted(&mut self, bytes: u64) {
         self.compacting = false;
         self.base_bytes = bytes;

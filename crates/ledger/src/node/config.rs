@@ -78,7 +78,7 @@ impl NodeConfig {
             compact_every: COMPACT_EVERY,
             state_bytes_per_entry: STATE_BYTES_PER_ENTRY,
             trailing: TRAILING,
-            trailing_most: TRAILING_MOST,
+            trailing_most: MAX_TRAILING,
             witness_every: WITNESS_EVERY,
             codec: Codec { reads: COMMAND_FORMAT, decode: Command::decode },
             log: |_, _| {},
@@ -108,16 +108,16 @@ const ACTIVE_SILENCE: Duration = Duration::from_secs(15);
 const COMPACT_EVERY: u64 = 10_000;
 const STATE_BYTES_PER_ENTRY: u64 = 256;
 const TRAILING: u64 = 5_000;
-const TRAILING_MOST: u64 = 200_000;
+const MAX_TRAILING: u64 = 200_000;
 const WITNESS_EVERY: u64 = 10_000;
 
-/// Bytes of entries in one message to a follower; a larger entry is sent alone.
+/// The most bytes of entries in one message to a follower; a larger entry is sent alone.
 pub(super) const MESSAGE_BYTES: u64 = 1 << 20;
 /// How many messages to a follower may be unanswered.
 const IN_FLIGHT: usize = 64;
-/// Bytes of entries that may wait for a majority. Above that, the answer is `Busy`.
+/// The most bytes of entries that may wait for a majority. Above that, the answer is `Busy`.
 const UNCOMMITTED_BYTES: u64 = 64 << 20;
-/// Bytes of entries applied in one step.
+/// The most bytes of entries applied in one step.
 const APPLIED_BYTES: u64 = 8 << 20;
 
 /// The index of the state with which a group begins. It is not 0, so that an empty member that joins later

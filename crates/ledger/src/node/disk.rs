@@ -22,9 +22,9 @@ use super::members::Member;
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its position in the log, from 1.
+    /// The entry's position in the log, from 1.
     pub index: u64,
-    /// The term of the leader that made it.
+    /// The term of the leader that made the entry.
     pub term: u64,
     /// What `data` contains.
     pub kind: EntryKind,
@@ -46,7 +46,7 @@ pub enum EntryKind {
 pub struct HardState {
     /// The newest term this node has seen.
     pub term: u64,
-    /// The member that it voted for in that term; 0 for none.
+    /// The member that this node voted for in that term; 0 for none.
     pub vote: u64,
     /// Up to which index it knows the log to be committed.
     pub commit: u64,
@@ -81,7 +81,7 @@ pub struct Base {
 /// Where the log begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Start {
-    /// Its first entry; at most the one after the base.
+    /// The log's first entry; at most the one after the base.
     pub first: u64,
     /// The term of the entry before that one, for comparison with other members' logs.
     pub before: u64,
@@ -111,7 +111,7 @@ pub struct Write {
     pub entries: Vec<LogEntry>,
     /// The new hard state, if it changed.
     pub hard: Option<HardState>,
-    /// Whether it has to be synced. If not (only the commit index moved), it may be lost.
+    /// Whether the write has to be synced. If not (only the commit index moved), it may be lost.
     pub sync: bool,
 }
 
@@ -130,7 +130,7 @@ pub struct Compact {
 }
 
 impl Compact {
-    /// These payloads have expired in the meantime, so their entries need not stay.
+    /// Drops payloads that have expired in the meantime, so that their entries need not stay.
     pub fn forget(&mut self, payloads: &BTreeSet<u64>) {
         self.keep.retain(|index| !payloads.contains(index));
     }
@@ -143,7 +143,7 @@ pub struct Install {
     pub base: Base,
     /// The state there.
     pub state: Vec<u8>,
-    /// The hard state that goes with it.
+    /// The hard state that goes with the installed state.
     pub hard: HardState,
 }
 

@@ -47,19 +47,19 @@ impl Received {
         Ok(Self { message })
     }
 
-    /// The member that sent it.
+    /// The member that sent the message.
     #[must_use]
     pub fn from(&self) -> NodeId {
         NodeId(self.message.from)
     }
 
-    /// The member that it is for.
+    /// The member that the message is for.
     #[must_use]
     pub fn to(&self) -> NodeId {
         NodeId(self.message.to)
     }
 
-    /// Whether a state goes with it. Then it must come as [`super::Input::Snapshot`].
+    /// Whether a state goes with the message. Then it must come as [`super::Input::Snapshot`].
     #[must_use]
     pub fn is_snapshot(&self) -> bool {
         self.message.get_msg_type() == MessageType::MsgSnapshot

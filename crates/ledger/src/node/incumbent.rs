@@ -13,7 +13,7 @@ use crate::{Claim, Ledger};
 #[derive(Debug)]
 pub(super) struct Incumbent {
     silence: Duration,
-    /// When it was last heard from, or when this node began to lead.
+    /// When the coordinator was last heard from, or when this node began to lead.
     heard: Moment,
     /// The last claim that this leader accepted. It may not be applied yet.
     admitted: Option<Admitted>,
@@ -63,7 +63,7 @@ impl Incumbent {
         if epoch != newest {
             return Some(Err(newest));
         }
-        if self.admitted.as_ref().is_some_and(|it| !it.is(ledger.claim())) {
+        if self.admitted.as_ref().is_some_and(|claim| !claim.is(ledger.claim())) {
             return None;
         }
         self.heard = now;
@@ -81,7 +81,7 @@ impl Incumbent {
     ) -> Result<(), Refusal> {
         // A claim that is on its way counts as well, so only one of two simultaneous claims is accepted.
         let applied = ledger.claim().map(|claim| (claim.coordinator.as_str(), claim.at));
-        let on_its_way = self.admitted.as_ref().map(|it| (it.coordinator.as_str(), it.at));
+        let on_its_way = self.admitted.as_ref().map(|claim| (claim.coordinator.as_str(), claim.at));
         if let Some(newest) = on_its_way.or(applied)
             // The same claim again, because its answer was lost.
             && newest != (coordinator, at)
@@ -94,7 +94,7 @@ impl Incumbent {
         Ok(())
     }
 
-    /// A claim was put into the log. The new coordinator counts as alive until it is heard from.
+    /// Records that a claim was put into the log. The new coordinator counts as alive until it is heard from.
     pub(super) fn put(&mut self, coordinator: String, at: Timestamp, now: Moment) {
         self.heard = now;
         self.admitted = Some(Admitted { coordinator, at });

@@ -25,7 +25,7 @@ pub enum Input {
     /// Commands to replicate, one after the other and without others in between. Answered by
     /// [`Answer::Replies`].
     Propose {
-        /// For the answer.
+        /// Identifies the request in the answer.
         ticket: Ticket,
         /// The commands and their encoded bytes.
         commands: Vec<(Command, Bytes)>,
@@ -33,45 +33,45 @@ pub enum Input {
     /// Somebody wants to read everything that was acknowledged until now, by any member. Answered by
     /// [`Answer::Readable`] when this node's state has it.
     Read {
-        /// For the answer.
+        /// Identifies the request in the answer.
         ticket: Ticket,
     },
     /// A coordinator says that it is alive. Answered by [`Answer::InOffice`].
     Attend {
-        /// For the answer.
+        /// Identifies the request in the answer.
         ticket: Ticket,
-        /// Its epoch.
+        /// The coordinator's epoch.
         epoch: Epoch,
     },
     /// The active coordinator steps down. Answered by [`Answer::InOffice`], as long as there is no newer
     /// claim.
     Leave {
-        /// For the answer.
+        /// Identifies the request in the answer.
         ticket: Ticket,
-        /// Its epoch.
+        /// The coordinator's epoch.
         epoch: Epoch,
     },
     /// A change of members. Answered by [`Answer::Members`].
     Members {
-        /// For the answer.
+        /// Identifies the request in the answer.
         ticket: Ticket,
         /// The change.
         change: MemberChange,
-        /// Whether to do it even if too few members seem alive to continue afterwards.
+        /// Whether to change the members even if too few members seem alive to continue afterwards.
         force: bool,
     },
     /// A message to this member could not be delivered.
     Unreachable(NodeId),
     /// A [`SnapshotOrder`] was carried out, or has failed.
     SnapshotSent {
-        /// The member it went to.
+        /// The member the snapshot went to.
         to: NodeId,
-        /// Whether that member has all of it.
+        /// Whether that member has all of the state.
         ok: bool,
     },
     /// A state came from another member; its payloads are staged on the disk.
     Snapshot {
-        /// The message that announced it.
+        /// The message that announced the state.
         message: Received,
         /// The state, as [`crate::Ledger::snapshot`] wrote it.
         state: Vec<u8>,
@@ -80,7 +80,7 @@ pub enum Input {
     Reads {
         /// The member.
         node: NodeId,
-        /// The newest format it reads.
+        /// The newest format the member reads.
         format: u8,
     },
     /// This node is about to stop, so another one should lead.
@@ -130,7 +130,7 @@ pub struct SnapshotOrder {
 }
 
 impl SnapshotOrder {
-    /// Encodes it for the member. [`Input::SnapshotSent`] follows when the member has it, or cannot get it.
+    /// Encodes the state for the member. [`Input::SnapshotSent`] follows when the member has it, or cannot get it.
     #[must_use]
     pub fn make(self) -> OutgoingState {
         OutgoingState {

@@ -21,10 +21,10 @@ pub struct Member {
 pub enum MemberChange {
     /// A new member starts to follow. It becomes a voter by itself once it has caught up.
     Add {
-        /// Its number. That of a removed member cannot be used again, because the others would ignore a new
+        /// The member's number. That of a removed member cannot be used again, because the others would ignore a new
         /// one with it.
         id: NodeId,
-        /// Where it is reached.
+        /// Where the member is reached.
         address: String,
     },
     /// A member that has caught up becomes a voter.
@@ -71,7 +71,7 @@ pub enum MemberRefusal {
         /// How many of the others vote.
         voters: usize,
     },
-    /// It is the leader itself, so another member is asked to lead.
+    /// The member is the leader itself, so another member is asked to lead.
     #[error(
         "member {0} is the leader; another one takes over now (hint: try again in a few seconds)"
     )]
@@ -82,7 +82,7 @@ pub enum MemberRefusal {
 const CHANGE_FORMAT: u8 = 1;
 
 impl MemberChange {
-    /// The member that it is about.
+    /// The member that the change is about.
     #[must_use]
     pub fn id(&self) -> NodeId {
         match self {

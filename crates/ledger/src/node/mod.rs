@@ -63,7 +63,7 @@ pub enum NodeError {
     Entry {
         /// The entry.
         index: u64,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: DecodeError,
     },
@@ -116,7 +116,7 @@ pub struct Node<L: ReadLog> {
     forget: Vec<u64>,
     /// The index of the state on the disk.
     base: u64,
-    /// Its size.
+    /// The size of the stored state, in bytes.
     base_bytes: u64,
     /// Whether there is a [`Compaction`] that the disk has not stored yet.
     compacting: bool,

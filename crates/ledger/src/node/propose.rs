@@ -13,7 +13,7 @@ use super::disk::ReadLog;
 use super::io::{Answer, Ticket};
 
 /// Bytes that go into the log together: as many as fit into one message to a follower.
-const MOST_BYTES: usize = super::config::MESSAGE_BYTES as usize;
+const MAX_BYTES: usize = super::config::MESSAGE_BYTES as usize;
 
 /// Proposals that were accepted and are not in the log yet.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl<L: ReadLog> Node<L> {
         }
         let claims: Vec<_> = commands.iter().filter_map(|(command, _)| claim_of(command)).collect();
         let bytes: usize = commands.iter().map(|(_, data)| data.len()).sum();
-        if self.gathered.bytes + bytes > MOST_BYTES {
+        if self.gathered.bytes + bytes > MAX_BYTES {
             self.put_gathered();
         }
         let gathered = &mut self.gathered;

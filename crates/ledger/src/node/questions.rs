@@ -15,9 +15,9 @@ pub(super) struct Proposals {
 #[derive(Debug)]
 struct Proposal {
     ticket: Ticket,
-    /// The term in which it was put into the log, by this node as the leader.
+    /// The term in which the proposal was put into the log, by this node as the leader.
     term: u64,
-    /// The indices of its commands.
+    /// The indices of the proposal's commands.
     first: u64,
     last: u64,
     replies: Vec<Reply>,
@@ -76,14 +76,14 @@ impl Reads {
         self.asked.insert(ticket, 0);
     }
 
-    /// The leader has confirmed one of them.
+    /// Records that the leader has confirmed a read.
     pub(super) fn confirmed(&mut self, ticket: Ticket, index: u64) {
         if self.asked.remove(&ticket).is_some() {
             self.known.entry(index).or_default().push(ticket);
         }
     }
 
-    /// Those that can continue now.
+    /// The reads that can continue now.
     pub(super) fn readable(&mut self, applied: u64) -> Vec<Ticket> {
         let mut ready = Vec::new();
         while let Some(entry) = self.known.first_entry().filter(|entry| *entry.key() <= applied) {
@@ -92,7 +92,7 @@ impl Reads {
         ready
     }
 
-    /// A tick has passed. Returns those that have waited too long, and those to ask about again.
+    /// Counts a tick. Returns the reads that have waited too long, and those to ask about again.
     pub(super) fn tick(&mut self, patience: u32) -> (Vec<Ticket>, Vec<Ticket>) {
         for ticks in self.asked.values_mut() {
             *ticks += 1;

@@ -6,13 +6,13 @@ use super::disk::{NodeId, ReadLog};
 /// The status of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// Which member it is.
+    /// Which member this node is.
     pub id: NodeId,
-    /// Its role at the moment.
+    /// This node's role at the moment.
     pub role: Role,
-    /// The newest term that it knows.
+    /// The newest term that this node knows.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// Who leads, as far as this node knows.
     pub leader: Option<NodeId>,
     /// The last index that it knows to be on the disks of a majority.
     pub commit: u64,
@@ -29,26 +29,26 @@ pub struct Status {
 /// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It follows the leader.
+    /// This node follows the leader.
     Follower,
-    /// It asks for votes.
+    /// This node asks for votes.
     Candidate,
-    /// It leads.
+    /// This node leads.
     Leader,
 }
 
 /// A member, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Its number.
+    /// The member's number.
     pub id: NodeId,
-    /// Where it is reached.
+    /// Where the member is reached.
     pub address: String,
-    /// Whether it votes. If not, it only follows until it has caught up.
+    /// Whether the member votes. If not, it only follows until it has caught up.
     pub votes: bool,
     /// The last index that it is known to have. Only the leader knows this.
     pub matched: Option<u64>,
-    /// Whether it was heard from recently. Only the leader knows this.
+    /// Whether the member was heard from recently. Only the leader knows this.
     pub alive: Option<bool>,
 }
 

@@ -50,7 +50,7 @@ fn the_first_plan_of_a_target_stays_as_long_as_its_run() {
     assert_eq!(bench.apply(plan(RunId::from("nope"), 1)), Reply::Refused(Refusal::NoSuchRun));
     assert_eq!(bench.apply(plan(run(), 300)), Reply::Done);
     assert_eq!(bench.apply(plan(run(), 20)), Reply::Duplicate);
-    let planned = bench.ledger.planned(&run(), TARGET).map(|it| it.expected.as_secs());
+    let planned = bench.ledger.planned(&run(), TARGET).map(|plan| plan.expected.as_secs());
     assert_eq!(planned, Some(300));
     assert_eq!(expire(&mut bench), Reply::Done);
     assert_eq!(bench.ledger.planned(&run(), TARGET), None);

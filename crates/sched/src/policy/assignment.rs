@@ -35,9 +35,9 @@ const LOOKED_AT: usize = 256;
 
 /// What to do with a group that has to run alone.
 pub(crate) enum Alone {
-    /// Assign it to this process, whose worker is idle.
+    /// Assign the group to this process, whose worker is idle.
     Assign(ProcessId, WorkerId),
-    /// Reserve this worker for it.
+    /// Reserve this worker for the group.
     Reserve(WorkerId),
 }
 
@@ -50,7 +50,7 @@ impl Run {
         let is_busy = !process.running().is_empty();
         // With more than one process another one could begin it earlier.
         let is_overdue =
-            || horizon.processes > 1 && process.running().iter().any(|it| self.is_overdue(it));
+            || horizon.processes > 1 && process.running().iter().any(|run| self.is_overdue(run));
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
             return None;
         }
@@ -58,21 +58,21 @@ impl Run {
         // Everything in the horizon counts from when it was found.
         let now = horizon.age(self.now).div_f64(target.pace());
         let load = now + self.load(process);
-        let longest = match horizon.others_finish_earlier(session.id, load, now) {
-            true => horizon.longest_group(session.id, load),
-            false => Duration::MAX,
+        let longest = if horizon.others_finish_earlier(session.id, load, now) {
+            horizon.longest_group(session.id, load)
+        } else {
+            Duration::MAX
         };
         let suits = |group: &GroupId| self.suits(session, process, &usage, *group);
         let group = target.waiting_up_to(longest).find(suits)?;
         let expected = self.group(session.target, group)?.plan.expected;
         let left = horizon.longest_group(session.id, load);
         let is_short = expected < left / 2;
-        let group = match usage.is_light() && expected < left / 4 {
-            true => {
-                let mut shorter = target.waiting_up_to(expected).take(LOOKED_AT);
-                shorter.find(|it| target.hints.weight(*it) >= 1.0 && suits(it)).unwrap_or(group)
-            }
-            false => group,
+        let group = if usage.is_light() && expected < left / 4 {
+            let mut shorter = target.waiting_up_to(expected).take(LOOKED_AT);
+            shorter.find(|id| target.hints.weight(*id) >= 1.0 && suits(id)).unwrap_or(group)
+        } else {
+            group
         };
         let mut guessed = target.guessed.iter().filter(|(time, _)| is_short && time.0 <= longest);
         let group = match guessed.find(|(_, group)| suits(group)) {
@@ -120,9 +120,9 @@ impl Run {
         let cluster = self.clusters.get(&session.cluster);
         self.can_ever_run(session, process, group)
             && cluster.is_some_and(|cluster| !cluster.blocks(target, group))
-            && self.group(target, group).is_some_and(|it| {
-                usage.admits(&it.plan, !process.running().is_empty())
-                    && !it.runs_alone(self.limits.attempts)
+            && self.group(target, group).is_some_and(|state| {
+                usage.admits(&state.plan, !process.running().is_empty())
+                    && !state.runs_alone(self.limits.attempts)
             })
     }
 
@@ -191,7 +191,9 @@ impl Run {
     pub(crate) fn place_alone(&self, target: TargetId, group: GroupId) -> Option<Alone> {
         let is_free = |process: &Process| {
             let worker = self.workers.get(&process.worker);
-            worker.is_some_and(|it| it.reserved == Some((target, group)) || !it.is_exclusive())
+            worker.is_some_and(|worker| {
+                worker.reserved == Some((target, group)) || !worker.is_exclusive()
+            })
         };
         let candidates = || {
             let could = |(session, process): &(&Session, &Process)| {
@@ -212,9 +214,9 @@ impl Run {
     pub(crate) fn stale_reservations(&self, target: TargetId) -> Vec<WorkerId> {
         let is_stale = |id: &WorkerId, group: GroupId| {
             let state = self.target(target);
-            let waits = state.is_some_and(|it| it.is_open() && it.has_waiting(group));
-            let mut here = self.processes_of(target).filter(|(_, it)| it.worker == *id);
-            !waits || !here.any(|(session, it)| self.could_run_alone(session, it, group))
+            let waits = state.is_some_and(|state| state.is_open() && state.has_waiting(group));
+            let mut here = self.processes_of(target).filter(|(_, process)| process.worker == *id);
+            !waits || !here.any(|(session, process)| self.could_run_alone(session, process, group))
         };
         let workers = self.workers.iter().filter_map(|(id, worker)| {
             let (_, group) = worker.reserved.filter(|(of, _)| *of == target)?;
@@ -241,6 +243,8 @@ impl Run {
     /// Whether nothing runs on a worker, and nothing is about to.
     fn is_idle(&self, worker: &WorkerId) -> bool {
         let mut here = self.processes().filter(|(_, process)| process.worker == *worker);
-        here.all(|(_, it)| it.is_empty() && (it.wants_group() || it.is_released()))
+        here.all(|(_, process)| {
+            process.is_empty() && (process.wants_group() || process.is_released())
+        })
     }
 }

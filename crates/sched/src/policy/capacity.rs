@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::event::Phase;
 use multibeam_model::link::StartProcess;
-use multibeam_model::load::MOST_PROCESSES;
+use multibeam_model::load::MAX_PROCESSES;
 use multibeam_model::{ClusterId, GroupId, ProcessNumber, SessionId, TargetId, WorkerId};
 
 use crate::state::cluster::Worker;
@@ -60,9 +60,12 @@ impl Run {
         let Some((target, cluster)) = self.target(target).zip(self.clusters.get(&id)) else {
             return 0;
         };
-        let slots = cluster.workers.iter().filter_map(|id| match self.loads.contains_key(id) {
-            true => Some(MOST_PROCESSES),
-            false => Some(self.workers.get(id)?.slots),
+        let slots = cluster.workers.iter().filter_map(|id| {
+            if self.loads.contains_key(id) {
+                Some(MAX_PROCESSES)
+            } else {
+                Some(self.workers.get(id)?.slots)
+            }
         });
         let slots = slots.fold(0, u32::saturating_add);
         let groups = u32::try_from(target.groups.len() - target.serial.len()).unwrap_or(u32::MAX);

@@ -16,7 +16,7 @@ use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 
-/// From this weight on a group is heavy.
+/// The weight from which a group counts as heavy.
 const HEAVY: f64 = 2.0;
 
 /// What runs on a cluster, and what the limits are.
@@ -29,7 +29,7 @@ pub(crate) struct Usage<'a> {
     busy: u32,
     /// How many groups there are for each rule.
     tagged: Vec<u32>,
-    /// With `processes: auto`.
+    /// The weights of the running groups; only with `processes: auto`.
     weights: Option<Weights<'a>>,
 }
 
@@ -47,21 +47,22 @@ struct Weights<'a> {
 impl Usage<'_> {
     /// Whether a process may get another group. An idle one would be one more that is busy.
     pub(crate) fn admits_to(&self, process: &Process) -> bool {
-        match process.is_empty() {
-            true => !self.is_full(),
-            false => self.weights.is_none() && self.busy <= self.most_busy,
+        if process.is_empty() {
+            !self.is_full()
+        } else {
+            self.weights.is_none() && self.busy <= self.most_busy
         }
     }
 
     /// Whether no further process may be busy. The last group may go beyond the limit, or a few that only wait
     /// would keep an ordinary one out for minutes.
     pub(crate) fn is_full(&self) -> bool {
-        self.busy >= self.most_busy || self.weights.as_ref().is_some_and(|it| it.all >= it.limit)
+        self.busy >= self.most_busy || self.weights.as_ref().is_some_and(|sum| sum.all >= sum.limit)
     }
 
     /// Whether a good part of a limit on the weight is unused.
     pub(crate) fn is_light(&self) -> bool {
-        self.weights.as_ref().is_some_and(|it| it.all < it.limit * 0.75)
+        self.weights.as_ref().is_some_and(|sum| sum.all < sum.limit * 0.75)
     }
 
     /// Whether a group may begin. If it is queued behind another one, nobody knows when that will be.
@@ -71,15 +72,15 @@ impl Usage<'_> {
             let limit = self.rules.get(rule).map_or(u32::MAX, |rule| rule.at_once);
             self.tagged.get(rule).is_some_and(|tagged| *tagged >= limit)
         };
-        let is_too_heavy = |it: &Weights<'_>| {
-            let weight = it.hints.weight(plan.id);
-            it.heavy > 0.0 && weight >= HEAVY && it.heavy + weight > it.limit / 2.0
+        let is_too_heavy = |sum: &Weights<'_>| {
+            let weight = sum.hints.weight(plan.id);
+            sum.heavy > 0.0 && weight >= HEAVY && sum.heavy + weight > sum.limit / 2.0
         };
         !self.weights.as_ref().is_some_and(is_too_heavy)
             && if queued { plan.tag_limits.is_empty() } else { !plan.tag_limits.iter().any(full) }
     }
 
-    /// One more process is busy, with these groups.
+    /// Counts one more busy process, which has these groups.
     pub(crate) fn add<'p>(&mut self, plans: impl Iterator<Item = &'p GroupPlan>) {
         self.busy += 1;
         for plan in plans {
@@ -98,7 +99,7 @@ impl Usage<'_> {
 
     /// The weight of all groups, rounded up.
     pub(crate) fn weight(&self) -> u32 {
-        self.weights.as_ref().map_or(0, |it| it.all.ceil() as u32)
+        self.weights.as_ref().map_or(0, |sum| sum.all.ceil() as u32)
     }
 }
 
@@ -115,18 +116,18 @@ impl Run {
             return usage;
         };
         if let Some(bounds) = cluster.auto {
-            let limit = cluster.limit.of(bounds).into();
+            let limit = cluster.limit.current(bounds).into();
             usage.weights = Some(Weights { hints: &target.hints, limit, all: 0.0, heavy: 0.0 });
             usage.most_busy = bounds.specs;
         } else if concurrency.adaptive {
-            usage.most_busy = cluster.limit.of(Bounds::all(session.serving()));
+            usage.most_busy = cluster.limit.current(Bounds::all(session.serving()));
         } else if rules.is_empty() {
             return usage;
         }
         for process in session.processes.values().filter(|process| !process.is_empty()) {
             let running = process.running().iter().map(|running| running.attempt);
             let attempts = running.chain(process.not_begun()).chain(process.inherited_attempts());
-            usage.add(attempts.filter_map(|it| Some(&target.groups.get(&it.group)?.plan)));
+            usage.add(attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)));
         }
         usage
     }

@@ -16,7 +16,7 @@ use crate::state::session::Session;
 /// estimates that are too low.
 const PART: f64 = 0.6;
 
-/// No process is started to save less than this.
+/// The least time that another process must save to be worth starting.
 const WORTH: Duration = Duration::from_secs(5);
 
 /// How many processes start at once while a cluster is overloaded.
@@ -30,7 +30,7 @@ impl Run {
     pub(crate) fn demand(&self, session: &Session) -> Option<usize> {
         let (cluster, target) =
             (self.clusters.get(&session.cluster)?, self.target(session.target)?);
-        let limit = cluster.limit.of(cluster.auto?);
+        let limit = cluster.limit.current(cluster.auto?);
         let wave = if cluster.limit.has_fallen() { SMALL_WAVE } else { limit } as usize;
         let serving = || session.processes.values().filter(|process| process.serves());
         let starting = serving().filter(|process| !process.has_asked()).count();
@@ -44,7 +44,8 @@ impl Run {
             if usage.is_full() || admitted == free + most {
                 break;
             }
-            if let Some(group) = target.groups.get(group).filter(|it| usage.admits(&it.plan, false))
+            if let Some(group) =
+                target.groups.get(group).filter(|group| usage.admits(&group.plan, false))
             {
                 usage.add([&group.plan].into_iter());
                 admitted += 1;
@@ -73,8 +74,10 @@ impl Run {
     /// Whether a process should end as soon as it has nothing to do, because its worker is short of memory.
     pub(crate) fn is_too_many(&self, session: &Session, process: &Process) -> bool {
         let Some(load) = self.loads.get(&process.worker) else { return false };
-        let here =
-            session.processes.values().filter(|it| it.worker == process.worker && it.serves());
+        let here = session
+            .processes
+            .values()
+            .filter(|peer| peer.worker == process.worker && peer.serves());
         // One more is put up with, or each swing of the reading would end a process and start another.
         !process.id.number.is_first() && here.count() > load.processes as usize + 1
     }

@@ -24,7 +24,7 @@ use multibeam_model::plan::GroupPlan;
 use super::horizon::water_level;
 
 /// What a group counts at least, so that groups of unknown duration are divided by their number.
-const LEAST: Duration = Duration::from_millis(1);
+const MIN_GROUP_TIME: Duration = Duration::from_millis(1);
 
 /// How many clusters may be given a lead.
 const MAX_LEADS: usize = 4;
@@ -38,16 +38,16 @@ const WORTH: u32 = 200;
 /// What a cluster has to do before the division.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterLoad {
-    /// Its serial load.
+    /// The cluster's serial load.
     pub(crate) serial: Duration,
-    /// Whether it has its share already and gets nothing more.
+    /// Whether the cluster has its share already and gets nothing more.
     pub(crate) has_share: bool,
     /// The load of each process that works on the pool.
     pub(crate) processes: Vec<Duration>,
 }
 
 impl ClusterLoad {
-    /// That of a cluster with nothing to do.
+    /// The load of a cluster with nothing to do.
     pub(crate) fn idle(slots: u32) -> Self {
         let processes = vec![Duration::ZERO; slots as usize];
         Self { serial: Duration::ZERO, has_share: false, processes }
@@ -112,7 +112,7 @@ fn units<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<Unit> {
         };
         let new = || Unit { time: Duration::ZERO, groups: Vec::new() };
         let unit = units.entry(key).or_insert_with(new);
-        unit.time += group.expected.max(LEAST);
+        unit.time += group.expected.max(MIN_GROUP_TIME);
         unit.groups.push(group.id);
     }
     let mut units: Vec<_> = units.into_values().collect();
@@ -140,7 +140,7 @@ fn divide(units: &[Unit], clusters: &[ClusterLoad], leading: usize, lead: Durati
     Division(units.iter().map(to_least).collect())
 }
 
-/// No division is over before this: the shares that are fixed, and the longest group.
+/// A lower bound for the end of any division, from the fixed shares and the longest group.
 fn earliest_end(clusters: &[ClusterLoad], pool: &[Duration]) -> Duration {
     let fixed = clusters.iter().filter(|cluster| cluster.has_share).map(|cluster| cluster.serial);
     fixed.max().unwrap_or_default().max(pool.first().copied().unwrap_or_default())

@@ -106,7 +106,8 @@ impl Run {
             return false;
         };
         let longest = horizon.longest_group(session.id, Duration::ZERO);
-        processes.all(|it| it.is_empty() && (it.wants_group() || it.is_released()))
+        processes
+            .all(|process| process.is_empty() && (process.wants_group() || process.is_released()))
             && horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
             && state.waiting_up_to(longest).next().is_none()
             && !self.open_share(session).is_empty()
@@ -123,7 +124,7 @@ impl Run {
             })
         };
         let sessions = self.sessions.values().filter(|session| session.left_pool);
-        let back = sessions.filter(|it| self.open_share(it).is_empty() || !has_help(it));
+        let back = sessions.filter(|other| self.open_share(other).is_empty() || !has_help(other));
         back.map(|session| session.id).collect()
     }
 }

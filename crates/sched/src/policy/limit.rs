@@ -1,117 +1,118 @@
-//! How many specs a cluster gets at once, where that follows the cluster.
+//! Adapts the number of specs that run at once on a cluster to the cluster's load.
 //!
-//! The limit falls by a quarter when the cluster is overloaded, and rises in small steps when it is calm. Two kinds of
-//! signs move it:
-//! - With `processes: auto`, what the workers measure. That shows trouble long before specs fail. The limit begins
-//!   with what the cluster has free, and counts specs by their weight.
-//! - With a number of processes and `concurrency.adaptive`, how late specs are. The limit begins with all processes.
+//! The limit falls by a quarter when the cluster is overloaded, and rises in small steps when it is calm:
+//! - With `processes: auto`, it follows the load that workers measure, which shows trouble long before specs fail. It
+//!   begins with the cluster's free capacity, and counts specs by their weight (an ordinary spec weighs 1).
+//! - With a fixed number of processes and `concurrency.adaptive`, it begins with all processes, and follows how late
+//!   groups are. A group is a spec, or several specs that must run together.
 
 use std::time::Duration;
 
 use multibeam_model::Moment;
-use multibeam_model::load::{Load, MOST_PROCESSES, Room};
+use multibeam_model::load::{Capacity, Load, MAX_PROCESSES};
 use multibeam_model::outcome::SpecState;
 
 use crate::state::pace::Record;
 use crate::state::process::Running;
 
-/// Groups that take this many times longer than expected show that a cluster is overloaded.
-const OVERLOADED: f64 = 2.0;
+/// The ratio of actual to expected run time above which the limit falls.
+const LATE_RATIO: f64 = 2.0;
 
-/// Groups that take no more than this show that it is not.
-const ON_TIME: f64 = 1.25;
+/// The ratio of actual to expected run time below which the limit rises.
+const ON_TIME_RATIO: f64 = 1.25;
 
-/// One group in this many that times out shows that it is.
-const TIMED_OUT: u32 = 5;
+/// The percentage of groups that have to time out for the limit to fall.
+const TIMED_OUT_PERCENT: u32 = 20;
 
-/// How many groups have to finish before their times change the limit: this many for each process that gets groups,
-/// and no fewer than [`FEWEST`].
-const ROUNDS: u32 = 2;
-const FEWEST: u32 = 4;
+/// How many groups have to finish, per process and in all, before their run times change the limit.
+const MIN_GROUPS_PER_PROCESS: u32 = 2;
+const MIN_GROUPS: u32 = 4;
 
 /// What failures say when something took too long: those of Ginkgo and Gomega, of Go's contexts, and of
 /// the polls in Kubernetes' tests.
 const TIMEOUT_WORDS: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout"];
 
-/// Readings above one of these show overload, and twice as much is severe. Below half of all, the cluster is calm.
+/// The thresholds of overload. Twice a threshold is severe; with all readings below half, the cluster is calm.
 /// Kubernetes' own objectives are 1 s for nearly all requests and 5 s for the start of a pod. Specs give up after 30 s
 /// or more. No conformance spec failed on a host with about 14 runnable threads for each processor.
-const API_DELAY: Duration = Duration::from_millis(500);
-const POD_WAIT: Duration = Duration::from_secs(5);
-const HOST_SLOWDOWN: f64 = 16.0;
+const MAX_API_DELAY: Duration = Duration::from_millis(500);
+const MAX_POD_WAIT: Duration = Duration::from_secs(5);
+const MAX_HOST_SLOWDOWN: f64 = 16.0;
 
-/// How long it takes until readings show what a change has done.
-const SETTLE: Duration = Duration::from_secs(10);
+/// How long it takes until readings show the effect of a new limit.
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 
-/// Only severe overload takes the limit below the usual number of processes.
-const USUAL: u32 = 4;
+/// The limit for a cluster of unknown capacity. Only severe overload lowers a limit below it.
+const USUAL_LIMIT: u32 = 4;
 
-/// The lowest limit that readings lead to. They may be high for reasons that have nothing to do with the run.
-const LEAST: u32 = 2;
+/// The limit under severe overload. Readings may be high for reasons that have nothing to do with the run.
+const MIN_LIMIT: u32 = 2;
 
 /// Where the limit of a cluster begins, and how far it may rise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// How many ordinary specs run at once at first.
     pub first: u32,
-    /// How many at most.
+    /// How many ordinary specs run at once at most.
     pub most: u32,
     /// The most specs of any weight: those that wait have pods, too.
     pub specs: u32,
 }
 
-/// What signs say about a cluster.
+/// How loaded a cluster is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Calm,
     /// Neither calm nor overloaded.
     Busy,
     Overloaded {
-        /// The sign, for people.
+        /// What shows the overload, as a message for users.
         why: String,
         /// How far the limit may fall.
-        least: u32,
+        floor: u32,
     },
 }
 
-/// The limit of a cluster.
+/// How many specs may run at once on a cluster, and what has happened since that was set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Limit {
-    /// `None` for that at the beginning.
+    /// The current limit; `None` stands for [`Bounds::first`].
     limit: Option<u32>,
-    /// When it was set last.
+    /// When the limit was last set.
     since: Option<Moment>,
-    /// Whether it was lowered then.
+    /// Whether the last change lowered the limit, and the cluster has not been calm since.
     fell: bool,
-    /// The lowest limit that people were told of, until it has recovered.
+    /// The lowest limit that users were warned of; `None` once the cluster has recovered.
     announced: Option<u32>,
-    /// How many groups have begun and finished since it was set.
+    /// How many groups have begun and finished since the limit was set.
     groups: u32,
-    /// How many of them timed out.
+    /// How many of the finished groups timed out.
     timed_out: u32,
+    /// The actual and expected run times of the finished groups.
     record: Record,
 }
 
 // === impl Bounds ===
 
 impl Bounds {
-    /// For a cluster with this much free, if that is known.
+    /// The bounds for a cluster with this free capacity, or cautious ones if it is unknown.
     #[must_use]
-    pub fn of(room: Option<Room>) -> Self {
+    pub fn of(room: Option<Capacity>) -> Self {
         /// What the pods of an ordinary spec may need.
         const MEMORY: u64 = 256 << 20;
         const PODS: u32 = 4;
-        let Some(Room { millicores, memory, pods, .. }) = room else {
-            return Self { first: USUAL, most: 4 * USUAL, specs: u32::MAX };
+        let Some(Capacity { millicores, memory, pods, .. }) = room else {
+            return Self { first: USUAL_LIMIT, most: 4 * USUAL_LIMIT, specs: u32::MAX };
         };
         let fitting = u32::try_from(memory / MEMORY).unwrap_or(u32::MAX).min(pods / PODS);
         // Three specs for two processors at first, and up to four for each.
-        let most = (millicores / 250).max(2 * USUAL).min(fitting).clamp(LEAST, MOST_PROCESSES);
-        let first = (millicores.saturating_mul(3) / 2000).max(USUAL).min(most);
-        Self { first, most, specs: (pods / 2).max(LEAST) }
+        let most =
+            (millicores / 250).max(2 * USUAL_LIMIT).min(fitting).clamp(MIN_LIMIT, MAX_PROCESSES);
+        let first = (millicores.saturating_mul(3) / 2000).max(USUAL_LIMIT).min(most);
+        Self { first, most, specs: (pods / 2).max(MIN_LIMIT) }
     }
 
-    /// For a fixed number of processes.
+    /// The bounds for a fixed number of processes.
     pub(crate) fn all(processes: u32) -> Self {
         Self { first: processes, most: processes, specs: u32::MAX }
     }
@@ -120,62 +121,67 @@ impl Bounds {
 // === impl State ===
 
 impl State {
-    /// What the worst of these readings says.
-    pub(crate) fn of<'a>(loads: impl Iterator<Item = &'a Load>) -> Self {
-        let (mut api, mut pods, mut host) = (Duration::ZERO, Duration::ZERO, 0.0_f64);
+    /// Judges a cluster by the worst of its workers' readings.
+    pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>) -> Self {
+        let (mut api_delay, mut pod_wait, mut slowdown) = (Duration::ZERO, Duration::ZERO, 0.0_f64);
         for load in loads {
-            (api, pods) = (api.max(load.api_delay), pods.max(load.pod_wait));
-            host = host.max(f64::from(load.host_slowdown) / 100.0);
+            api_delay = api_delay.max(load.api_delay);
+            pod_wait = pod_wait.max(load.pod_wait);
+            slowdown = slowdown.max(f64::from(load.host_slowdown) / 100.0);
         }
-        let (of_api, of_pods) = (api.div_duration_f64(API_DELAY), pods.div_duration_f64(POD_WAIT));
-        let worst = of_api.max(of_pods).max(host / HOST_SLOWDOWN);
-        let why = match worst {
-            ..0.5 => return Self::Calm,
-            ..=1.0 => return Self::Busy,
-            _ if of_pods >= worst => format!("its pods take over {} s to start", pods.as_secs()),
-            _ if of_api >= worst => format!("its API server is {:.1} s late", api.as_secs_f64()),
-            _ => {
-                format!("the host of its worker is so busy that work takes {host:.0} times as long")
-            }
+        // Each reading is divided by its threshold, so that they can be compared.
+        let api_ratio = api_delay.div_duration_f64(MAX_API_DELAY);
+        let pod_ratio = pod_wait.div_duration_f64(MAX_POD_WAIT);
+        let worst = api_ratio.max(pod_ratio).max(slowdown / MAX_HOST_SLOWDOWN);
+        if worst <= 1.0 {
+            return if worst < 0.5 { Self::Calm } else { Self::Busy };
+        }
+        let why = if pod_ratio >= worst {
+            format!("its pods take over {} s to start", pod_wait.as_secs())
+        } else if api_ratio >= worst {
+            format!("its API server is {:.1} s late", api_delay.as_secs_f64())
+        } else {
+            format!("the host of its worker is so busy that work takes {slowdown:.0} times as long")
         };
-        Self::Overloaded { why, least: if worst > 2.0 { LEAST } else { USUAL } }
+        Self::Overloaded { why, floor: if worst > 2.0 { MIN_LIMIT } else { USUAL_LIMIT } }
     }
 
-    /// A spec has failed because something took too long. That may be a fault of the product, too.
+    /// The state after a spec has timed out. It is never severe, because a bug can cause a timeout, too.
     pub(crate) fn after_timeout() -> Self {
-        Self::Overloaded { why: "a spec has timed out".to_owned(), least: USUAL }
+        Self::Overloaded { why: "a spec has timed out".to_owned(), floor: USUAL_LIMIT }
     }
 }
 
 // === impl Limit ===
 
 impl Limit {
-    /// Its value within these bounds.
-    pub(crate) fn of(&self, bounds: Bounds) -> u32 {
+    /// The current limit, within these bounds.
+    pub(crate) fn current(&self, bounds: Bounds) -> u32 {
         self.limit.unwrap_or(bounds.first).min(bounds.most)
     }
 
-    /// Whether its last change was down.
+    /// Whether the limit was lowered, and the cluster has not been calm since.
     pub(crate) fn has_fallen(&self) -> bool {
         self.fell
     }
 
-    /// Follows a reading, while specs with a weight of `used` run. Returns what people should know.
-    pub(crate) fn follow(
+    /// Adapts the limit to the cluster's state, while specs with a total weight of `used` run. Returns a message for
+    /// users if the limit has become unusually low, or has recovered.
+    pub(crate) fn adapt_to_load(
         &mut self,
         now: Moment,
         state: &State,
         used: u32,
         bounds: Bounds,
     ) -> Option<String> {
-        let limit = self.of(bounds);
-        let has_settled = self.since.is_none_or(|since| now.since(since) >= SETTLE);
+        let limit = self.current(bounds);
+        let has_settled = self.since.is_none_or(|since| now.since(since) >= SETTLE_TIME);
         let next = match state {
-            // From what is used, or the cut might change nothing. After a rise it does not wait.
-            State::Overloaded { least, .. } if has_settled || !self.fell => {
-                lowered(limit.min(used), *least).min(limit)
+            // Cut from the weight in use, or the cut might change nothing. Only a second cut in a row has to wait.
+            State::Overloaded { floor, .. } if has_settled || !self.fell => {
+                lowered(limit.min(used), *floor).min(limit)
             }
-            // A limit that is not reached has not been tried.
+            // Raise only a limit that is nearly used up: otherwise the calm says nothing about it.
             State::Calm if has_settled && used + 1 >= limit => {
                 (limit + (limit / 8).max(1)).min(bounds.most)
             }
@@ -188,7 +194,7 @@ impl Limit {
         self.set(now, limit, next, bounds);
         match state {
             // Steps down to the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL) => {
+            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL_LIMIT) => {
                 self.announced = Some(next);
                 Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
             }
@@ -199,33 +205,39 @@ impl Limit {
         }
     }
 
-    /// A group has finished on one of this many processes. Returns what changes because of that, for people.
-    pub(crate) fn adapt(&mut self, now: Moment, group: &Running, processes: u32) -> Option<String> {
-        // One that began before the last change says nothing about the time after it.
+    /// Counts a finished group, and adapts the limit once there are enough. Returns a message for users if it changes.
+    pub(crate) fn adapt_to_group(
+        &mut self,
+        now: Moment,
+        group: &Running,
+        processes: u32,
+    ) -> Option<String> {
+        // A group that began before the last change says nothing about the time after it.
         if Some(group.since) < self.since || group.expected.is_zero() {
             return None;
         }
         self.groups += 1;
         self.timed_out += u32::from(group.timed_out);
         self.record.add_group(now.since(group.since), group.expected);
-        let limit = self.of(Bounds::all(processes));
-        if self.groups < FEWEST.max(limit * ROUNDS) {
+        let limit = self.current(Bounds::all(processes));
+        if self.groups < MIN_GROUPS.max(limit * MIN_GROUPS_PER_PROCESS) {
             return None;
         }
         let ratio = self.record.ratio(Duration::ZERO, 1.0);
-        let (next, why) = if self.timed_out * TIMED_OUT >= self.groups {
+        let (next, why) = if self.timed_out * 100 >= self.groups * TIMED_OUT_PERCENT {
             let why = format!("{} of its last {} groups timed out", self.timed_out, self.groups);
             (lowered(limit, 1), why)
-        } else if ratio > OVERLOADED {
+        } else if ratio > LATE_RATIO {
             (lowered(limit, 1), format!("its specs take {ratio:.1} times as long as expected"))
         } else {
-            let next = (limit + u32::from(ratio < ON_TIME)).min(processes);
+            let next = (limit + u32::from(ratio < ON_TIME_RATIO)).min(processes);
             (next, "its specs keep to what was expected".to_owned())
         };
         self.set(now, limit, next, Bounds::all(processes));
         (next != limit).then(|| format!("{why}: {next} of {processes} processes get specs"))
     }
 
+    /// Sets the limit to `next`, and begins to count groups anew.
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
         let (since, fell, announced) = (Some(now), next < before, self.announced);
@@ -233,17 +245,17 @@ impl Limit {
     }
 }
 
-fn lowered(limit: u32, least: u32) -> u32 {
-    (limit * 3 / 4).max(least)
+fn lowered(limit: u32, floor: u32) -> u32 {
+    (limit * 3 / 4).max(floor)
 }
 
 /// Whether a spec failed because something took too long.
 pub(crate) fn is_timeout(state: SpecState, message: &str) -> bool {
-    let says = || {
+    let mentions_timeout = || {
         let message = message.to_ascii_lowercase();
         TIMEOUT_WORDS.iter().any(|word| message.contains(word))
     };
-    state == SpecState::TimedOut || state.is_failure() && says()
+    state == SpecState::TimedOut || (state.is_failure() && mentions_timeout())
 }
 
 #[cfg(test)]
@@ -265,9 +277,9 @@ mod tests {
     /// The limit after groups that took this many seconds, one after the other.
     fn after(limit: &mut Limit, from: u64, takes: &[u64]) -> u32 {
         for secs in takes {
-            let _ = limit.adapt(s(from + secs), &group(s(from), false), 4);
+            let _ = limit.adapt_to_group(s(from + secs), &group(s(from), false), 4);
         }
-        limit.of(Bounds::all(4))
+        limit.current(Bounds::all(4))
     }
 
     #[test]
@@ -288,15 +300,16 @@ mod tests {
     #[test]
     fn groups_that_time_out_lower_the_limit_however_fast_they_are() {
         let mut limit = Limit::default();
-        let said: Vec<String> =
-            (0..8).filter_map(|n| limit.adapt(s(5), &group(s(0), n % 4 == 0), 4)).collect();
+        let said: Vec<String> = (0..8)
+            .filter_map(|n| limit.adapt_to_group(s(5), &group(s(0), n % 4 == 0), 4))
+            .collect();
         assert_eq!(said, ["2 of its last 8 groups timed out: 3 of 4 processes get specs"]);
     }
 
     #[test]
     fn the_limit_begins_with_what_the_cluster_has_free() {
         let of = |millicores, gib: u64, pods| {
-            let room = Room { nodes: 2, millicores, memory: gib << 30, pods };
+            let room = Capacity { nodes: 2, millicores, memory: gib << 30, pods };
             let Bounds { first, most, specs } = Bounds::of(Some(room));
             (first, most, specs)
         };
@@ -305,7 +318,7 @@ mod tests {
         assert_eq!(of(8000, 1, 220), (4, 4, 110), "little memory");
         assert_eq!(of(8000, 16, 24), (6, 6, 12), "few pods");
         assert_eq!(of(0, 0, 0), (2, 2, 2), "something always runs");
-        assert_eq!(of(u32::MAX, 1 << 20, u32::MAX).0, MOST_PROCESSES);
+        assert_eq!(of(u32::MAX, 1 << 20, u32::MAX).0, MAX_PROCESSES);
     }
 
     #[test]
@@ -314,8 +327,13 @@ mod tests {
         let mut said = Vec::new();
         let mut read = |at: u64, pod_wait: u64, used: u32| {
             let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::default() };
-            said.extend(limit.follow(s(at), &State::of([load].iter()), used, bounds));
-            limit.of(bounds)
+            said.extend(limit.adapt_to_load(
+                s(at),
+                &State::from_loads([load].iter()),
+                used,
+                bounds,
+            ));
+            limit.current(bounds)
         };
         assert_eq!(read(0, 0, 5), 12, "it is not reached");
         assert_eq!(read(5, 0, 12), 13);

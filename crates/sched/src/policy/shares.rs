@@ -20,10 +20,11 @@ impl Run {
         };
         let state = self.clusters.get(&cluster);
         let is_free = |group: &&Group| {
-            group.session.is_none() && !state.is_some_and(|it| it.blocks(id, group.plan.id))
+            group.session.is_none() && !state.is_some_and(|state| state.blocks(id, group.plan.id))
         };
         let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
-        let (free, held): (Vec<_>, Vec<_>) = serial.filter(|it| !it.is_done()).partition(is_free);
+        let (free, held): (Vec<_>, Vec<_>) =
+            serial.filter(|group| !group.is_done()).partition(is_free);
         // Twins run together, so one that is not free holds the others back.
         let held = BTreeSet::from_iter(held.iter().filter_map(|group| group.plan.twin));
         let plans = free.into_iter().map(|group| &group.plan);

@@ -40,7 +40,7 @@ impl Run {
         target: TargetId,
         horizon: &Horizon,
     ) -> Vec<(ProcessId, AttemptId)> {
-        let state = self.target(target).filter(|it| it.is_open() && horizon.processes > 1);
+        let state = self.target(target).filter(|state| state.is_open() && horizon.processes > 1);
         let Some(state) = state else {
             return Vec::new();
         };
@@ -78,7 +78,7 @@ impl Run {
                 Some(Prefetched { holder: holder.id, attempt, finish })
             })
             .collect();
-        queued.sort_by_key(|it| it.finish);
+        queued.sort_by_key(|entry| entry.finish);
         // The first ones get what was asked for already.
         let coming = self.processes_of(target).filter(|(_, holder)| self.is_coming(holder)).count();
         let mut chosen = Vec::new();
@@ -103,16 +103,16 @@ impl Run {
         let (session, process) = (self.sessions.get(&taker.session)?, self.process(taker)?);
         let own = horizon.finish(session.id, Duration::ZERO);
         let pace = self.target(target)?.pace();
-        let is_worth = |it: &Prefetched| it.finish.saturating_sub(own).mul_f64(pace) > WORTH;
+        let is_worth = |entry: &Prefetched| entry.finish.saturating_sub(own).mul_f64(pace) > WORTH;
         if !queued.last().is_some_and(is_worth)
             || horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
         {
             return None;
         }
         let usage = self.usage_if_open_to(session, process)?;
-        let candidates = queued.iter().enumerate().rev().take_while(|(_, it)| is_worth(it));
-        let mut suiting =
-            candidates.filter(|(_, it)| self.suits(session, process, &usage, it.attempt.group));
+        let candidates = queued.iter().enumerate().rev().take_while(|(_, entry)| is_worth(entry));
+        let mut suiting = candidates
+            .filter(|(_, entry)| self.suits(session, process, &usage, entry.attempt.group));
         suiting.next().map(|(index, _)| index)
     }
 
@@ -127,7 +127,7 @@ impl Run {
         self.processes_of(session.target).any(|(of, holder)| {
             let is_near = of.id == session.id || self.is_coming(holder);
             let queued = holder.prefetched();
-            is_near && queued.is_some_and(|it| self.can_ever_run(session, process, it.group))
+            is_near && queued.is_some_and(|next| self.can_ever_run(session, process, next.group))
         })
     }
 

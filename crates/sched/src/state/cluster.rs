@@ -12,20 +12,20 @@ use crate::policy::limit::{Bounds, Limit};
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     pub(crate) name: String,
-    /// Since when its API server has not answered, if it does not.
+    /// Since when the cluster's API server has not answered, if it does not.
     pub(crate) unready_since: Option<Moment>,
-    /// It did not answer for too long, and is not used again in this run.
+    /// The cluster did not answer for too long, and is not used again in this run.
     pub(crate) given_up: bool,
     pub(crate) workers: BTreeSet<WorkerId>,
-    /// How many slots its workers should have once all have joined.
+    /// How many slots the cluster's workers should have once all have joined.
     pub(crate) expected_slots: u32,
-    /// Its open session.
+    /// The cluster's open session.
     pub(crate) session: Option<SessionId>,
     /// The last session that each target had here, so that targets take turns.
     pub(crate) served: BTreeMap<TargetId, SessionId>,
     /// Clean-ups to do, by the process that left something behind.
     pub(crate) cleaning: BTreeMap<ProcessId, Cleaning>,
-    /// How many groups it gets at once.
+    /// How many groups the cluster gets at once.
     pub(crate) limit: Limit,
     /// The bounds of that, once a worker with `processes: auto` has sent a reading.
     pub(crate) auto: Option<Bounds>,
@@ -46,9 +46,9 @@ pub(crate) struct Cleaning {
 pub(crate) struct Worker {
     pub(crate) cluster: ClusterId,
     pub(crate) slots: u32,
-    /// When it joined.
+    /// When the worker joined.
     pub(crate) since: Moment,
-    /// The targets whose suite it can run.
+    /// The targets whose suite the worker can run.
     pub(crate) prepared: BTreeSet<TargetId>,
     /// A group that must run alone on a worker, and for which this one is becoming free.
     pub(crate) reserved: Option<(TargetId, GroupId)>,
@@ -72,7 +72,7 @@ impl Cluster {
         }
     }
 
-    /// Whether its API server answers.
+    /// Whether the cluster's API server answers.
     pub(crate) fn is_ready(&self) -> bool {
         self.unready_since.is_none()
     }

@@ -34,12 +34,12 @@ pub(crate) enum GroupState {
         /// How much its session had done when the attempt was assigned.
         progress: u32,
     },
-    /// It has its result.
+    /// The group has its result.
     Sealed {
-        /// Whether one of its specs failed.
+        /// Whether one of the group's specs failed.
         failed: bool,
     },
-    /// It has no result and gets no further attempt.
+    /// The group has no result and gets no further attempt.
     GivenUp {
         /// Whether that counts as a failure of the group.
         failed: bool,
@@ -80,7 +80,7 @@ impl Group {
         }
     }
 
-    /// Whether it is sealed or given up.
+    /// Whether the group is sealed or given up.
     pub(crate) fn is_done(&self) -> bool {
         matches!(self.state, GroupState::Sealed { .. } | GroupState::GivenUp { .. })
     }
@@ -108,17 +108,17 @@ impl Group {
         AttemptId { target, group: self.plan.id, number }
     }
 
-    /// Whether an attempt of it was lost.
+    /// Whether an attempt of the group was lost.
     pub(crate) fn was_lost(&self) -> bool {
         !self.losses.is_empty()
     }
 
-    /// Whether its next attempt is the last one, which runs alone on its worker.
+    /// Whether the group's next attempt is the last one, which runs alone on its worker.
     pub(crate) fn runs_alone(&self, attempts: u32) -> bool {
         !self.losses.is_empty() && self.losses.len() + 1 >= attempts.max(1) as usize
     }
 
-    /// An attempt is lost. Returns whether it was the last one.
+    /// Records the loss of an attempt. Returns whether it was the last one.
     pub(crate) fn lose(&mut self, cause: LossCause, attempts: u32) -> bool {
         self.losses.push(cause);
         self.state = GroupState::Waiting;
@@ -131,7 +131,7 @@ impl Group {
         self.losses.last().filter(|_| waits && self.is_used_up(attempts))
     }
 
-    /// Whether its losses leave it no further attempt.
+    /// Whether the group's losses leave it no further attempt.
     fn is_used_up(&self, attempts: u32) -> bool {
         let count = |of: &dyn Fn(&LossCause) -> bool| self.losses.iter().filter(|l| of(l)).count();
         let by_itself = |end| end != ProcessEnd::Signal(SIGKILL);
@@ -161,7 +161,7 @@ impl Group {
         })
     }
 
-    /// Gives it up: the decision to commit.
+    /// Gives the group up, and returns the decision to commit.
     pub(crate) fn give_up(&mut self, target: TargetId, cause: LossCause) -> Decision {
         self.state = GroupState::GivenUp { failed: is_failure(&cause) };
         Decision::GiveUp { target, group: self.plan.id, cause }

@@ -8,16 +8,16 @@ use multibeam_model::{Moment, SessionId};
 /// What the clusters of a target have before them. Times count from the moment when it was found.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Horizon {
-    /// When it was found.
+    /// When the horizon was computed.
     pub(crate) at: Moment,
     /// When everything would be over if the groups of the pool could be cut at will.
     pub(crate) level: Duration,
-    /// The same, but no earlier than the longest group of the pool can be over.
+    /// The later of `level` and the earliest end of the longest group of the pool.
     pub(crate) end: Duration,
     /// The serial load of each session that works on the pool.
     pub(crate) serial: BTreeMap<SessionId, Duration>,
-    /// When each of these sessions could be done if its first free process took nothing more. Only processes
-    /// that may run any group count.
+    /// When each session that works on the pool could be done if its first free process took nothing more. Only
+    /// processes that may run any group count.
     pub(crate) free: BTreeMap<SessionId, Duration>,
     /// How many processes may be assigned groups.
     pub(crate) processes: usize,
@@ -31,7 +31,7 @@ impl Horizon {
         self.end.saturating_sub(self.finish(session, load))
     }
 
-    /// The same for a group that is queued behind another one.
+    /// The longest group that a session may queue behind a running one.
     pub(crate) fn longest_prefetch(&self, session: SessionId, load: Duration) -> Duration {
         self.level.saturating_sub(self.finish(session, load))
     }
@@ -56,7 +56,7 @@ impl Horizon {
         self.free.iter().any(is_earlier)
     }
 
-    /// How long ago it was found.
+    /// How long ago the horizon was computed.
     pub(crate) fn age(&self, now: Moment) -> Duration {
         now.since(self.at)
     }

@@ -44,7 +44,7 @@ pub(crate) struct Pace {
 // === impl Record ===
 
 impl Record {
-    /// A group has finished.
+    /// Counts the actual and expected time of a finished group.
     pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
         if !expected.is_zero() {
             self.add(Sums { took: took.as_secs_f64(), expected: expected.as_secs_f64() });
@@ -95,7 +95,7 @@ impl Sums {
 // === impl Lengths ===
 
 impl Lengths {
-    /// A group has finished.
+    /// Counts the actual and expected time of a finished group.
     pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
         self.0.entry(length(expected)).or_default().add_group(took, expected);
     }
@@ -133,7 +133,7 @@ impl Paces {
 // === impl Pace ===
 
 impl Pace {
-    /// A group has finished.
+    /// Counts the actual and expected time of a finished group.
     pub(crate) fn add_group(&mut self, serial: bool, took: Duration, expected: Duration) {
         let record = if serial { &mut self.serial } else { &mut self.parallel };
         record.add_group(took, expected);
@@ -142,10 +142,8 @@ impl Pace {
     /// How many times longer than expected serial groups take; 1 while nothing is known. Parallel groups count
     /// as well until serial ones with an expected time of `weight` have finished.
     pub(crate) fn of_serial(&self, weight: Duration) -> f64 {
-        let prior = match self.parallel.is_empty() {
-            true => 1.0,
-            false => self.parallel.ratio(Duration::ZERO, 1.0),
-        };
+        let prior =
+            if self.parallel.is_empty() { 1.0 } else { self.parallel.ratio(Duration::ZERO, 1.0) };
         self.serial.ratio(weight, prior)
     }
 }

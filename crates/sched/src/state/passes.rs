@@ -4,33 +4,33 @@ use std::time::Duration;
 
 use multibeam_model::Moment;
 
-/// With no more processes than this every pass is a full one.
+/// The number of processes up to which every pass is a full one.
 const FEW: usize = 256;
 
-/// One process in this many has to bring news before the next full pass. A full pass costs about as much as
-/// quick passes over a sixteenth of all processes, so it makes each piece of news an eighth more expensive.
+/// How many processes there are for each piece of news that may come between full passes. A full pass costs about as
+/// much as quick passes over a sixteenth of all processes, so it makes each piece of news an eighth more expensive.
 const PROCESSES_PER_NEWS: usize = 2;
 
-/// How long a full pass is deferred per process, each of which makes it 1 µs longer, ...
+/// How long a full pass is deferred per process, each of which makes it 1 µs longer.
 const DELAY_PER_PROCESS: Duration = Duration::from_micros(512);
 
-/// ... how long at most, ...
+/// The longest time for which a full pass is deferred.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// ... and how long if a process has nothing to do or a group came back for one.
+/// How long a full pass is deferred if a process has nothing to do, or a group came back for one.
 const SHORT_DELAY: Duration = Duration::from_millis(100);
 
 /// When the last full pass was, and what leads to the next one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Passes {
     pub(crate) last: Moment,
-    /// Pieces of routine news since then.
+    /// Pieces of routine news since the last full pass.
     pub(crate) news: usize,
-    /// How many of them may come before the next full pass, ...
+    /// How many pieces of routine news may come before the next full pass.
     pub(crate) max_news: usize,
-    /// ... and how much later that is at most.
+    /// The longest time from the last full pass to the next one.
     pub(crate) max_delay: Duration,
-    /// Both, if they do not depend on the number of processes.
+    /// Fixed values for `max_news` and `max_delay`, which otherwise depend on the number of processes.
     pub(crate) fixed: Option<(usize, Duration)>,
     /// When the next full pass is due at the latest, if one is.
     pub(crate) due: Option<Moment>,

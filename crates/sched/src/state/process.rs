@@ -26,16 +26,16 @@ use multibeam_model::{AttemptId, Moment, ProcessId, WorkerId};
 pub(crate) struct Process {
     pub(crate) id: ProcessId,
     pub(crate) worker: WorkerId,
-    /// When it was ordered to start, or when this coordinator took over.
+    /// When the process was ordered to start, or when this coordinator took over.
     pub(crate) since: Moment,
-    /// When it first asked for a group, or last had one.
+    /// When the process first asked for a group, or last had one.
     pub(crate) idle_since: Moment,
     /// Whether the last news of its groups is that one has failed.
     pub(crate) has_failed_last: bool,
     stage: Stage,
     mode: Mode,
     progress: Progress,
-    /// The attempt that it was last asked to give back, and when. It may have begun all the same.
+    /// The attempt that the process was last asked to give back, and when. It may have begun all the same.
     asked_back: Option<(AttemptId, Moment)>,
 }
 
@@ -47,9 +47,9 @@ enum Stage {
         /// What the ledger says it was assigned, begun or not.
         assigned: Vec<AttemptId>,
     },
-    /// Its before-suite, then one parallel group after the other.
+    /// The process runs its before-suite, then one parallel group after the other.
     Parallel { next: Next, running: Vec<Running> },
-    /// It was told that there are no more groups. Process 1 waits for the others; they end.
+    /// The process was told that there are no more groups. Process 1 waits for the others; they end.
     Released,
     /// Process 1 alone in its session, with its serial share.
     Serial {
@@ -62,11 +62,11 @@ enum Stage {
 /// What a process in its parallel part runs next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
-    /// It has not asked for anything.
+    /// The process has not asked for anything.
     NotAsked,
-    /// It has asked for a group, and may still run another one.
+    /// The process has asked for a group, and may still run another one.
     Wanted,
-    /// It was assigned this one and has not begun it.
+    /// The process was assigned this one and has not begun it.
     Queued(AttemptId),
 }
 
@@ -74,20 +74,20 @@ enum Next {
 #[derive(Clone, Copy, Debug)]
 enum Mode {
     Normal,
-    /// It skips every spec: its before-suite failed or called `Skip()`, or it reported a spec as not run.
+    /// The process skips every spec: its before-suite failed or called `Skip()`, or it reported a spec as not run.
     Skipping,
-    /// It was ordered to stop.
+    /// The process was ordered to stop.
     Stopping(Stop),
 }
 
 /// How far a process has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Progress {
-    /// Its before-suite is not over, as far as is known.
+    /// The process's before-suite is not over, as far as is known.
     BeforeSuite,
-    /// It has asked for a group.
+    /// The process has asked for a group.
     Asked,
-    /// An attempt was sealed or lost on it.
+    /// An attempt was sealed or lost on the process.
     Productive,
 }
 
@@ -96,12 +96,12 @@ enum Progress {
 pub(crate) struct Running {
     pub(crate) attempt: AttemptId,
     pub(crate) since: Moment,
-    /// When it began or last reported a spec.
+    /// When the attempt began or last reported a spec.
     pub(crate) last_report: Moment,
     pub(crate) expected: Duration,
-    /// How long each of its specs may take.
+    /// How long each of the attempt's specs may take.
     pub(crate) limit: Option<Duration>,
-    /// Whether one of its specs failed because something took too long.
+    /// Whether one of the attempt's specs failed because something took too long.
     pub(crate) timed_out: bool,
 }
 
@@ -120,22 +120,22 @@ pub(crate) struct Stop {
 /// Why a process is stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StopReason {
-    /// Its target stops.
+    /// The process's target stops.
     TargetStops,
     /// This attempt ran longer than its limit.
     Hung(AttemptId),
-    /// Its cluster was given up.
+    /// The process's cluster was given up.
     ClusterGivenUp,
-    /// Its session or its cluster is of no use for the target.
+    /// The process's session or its cluster is of no use for the target.
     Useless,
-    /// Its serial share is to be divided again.
+    /// The process's serial share is to be divided again.
     Recalled,
 }
 
 // === impl Process: transitions ===
 
 impl Process {
-    /// One that is ordered to start.
+    /// A process that is ordered to start.
     pub(crate) fn new(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
         let stage = Stage::Parallel { next: Next::NotAsked, running: Vec::new() };
         let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
@@ -152,7 +152,7 @@ impl Process {
         }
     }
 
-    /// One that an earlier coordinator has started.
+    /// A process that an earlier coordinator has started.
     pub(crate) fn inherited(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
         let stage = Stage::AwaitingInventory { assigned: Vec::new() };
         Self { stage, ..Self::new(id, worker, since) }
@@ -168,8 +168,8 @@ impl Process {
         true
     }
 
-    /// Its worker's inventory has come: it goes on from where that says it is, with those of its
-    /// attempts that are live in the ledger. Returns the latter, whether it has them or not.
+    /// Continues the process from where its worker's inventory says it is, with those of its attempts that are live in
+    /// the ledger. Returns the latter, whether it has them or not.
     pub(crate) fn adopt(
         &mut self,
         listed: &ListedProcess,
@@ -185,7 +185,9 @@ impl Process {
                 let hung = running.first().filter(|_| how == StopHow::Hung);
                 let why = match how {
                     StopHow::Recall => StopReason::Recalled,
-                    _ => hung.map_or(StopReason::TargetStops, |it| StopReason::Hung(it.attempt)),
+                    _ => {
+                        hung.map_or(StopReason::TargetStops, |hung| StopReason::Hung(hung.attempt))
+                    }
                 };
                 Mode::Stopping(Stop { how, why, at: now, others_ended: listed.others_ended })
             }
@@ -195,10 +197,12 @@ impl Process {
         let ends = |news: &ProcessNews| {
             matches!(news, ProcessNews::Sealed { .. } | ProcessNews::Lost { .. })
         };
-        self.progress = match listed.asked {
-            _ if listed.news.iter().any(ends) => Progress::Productive,
-            true => Progress::Asked,
-            false => Progress::BeforeSuite,
+        self.progress = if listed.news.iter().any(ends) {
+            Progress::Productive
+        } else if listed.asked {
+            Progress::Asked
+        } else {
+            Progress::BeforeSuite
         };
         self.stage = if listed.released && listed.others_ended {
             let waiting = listed.serial.iter().copied().filter(is_live).collect();
@@ -216,34 +220,34 @@ impl Process {
         assigned
     }
 
-    /// It asks for a group, so its before-suite is over.
+    /// Records that the process asks for a group, so its before-suite is over.
     pub(crate) fn ask(&mut self) {
         self.progress = self.progress.max(Progress::Asked);
         self.reopen();
     }
 
-    /// It has room for a group again: it was promised one that it will not get.
+    /// Records that the process has room for a group again: it was promised one that it will not get.
     pub(crate) fn reopen(&mut self) {
         if let Stage::Parallel { next: next @ Next::NotAsked, .. } = &mut self.stage {
             *next = Next::Wanted;
         }
     }
 
-    /// It is assigned a parallel group.
+    /// Records that the process is assigned a parallel group.
     pub(crate) fn queue(&mut self, attempt: AttemptId) {
         if let Stage::Parallel { next, .. } = &mut self.stage {
             *next = Next::Queued(attempt);
         }
     }
 
-    /// It is asked to give a queued group back.
+    /// Records that the process is asked to give a queued group back.
     pub(crate) fn ask_back(&mut self, attempt: AttemptId, now: Moment) {
         self.asked_back = Some((attempt, now));
     }
 
-    /// It begins an attempt that was queued or waiting. Does nothing if it runs already.
+    /// Records that the process begins an attempt that was queued or waiting. Does nothing if it runs already.
     pub(crate) fn begin(&mut self, attempt: Running) {
-        let runs = self.running().iter().any(|it| it.attempt == attempt.attempt);
+        let runs = self.running().iter().any(|run| run.attempt == attempt.attempt);
         if !runs
             && self.forget(attempt.attempt)
             && let Stage::Parallel { running, .. } | Stage::Serial { running, .. } = &mut self.stage
@@ -252,7 +256,7 @@ impl Process {
         }
     }
 
-    /// It no longer has an attempt, which came to its end there if it is `done`.
+    /// Records that the process no longer has an attempt, which came to its end there if it is `done`.
     pub(crate) fn drop_attempt(&mut self, attempt: AttemptId, done: bool, now: Moment) {
         self.forget(attempt);
         self.idle_since = now;
@@ -269,7 +273,7 @@ impl Process {
         }
     }
 
-    /// It is told that there are no more groups.
+    /// Records that the process is told that there are no more groups.
     pub(crate) fn release(&mut self) {
         self.stage = Stage::Released;
     }
@@ -284,14 +288,14 @@ impl Process {
         }
     }
 
-    /// From now on it skips whatever it is assigned.
+    /// Makes the process skip whatever it is assigned from now on.
     pub(crate) fn skip(&mut self) {
         if let Mode::Normal = self.mode {
             self.mode = Mode::Skipping;
         }
     }
 
-    /// It is ordered to stop. Returns `false`, and changes nothing, if it is being stopped at least as
+    /// Records an order to stop the process. Returns `false`, and changes nothing, if it is being stopped at least as
     /// hard, or is not known well enough.
     pub(crate) fn stop(&mut self, how: StopHow, why: StopReason, now: Moment) -> bool {
         let before = self.stopping();
@@ -312,17 +316,17 @@ impl Process {
     fn forget(&mut self, attempt: AttemptId) -> bool {
         let before = self.attempts().len();
         match &mut self.stage {
-            Stage::AwaitingInventory { assigned } => assigned.retain(|it| *it != attempt),
+            Stage::AwaitingInventory { assigned } => assigned.retain(|id| *id != attempt),
             Stage::Parallel { next, running } => {
                 if *next == Next::Queued(attempt) {
                     *next = Next::NotAsked;
                 }
-                running.retain(|it| it.attempt != attempt);
+                running.retain(|run| run.attempt != attempt);
             }
             Stage::Released => {}
             Stage::Serial { waiting, running } => {
-                waiting.retain(|it| *it != attempt);
-                running.retain(|it| it.attempt != attempt);
+                waiting.retain(|id| *id != attempt);
+                running.retain(|run| run.attempt != attempt);
             }
         }
         before != self.attempts().len()

@@ -46,13 +46,13 @@ pub struct Takeover {
 /// An open session of a [`Takeover`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveredSession {
-    /// Its target.
+    /// The session's target.
     pub target: TargetId,
-    /// Its cluster.
+    /// The session's cluster.
     pub cluster: ClusterId,
-    /// The facts that its processes must agree on.
+    /// The facts that the session's processes must agree on.
     pub facts: Vec<SessionFact>,
-    /// Whether its process 1 has finished its before-suite: it was assigned an attempt.
+    /// Whether the session's process 1 has finished its before-suite: it was assigned an attempt.
     pub before_suite_done: bool,
     /// Every process that was ordered to start in it.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
@@ -61,7 +61,7 @@ pub struct RecoveredSession {
 /// One target of a [`Recovered`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveredTarget {
-    /// Set if it has ended for good.
+    /// Set if the target has ended for good.
     pub ended: Option<Verdict>,
     /// Every group that had at least one attempt.
     pub groups: BTreeMap<GroupId, RecoveredGroup>,
@@ -70,15 +70,15 @@ pub struct RecoveredTarget {
 /// One group of a [`Recovered`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveredGroup {
-    /// How many attempts it has had, returned ones included.
+    /// How many attempts the group has had, returned ones included.
     pub attempts: u32,
     /// Why attempts were lost, oldest first.
     pub losses: Vec<LossCause>,
-    /// The process of its last attempt, if that is live.
+    /// The process of the group's last attempt, if that is live.
     pub live: Option<ProcessId>,
-    /// Set if it has a result: whether one of its specs failed.
+    /// Set if the group has a result: whether one of its specs failed.
     pub sealed: Option<bool>,
-    /// Set if it gets no further attempt: why.
+    /// Set if the group gets no further attempt: why.
     pub given_up: Option<LossCause>,
 }
 
@@ -124,7 +124,9 @@ impl Recovered {
                 .filter(|(_, session)| session.closed.is_none())
                 .map(|(&id, session)| (id, RecoveredSession::new(session, begun.contains(&id))))
                 .collect(),
-            served: sessions.map(|(&id, it)| ((it.target, it.cluster), id)).collect(),
+            served: sessions
+                .map(|(&id, session)| ((session.target, session.cluster), id))
+                .collect(),
             queued: record.queued(),
             cancelled: record.cancelled.as_ref().map(|cancelled| cancelled.force),
             resumed: !record.resumed.is_empty(),

@@ -35,7 +35,7 @@ pub(crate) struct Run {
     /// The open sessions.
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) next_session: u32,
-    /// How it was cancelled, if it was.
+    /// How the run was cancelled, if it was.
     pub(crate) cancelled: Option<Halt>,
     /// A newer coordinator is active: nothing that this one decides counts.
     pub(crate) fenced: bool,
@@ -183,7 +183,7 @@ impl Run {
         let lacks = |target: &Target| !target.prepared && target.goes_on();
         // Only a run that was taken over has sessions before it has plans.
         self.adoption.is_some()
-            && self.sessions.values().any(|it| self.target(it.target).is_some_and(lacks))
+            && self.sessions.values().any(|session| self.target(session.target).is_some_and(lacks))
     }
 
     // === outputs ===

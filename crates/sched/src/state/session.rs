@@ -24,7 +24,7 @@ pub(crate) struct Session {
     pub(crate) id: SessionId,
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
-    /// How many processes its process 1 was told of.
+    /// How many processes the session's process 1 was told of.
     pub(crate) announced: u32,
     /// Every process number that was used so far.
     pub(crate) numbers: BTreeMap<ProcessNumber, Number>,
@@ -47,13 +47,13 @@ pub(crate) struct Session {
     pub(crate) failure: Option<String>,
     /// The message of `Skip()`, if a before-suite called it.
     pub(crate) skipped: Option<String>,
-    /// It has left the rest of the pool to other clusters.
+    /// The session has left the rest of the pool to other clusters.
     pub(crate) left_pool: bool,
     /// A group is queued behind another one, or was at some time since the last full pass.
     pub(crate) has_prefetched: bool,
-    /// How long its process 1 took from the order to start to its first group.
+    /// How long the session's process 1 took from the order to start to its first group.
     pub(crate) start_up: Option<Duration>,
-    /// How long its groups took compared with what was expected.
+    /// How long the session's groups took compared with what was expected.
     pub(crate) pace: Pace,
     /// Since when process 1 has been the only one, if it is.
     pub(crate) alone_since: Option<Moment>,
@@ -62,7 +62,7 @@ pub(crate) struct Session {
 /// What is known of the before-suite that process 1 runs for its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BeforeSuite {
-    /// It has not begun, or runs, or has failed.
+    /// The before-suite has not begun, or runs, or has failed.
     Pending,
     /// Process 1 has got past it at least once.
     Done,
@@ -139,7 +139,7 @@ impl Session {
         self.processes.len() == 1 && self.first().is_some()
     }
 
-    /// How many of its processes may be assigned parallel groups.
+    /// How many of the session's processes may be assigned parallel groups.
     pub(crate) fn serving(&self) -> u32 {
         let serving = self.processes.values().filter(|process| process.serves()).count();
         u32::try_from(serving).unwrap_or(u32::MAX)

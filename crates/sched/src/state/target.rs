@@ -24,9 +24,9 @@ const TRUSTED: Duration = Duration::from_secs(60);
 pub(crate) enum Halt {
     /// Nothing more is assigned; what runs comes to its own end.
     Drain,
-    /// Its processes are interrupted.
+    /// The target's processes are interrupted.
     Interrupt,
-    /// Its processes are killed.
+    /// The target's processes are killed.
     Kill,
 }
 
@@ -46,37 +46,37 @@ pub(crate) enum Exclusion {
 pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) clusters: Vec<ClusterId>,
-    /// Whether its plan has come.
+    /// Whether the target's plan has come.
     pub(crate) prepared: bool,
     pub(crate) groups: BTreeMap<GroupId, Group>,
     /// The serial ones.
     pub(crate) serial: Vec<GroupId>,
     /// The parallel groups that wait, longest first.
     pub(crate) pool: BTreeSet<(Reverse<Duration>, GroupId)>,
-    /// The same by the priorities of the suite.
+    /// The groups of the pool, ordered by the priorities of the suite.
     pub(crate) turns: Turns,
     pub(crate) hints: Hints,
-    /// Those of the pool whose duration is a guess.
+    /// The groups of the pool whose duration is a guess.
     pub(crate) guessed: BTreeSet<(Reverse<Duration>, GroupId)>,
-    /// Those of the pool that were lost before.
+    /// The groups of the pool that were lost before.
     pub(crate) retries: BTreeSet<GroupId>,
     /// How long all of the pool should take.
     pub(crate) pool_time: Duration,
-    /// As of the last full pass.
+    /// The target's horizon, as of the last full pass.
     pub(crate) horizon: Arc<Horizon>,
     /// Whether a group was asked back and may come at any moment, as of the last full pass.
     pub(crate) awaits_return: bool,
-    /// How long its groups took compared with what was expected.
+    /// How long the target's groups took compared with what was expected.
     record: Record,
-    /// The same by their length.
+    /// How long groups took compared with what was expected, by their length.
     pub(crate) lengths: Lengths,
     /// See [`Target::pace`]. It is asked for far more often than it changes.
     pace: f64,
     /// How many groups are neither sealed nor given up.
     pub(crate) open_groups: usize,
-    /// How and why it stops, if it does.
+    /// How and why the target stops, if it does.
     halt: Option<(Halt, Cause)>,
-    /// Its verdict is at least this bad, whatever its groups say.
+    /// The target's verdict is at least this bad, whatever its groups say.
     pub(crate) least_verdict: Verdict,
     /// The clusters that do not serve it any more.
     pub(crate) excluded: BTreeMap<ClusterId, Exclusion>,
@@ -84,7 +84,7 @@ pub(crate) struct Target {
     pub(crate) fruitless: BTreeMap<ClusterId, u32>,
     /// The last session that it had on each cluster.
     pub(crate) sessions: BTreeMap<ClusterId, SessionId>,
-    /// Whether it has groups that no process 1 may run.
+    /// Whether the target has groups that no process 1 may run.
     pub(crate) avoids_first: bool,
     /// Since when no worker could run it, if none can.
     pub(crate) no_worker_since: Option<Moment>,
@@ -124,7 +124,7 @@ impl Target {
         }
     }
 
-    /// Its plan has come.
+    /// Takes the target's plan.
     pub(crate) fn prepare(&mut self, plan: TargetPlan) {
         self.prepared = true;
         for plan in plan.groups {
@@ -188,20 +188,19 @@ impl Target {
         self.pool.first().map_or(Duration::ZERO, |(time, _)| time.0)
     }
 
-    /// How many times longer its groups take than expected: 1 as long as little is known, and within
-    /// bounds.
+    /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.
     pub(crate) fn pace(&self) -> f64 {
         self.pace
     }
 
-    /// A group has finished.
+    /// Counts the actual and expected time of a finished group.
     pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
         self.record.add_group(took, expected);
         self.lengths.add_group(took, expected);
         self.pace = self.record.ratio(TRUSTED, 1.0).clamp(0.01, 100.0);
     }
 
-    /// Stops it. The harder way and the weightier cause win.
+    /// Stops the target. The harder way and the weightier cause win.
     pub(crate) fn stop(&mut self, how: Halt, cause: Cause) {
         self.halt = Some(match self.halt.take() {
             Some((before, known)) => (before.max(how), known.max(cause)),
@@ -209,27 +208,27 @@ impl Target {
         });
     }
 
-    /// How it stops, if it does.
+    /// How the target stops, if it does.
     pub(crate) fn halt(&self) -> Option<Halt> {
         self.halt.as_ref().map(|(how, _)| *how)
     }
 
-    /// Whether it neither stops nor has ended.
+    /// Whether the target neither stops nor has ended.
     pub(crate) fn goes_on(&self) -> bool {
         self.halt.is_none() && self.ended.is_none()
     }
 
-    /// Whether its groups may begin.
+    /// Whether the target's groups may begin.
     pub(crate) fn is_open(&self) -> bool {
         self.prepared && self.goes_on()
     }
 
-    /// Whether all its groups are sealed or given up.
+    /// Whether all the target's groups are sealed or given up.
     pub(crate) fn is_done(&self) -> bool {
         self.prepared && self.open_groups == 0
     }
 
-    /// How it ended, and why it was cut short, if it was. In a certified run every group has to run.
+    /// How the target ended, and why it was cut short, if it was. In a certified run every group has to run.
     pub(crate) fn conclude(&self, certified: bool) -> (Verdict, Option<Cause>) {
         let undone = !self.is_done();
         let cut_short = undone || self.least_verdict == Verdict::Incomplete;

@@ -22,7 +22,7 @@ impl Unconfirmed {
         self.0.insert(attempt);
     }
 
-    /// The ledger has answered. Returns whether somebody may have waited for that.
+    /// Records that the ledger has answered. Returns whether somebody may have waited for that.
     pub(crate) fn confirm(&mut self, attempt: AttemptId) -> bool {
         self.0.remove(&attempt)
     }

@@ -23,9 +23,9 @@ impl Run {
             }
             let processes: Vec<ProcessId> = self
                 .processes_of(target)
-                .filter(|(session, it)| {
-                    it.wants_group()
-                        || it.is_skipping()
+                .filter(|(session, process)| {
+                    process.wants_group()
+                        || process.is_skipping()
                         || self.is_excluded(target, session.cluster)
                 })
                 .map(|(_, process)| process.id)

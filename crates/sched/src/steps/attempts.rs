@@ -47,7 +47,7 @@ impl Run {
         }
     }
 
-    /// The ledger has sealed an attempt. That counts, whatever was believed of the group.
+    /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
     pub(super) fn seal(&mut self, attempt: AttemptId, failed: bool) {
         self.passes.needs_full |= self.unconfirmed.confirm(attempt);
         if let Some(process) = self.live_on(attempt) {
@@ -78,7 +78,7 @@ impl Run {
         }
     }
 
-    /// An attempt is lost, if it is live.
+    /// Marks an attempt as lost, if it is live.
     pub(super) fn lose(&mut self, attempt: AttemptId, cause: LossCause) {
         let Some(process) = self.live_on(attempt) else {
             return;
@@ -106,7 +106,7 @@ impl Run {
         self.out.push(Output::AttemptLost { attempt, cause, given_up });
     }
 
-    /// An attempt is returned without having begun, if it is live.
+    /// Returns an attempt that has not begun, if it is live.
     pub(super) fn return_attempt(&mut self, attempt: AttemptId) {
         let Some(process) = self.live_on(attempt) else {
             return;
@@ -121,10 +121,11 @@ impl Run {
         let asked_back =
             self.process(process).is_some_and(|process| process.asked_back(attempt).is_some());
         self.detach(attempt, process, false);
-        match asked_back {
+        if asked_back {
             // Whoever waits for it gets it in the next full pass.
-            true => self.passes.hurry(self.now),
-            false => self.passes.needs_full = true,
+            self.passes.hurry(self.now)
+        } else {
+            self.passes.needs_full = true
         }
         let session = self.sessions.get(&process.session).filter(|_| !asked_back);
         let progress = session.map(|session| session.progress);
@@ -153,14 +154,14 @@ impl Run {
         };
         process.skip();
         // If it was interrupted because it hung it has begun, whatever is reported.
-        let hung = process.running().iter().find(|it| it.attempt == attempt);
+        let hung = process.running().iter().find(|run| run.attempt == attempt);
         match hung.filter(|_| process.is_hung(attempt)).map(hung_for) {
             Some(cause) => self.lose(attempt, cause),
             None => self.return_attempt(attempt),
         }
     }
 
-    /// A worker has taken an attempt out of a process's queue, as it was asked to.
+    /// Records that a worker has taken an attempt out of a process's queue, as it was asked to.
     pub(super) fn given_back(&mut self, id: ProcessId, attempt: AttemptId) {
         if self.process(id).is_some_and(|process| process.queued() == Some(attempt)) {
             self.return_attempt(attempt);
@@ -248,7 +249,7 @@ impl Run {
         let Some(process) = self.process(id) else { return };
         let serial = process.is_told_alone();
         let mut running = process.running().iter();
-        let Some(mut running) = running.find(|it| it.attempt == attempt).copied() else { return };
+        let Some(mut running) = running.find(|run| run.attempt == attempt).copied() else { return };
         running.timed_out |= process.is_hung(attempt);
         let took = self.now.since(running.since);
         if let Some(target) = self.targets.get_mut(&attempt.target) {
@@ -277,7 +278,7 @@ impl Run {
             return;
         }
         let Some(cluster) = self.clusters.get_mut(&session.cluster) else { return };
-        if let Some(change) = cluster.limit.adapt(now, finished, processes) {
+        if let Some(change) = cluster.limit.adapt_to_group(now, finished, processes) {
             let message = format!("cluster {}: {change}", cluster.name);
             self.emit(What::Warning { message });
         }

@@ -74,7 +74,7 @@ impl Run {
             self.judge_end(&process, complete, last_output);
         }
         if let Some(cluster) = cluster {
-            let lost: Vec<AttemptId> = process.running().iter().map(|it| it.attempt).collect();
+            let lost: Vec<AttemptId> = process.running().iter().map(|run| run.attempt).collect();
             if has_crashed || !lost.is_empty() {
                 self.clean_up(id, cluster, &lost, Some(process.worker));
             }
@@ -174,14 +174,14 @@ impl Run {
     /// A worker that holds a cluster for this run, because it has prepared a target or has processes.
     fn cleaner(&self, cluster: ClusterId) -> Option<WorkerId> {
         let is_prepared =
-            |id: &WorkerId| self.workers.get(id).is_some_and(|it| !it.prepared.is_empty());
+            |id: &WorkerId| self.workers.get(id).is_some_and(|worker| !worker.prepared.is_empty());
         let has_processes =
             |id: &WorkerId| self.processes_on(cluster).any(|process| process.worker == *id);
         let mut workers = self.clusters.get(&cluster)?.workers.iter();
         workers.find(|id| is_prepared(id) || has_processes(id)).cloned()
     }
 
-    /// A worker is gone, and its processes have ended in this way.
+    /// Records that a worker is gone, and its processes have ended in this way.
     pub(super) fn worker_gone(&mut self, id: &WorkerId, end: ProcessEnd) {
         self.workers.remove(id);
         self.loads.remove(id);

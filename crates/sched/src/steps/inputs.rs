@@ -23,7 +23,7 @@ impl Run {
             self.clean_up(process, cluster, &attempts, None);
         }
         if let Input::EndsTaken { attempts } = &input {
-            let confirmed = attempts.iter().filter(|it| self.unconfirmed.confirm(**it)).count();
+            let confirmed = attempts.iter().filter(|id| self.unconfirmed.confirm(**id)).count();
             if confirmed == 0 {
                 // Nobody has waited for it.
                 return;

@@ -32,7 +32,8 @@ impl Run {
         let slots = std::mem::replace(&mut worker.slots, load.processes);
         let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
-        let (state, bounds) = (State::of(loads()), Bounds::of(loads().find_map(|load| load.room)));
+        let (state, bounds) =
+            (State::from_loads(loads()), Bounds::of(loads().find_map(|load| load.room)));
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
         let cluster = worker.cluster;
         self.follow_state(cluster, &state) || has_changed
@@ -50,9 +51,9 @@ impl Run {
         let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {
             return false;
         };
-        let before = cluster.limit.of(bounds);
-        let change = cluster.limit.follow(self.now, state, used, bounds);
-        let has_moved = cluster.limit.of(bounds) != before;
+        let before = cluster.limit.current(bounds);
+        let change = cluster.limit.adapt_to_load(self.now, state, used, bounds);
+        let has_moved = cluster.limit.current(bounds) != before;
         if let Some(message) = change.map(|change| format!("cluster {}: {change}", cluster.name)) {
             self.emit(What::Warning { message });
         }

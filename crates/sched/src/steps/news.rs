@@ -98,7 +98,8 @@ impl Run {
         }
     }
 
-    /// A process has crashed before its first group. That counts as a failed before-suite, so it is not tried again.
+    /// Records that a process has crashed before its first group. That counts as a failed before-suite, so it is not
+    /// tried again.
     fn crashed_in_set_up(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.get_mut(&id) {
             session.failure.get_or_insert_with(|| "a suite process crashed in it".to_owned());
@@ -130,18 +131,18 @@ impl Run {
         }
     }
 
-    /// A fact about a session is in the ledger: its other workers have to know it.
+    /// Passes a fact about a session, which is in the ledger now, to the session's other workers.
     fn learn(&mut self, id: SessionId, fact: SessionFact) {
         let Some(session) = self.sessions.get_mut(&id) else {
             return;
         };
-        let is_known = session.facts.iter().any(|it| discriminant(it) == discriminant(&fact));
+        let is_known = session.facts.iter().any(|known| discriminant(known) == discriminant(&fact));
         if !is_known {
             session.facts.push(fact.clone());
             let first = session.first().map(|process| process.worker.clone());
             let workers = session.processes.values().map(|process| process.worker.clone());
             let mut others: Vec<WorkerId> =
-                workers.filter(|it| Some(it) != first.as_ref()).collect();
+                workers.filter(|worker| Some(worker) != first.as_ref()).collect();
             others.sort();
             others.dedup();
             for worker in others {

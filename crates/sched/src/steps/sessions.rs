@@ -45,7 +45,8 @@ impl Run {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };
-        let is_killed = |it: &Process| it.stopping().is_some_and(|stop| stop.how == StopHow::Kill);
+        let is_killed =
+            |process: &Process| process.stopping().is_some_and(|stop| stop.how == StopHow::Kill);
         let first = session.first().filter(|first| !first.is_told_alone() && !is_killed(first));
         let Some(first) = first else {
             return;
@@ -60,7 +61,8 @@ impl Run {
         if !is_stopped && self.addition(id).is_some() {
             return;
         }
-        let goes_on = |it: &Target| it.halt().is_none() && !it.excluded.contains_key(&cluster);
+        let goes_on =
+            |target: &Target| target.halt().is_none() && !target.excluded.contains_key(&cluster);
         let runs = !is_stopped && !first.is_skipping() && self.target(target).is_some_and(goes_on);
         if runs && self.would_repeat(session) {
             // Another process 1 goes on with what is left.
@@ -106,7 +108,9 @@ impl Run {
     }
 
     pub(super) fn begin_next_serial(&mut self, id: ProcessId) {
-        let process = self.process(id).filter(|it| it.running().is_empty() && !it.is_recalled());
+        let process = self
+            .process(id)
+            .filter(|process| process.running().is_empty() && !process.is_recalled());
         if let Some(attempt) = process.and_then(|process| process.waiting_serial().next()) {
             self.begin(id, attempt);
         }
@@ -125,7 +129,7 @@ impl Run {
         let has_work = !share.is_empty() || self.unclaimed(target, cluster) > 0;
         let is_open = self
             .target(target)
-            .is_some_and(|it| it.is_open() && !it.excluded.contains_key(&cluster));
+            .is_some_and(|target| target.is_open() && !target.excluded.contains_key(&cluster));
         let state = self.clusters.get(&cluster).filter(|cluster| !cluster.given_up);
         if let Some(state) = state
             && session.before_suite == BeforeSuite::Done

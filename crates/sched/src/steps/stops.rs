@@ -33,7 +33,8 @@ impl Run {
 
     pub(super) fn stop_if_over(&mut self, id: ProcessId) {
         let session = self.sessions.get(&id.session);
-        let due = session.zip(self.process(id)).and_then(|(of, it)| self.due_stop(of, it));
+        let due =
+            session.zip(self.process(id)).and_then(|(of, process)| self.due_stop(of, process));
         if let Some((how, why)) = due {
             self.stop(id, how, why);
         }

@@ -107,7 +107,7 @@ impl Run {
         }
     }
 
-    /// The plan of a target has come: its live attempts go to the processes that should have them.
+    /// Gives the live attempts of a target to the processes that should have them, once its plan has come.
     pub(super) fn find_live(&mut self, id: TargetId) {
         let Some(target) = self.targets.get_mut(&id) else {
             return;
@@ -127,7 +127,7 @@ impl Run {
             target.stop(Halt::Drain, Cause::FailFast);
         }
         for (attempt, process) in live {
-            let inherited = self.process_mut(process).is_some_and(|it| it.inherit(attempt));
+            let inherited = self.process_mut(process).is_some_and(|state| state.inherit(attempt));
             if !inherited {
                 let worker = format!("of {process}");
                 self.lose(attempt, LossCause::WorkerLost { worker });
@@ -164,7 +164,7 @@ impl Run {
 // === what the workers say ===
 
 impl Run {
-    /// The inventory of a worker has come.
+    /// Takes over the processes in a worker's inventory.
     pub(super) fn adopt(&mut self, worker: &WorkerId, inventory: Vec<ListedProcess>) {
         for listed in inventory {
             let id = listed.process;
@@ -200,7 +200,7 @@ impl Run {
         let Some(target) = target.and_then(|id| self.targets.get(&id)) else {
             return;
         };
-        let running = listed.running.iter().map(|it| running(target, it, now)).collect();
+        let running = listed.running.iter().map(|attempt| running(target, attempt, now)).collect();
         let Some(process) = self.process_mut(id) else {
             return;
         };

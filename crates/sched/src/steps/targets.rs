@@ -35,7 +35,9 @@ impl Run {
     /// there is merely no worker.
     pub(super) fn give_up_targets(&mut self) {
         for id in self.targets.keys().copied().collect::<Vec<_>>() {
-            let Some(target) = self.target(id).filter(|it| it.goes_on() && !it.is_done()) else {
+            let Some(target) =
+                self.target(id).filter(|target| target.goes_on() && !target.is_done())
+            else {
                 continue;
             };
             let cause = self.no_cluster_left(target);
@@ -87,9 +89,12 @@ impl Run {
 
     /// Whether a usable cluster of a target has a worker that can run it, or may soon be able to.
     fn has_worker(&self, id: TargetId, target: &Target) -> bool {
-        let can_run = |worker: &Worker| match target.prepared {
-            true => worker.prepared.contains(&id),
-            false => self.now < worker.since + PREPARE_LIMIT,
+        let can_run = |worker: &Worker| {
+            if target.prepared {
+                worker.prepared.contains(&id)
+            } else {
+                self.now < worker.since + PREPARE_LIMIT
+            }
         };
         self.workers.values().any(|worker| {
             target.clusters.contains(&worker.cluster)

@@ -45,7 +45,7 @@ impl Run {
             target.goes_on().then(|| since + self.limits.no_worker)
         });
         // Whether a worker still counts matters only for targets without a plan.
-        let waits = self.targets.values().any(|it| !it.prepared && it.ended.is_none());
+        let waits = self.targets.values().any(|target| !target.prepared && target.ended.is_none());
         let unprepared = self.workers.values().map(|worker| worker.since + PREPARE_LIMIT);
         let unprepared = unprepared.filter(|at| waits && *at > self.now);
         let adoption = self.adoption.as_ref().filter(|_| self.missing_workers().next().is_some());
@@ -66,7 +66,7 @@ impl Run {
         self.give_up_clusters();
         let now = self.now;
         for cluster in self.clusters.values_mut() {
-            cluster.cleaning.retain(|_, it| it.by.as_ref().is_none_or(|(_, until)| *until > now));
+            cluster.cleaning.retain(|_, job| job.by.as_ref().is_none_or(|(_, until)| *until > now));
         }
         self.give_up_targets();
     }
@@ -119,7 +119,7 @@ impl Run {
         let due: Vec<ClusterId> = self
             .clusters
             .iter()
-            .filter(|(_, it)| !it.given_up && it.unready_since.is_some_and(is_due))
+            .filter(|(_, cluster)| !cluster.given_up && cluster.unready_since.is_some_and(is_due))
             .map(|(&id, _)| id)
             .collect();
         for id in due {

@@ -77,9 +77,10 @@ fn a_suite_that_skips_itself_on_every_cluster_has_passed_unless_it_is_certified(
         }
         rig.skip();
         rig.ended("s2p1");
-        rig.wants(match certified {
-            false => ["close s2", "end t0 passed", "end of run passed"],
-            true => ["close s2", "end t0 incomplete", "end of run incomplete"],
+        rig.wants(if certified {
+            ["close s2", "end t0 incomplete", "end of run incomplete"]
+        } else {
+            ["close s2", "end t0 passed", "end of run passed"]
         });
     }
 }

@@ -96,10 +96,10 @@ fn fewer_processes_get_groups_while_a_cluster_is_late_and_more_when_it_is_on_tim
         rig.sealed("s1p1", &running);
         rig.started("s1p1", &ahead);
         let wanted = rig.take();
-        if wanted.iter().any(|it| it.ends_with("to s1p2")) {
+        if wanted.iter().any(|line| line.ends_with("to s1p2")) {
             return;
         }
-        let next = wanted.iter().find_map(|it| it.strip_suffix(" to s1p1"));
+        let next = wanted.iter().find_map(|line| line.strip_suffix(" to s1p1"));
         (running, ahead) = (ahead, next.expect("there are more groups").to_owned());
     }
     panic!("it never came back");

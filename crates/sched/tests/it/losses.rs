@@ -28,7 +28,7 @@ fn a_refused_attempt_does_not_reopen_a_group_that_an_earlier_one_has_sealed() {
     rig.tell(Input::LossVoided { attempt: attempt("g1#1"), failed: false });
     rig.tell(Input::CommitRefused { refused: vec![(attempt("g1#2"), Refusal::LiveAttempt)] });
     let told = rig.take();
-    assert!(!told.iter().any(|it| it.starts_with("g1#")), "{told:?}");
+    assert!(!told.iter().any(|line| line.starts_with("g1#")), "{told:?}");
 }
 
 #[test]

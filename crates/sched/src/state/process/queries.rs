@@ -11,7 +11,7 @@ impl Process {
         matches!(self.stage, Stage::AwaitingInventory { .. })
     }
 
-    /// Whether it has asked for a group: its before-suite is over.
+    /// Whether the process has asked for a group: its before-suite is over.
     pub(crate) fn has_asked(&self) -> bool {
         self.progress >= Progress::Asked
     }
@@ -21,7 +21,7 @@ impl Process {
         self.progress == Progress::Productive
     }
 
-    /// Whether it waits for a group, with or without another one that it runs.
+    /// Whether the process waits for a group, with or without another one that it runs.
     pub(crate) fn wants_group(&self) -> bool {
         matches!(self.stage, Stage::Parallel { next: Next::Wanted, .. })
     }
@@ -34,18 +34,18 @@ impl Process {
         }
     }
 
-    /// What is queued behind something that it runs.
+    /// What is queued behind something that the process runs.
     pub(crate) fn prefetched(&self) -> Option<AttemptId> {
         self.queued().filter(|_| !self.running().is_empty())
     }
 
-    /// When it was asked to give an attempt back, if it was.
+    /// When the process was asked to give an attempt back, if it was.
     pub(crate) fn asked_back(&self, attempt: AttemptId) -> Option<Moment> {
         self.asked_back.filter(|(asked, _)| *asked == attempt).map(|(_, at)| at)
     }
 
-    /// What it runs: normally one attempt. Two when it goes past groups that it skips, or when it died
-    /// before its worker could say in order what it did.
+    /// What the process runs: normally one attempt. Two when it goes past groups that it skips, or when it died before
+    /// its worker could say in order what it did.
     pub(crate) fn running(&self) -> &[Running] {
         match &self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => running,
@@ -71,7 +71,7 @@ impl Process {
         waiting.into_iter().flatten().copied()
     }
 
-    /// What it was assigned and has not begun, as far as is known.
+    /// What the process was assigned and has not begun, as far as is known.
     pub(crate) fn not_begun(&self) -> impl Iterator<Item = AttemptId> {
         self.queued().into_iter().chain(self.waiting_serial())
     }
@@ -85,13 +85,13 @@ impl Process {
         assigned.iter().copied()
     }
 
-    /// Everything that it was assigned and that has not ended.
+    /// Everything that the process was assigned and that has not ended.
     pub(crate) fn attempts(&self) -> Vec<AttemptId> {
         let running = self.running().iter().map(|running| running.attempt);
         running.chain(self.not_begun()).chain(self.inherited_attempts()).collect()
     }
 
-    /// Whether it has no attempt at all.
+    /// Whether the process has no attempt at all.
     pub(crate) fn is_empty(&self) -> bool {
         match &self.stage {
             Stage::AwaitingInventory { assigned } => assigned.is_empty(),
@@ -103,18 +103,18 @@ impl Process {
         }
     }
 
-    /// Whether it was told that there are no more groups.
+    /// Whether the process was told that there are no more groups.
     pub(crate) fn is_released(&self) -> bool {
         matches!(self.stage, Stage::Released | Stage::Serial { .. })
     }
 
-    /// Whether it was told that all others of its session have ended.
+    /// Whether the process was told that all others of its session have ended.
     pub(crate) fn is_told_alone(&self) -> bool {
         matches!(self.stage, Stage::Serial { .. })
             || self.stopping().is_some_and(|stop| stop.others_ended)
     }
 
-    /// How it is being stopped, if it is.
+    /// How the process is being stopped, if it is.
     pub(crate) fn stopping(&self) -> Option<Stop> {
         match self.mode {
             Mode::Stopping(stop) => Some(stop),
@@ -122,33 +122,33 @@ impl Process {
         }
     }
 
-    /// Whether it skips what it is assigned, and nobody has ordered it to stop.
+    /// Whether the process skips what it is assigned, and nobody has ordered it to stop.
     pub(crate) fn is_skipping(&self) -> bool {
         matches!(self.mode, Mode::Skipping)
     }
 
-    /// Whether it is being stopped because this attempt hung.
+    /// Whether the process is being stopped because this attempt hung.
     pub(crate) fn is_hung(&self, attempt: AttemptId) -> bool {
         self.stopping().is_some_and(|stop| stop.why == StopReason::Hung(attempt))
     }
 
-    /// Whether it begins no further group so that its serial share can be divided again.
+    /// Whether the process begins no further group so that its serial share can be divided again.
     pub(crate) fn is_recalled(&self) -> bool {
         self.stopping().is_some_and(|stop| stop.how == StopHow::Recall)
     }
 
-    /// Whether it may be assigned parallel groups, now or later.
+    /// Whether the process may be assigned parallel groups, now or later.
     pub(crate) fn serves(&self) -> bool {
         !self.is_released() && matches!(self.mode, Mode::Normal)
     }
 
-    /// Whether it waits for a group and has nothing to do.
+    /// Whether the process waits for a group and has nothing to do.
     pub(crate) fn is_idle(&self) -> bool {
         self.serves() && self.wants_group() && self.is_empty()
     }
 
-    /// Whether it takes a slot of its worker. A process 1 that only waits for the others does not, so
-    /// that it can take turns with another process on a worker with one slot.
+    /// Whether the process takes a slot of its worker. A process 1 that only waits for the others does not, so that it
+    /// can take turns with another process on a worker with one slot.
     pub(crate) fn takes_slot(&self) -> bool {
         let waits = matches!(self.stage, Stage::Released) && !self.is_told_alone();
         !(self.id.number.is_first() && waits)

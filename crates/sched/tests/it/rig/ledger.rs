@@ -85,7 +85,8 @@ impl Ledger {
 
     pub(crate) fn is_on(&self, process: ProcessId, worker: &str) -> bool {
         let session = self.sessions.get(&process.session);
-        session.is_some_and(|it| it.processes.get(&process).is_some_and(|p| p.worker.0 == worker))
+        session
+            .is_some_and(|open| open.processes.get(&process).is_some_and(|p| p.worker.0 == worker))
     }
 
     pub(crate) fn recover(&self, shape: &RunShape, cancelled: Option<bool>) -> Recovered {

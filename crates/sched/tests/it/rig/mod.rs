@@ -197,7 +197,7 @@ impl Rig {
         self.worker(name, cluster, slots);
         let mine = |process: &ProcessId| self.ledger.is_on(*process, name);
         let listed = self.inventory.processes(self.now).into_iter().map(|(_, process)| process);
-        let processes = listed.filter(|it| mine(&it.process)).collect();
+        let processes = listed.filter(|entry| mine(&entry.process)).collect();
         self.tell(Input::Adopt { worker: WorkerId::from(name), processes });
     }
 
@@ -308,8 +308,8 @@ impl Rig {
     /// How long the attempt that a process runs should still take, as forecasts are told.
     pub(crate) fn time_left(&self, id: &str) -> Duration {
         let all = self.sched.processes(self.now).expect("the processes are known");
-        let found = all.into_iter().find(|it| it.process == process(id));
-        found.and_then(|it| it.running).expect("it runs an attempt").1
+        let found = all.into_iter().find(|view| view.process == process(id));
+        found.and_then(|view| view.running).expect("view runs an attempt").1
     }
 
     /// Ignores the outputs so far.

@@ -114,7 +114,8 @@ impl World {
         self.queue.retain(|_, event| keep(event));
         // The next one repeats the clean-ups after processes whose end is in the ledger.
         let processes = &self.ledger.processes;
-        self.leftovers.retain(|id, _| processes.get(id).is_some_and(|it| it.ended == Some(false)));
+        self.leftovers
+            .retain(|id, _| processes.get(id).is_some_and(|process| process.ended == Some(false)));
     }
 
     pub(crate) fn become_active(&mut self, epoch: u64) {
