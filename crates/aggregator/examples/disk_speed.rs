@@ -82,9 +82,8 @@ fn measure(dir: &Path) -> Outcome<()> {
     }
     let names = ["append of one entry, fdatasync", "the same where the file was written before"];
     let names = names.map(str::to_owned).into_iter();
-    let names = names.chain(BATCHES.map(|(batch, sync)| match sync {
-        true => format!("commit of {batch}"),
-        false => format!("write of {batch}, not synced"),
+    let names = names.chain(BATCHES.map(|(batch, sync)| {
+        if sync { format!("commit of {batch}") } else { format!("write of {batch}, not synced") }
     }));
     let entries = [1, 1].into_iter().chain(BATCHES.map(|(batch, _)| batch));
     times.iter_mut().for_each(|times| times.each.sort_unstable());

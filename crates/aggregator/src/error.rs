@@ -24,7 +24,7 @@ pub enum LedgerError {
     Entry {
         /// The entry.
         index: u64,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
@@ -34,7 +34,7 @@ pub enum LedgerError {
     /// A command that this caller may not propose.
     #[error("{reason}")]
     Forbidden {
-        /// Why not.
+        /// The reason, as a message for users.
         reason: String,
     },
     /// A proposed command is of a newer format than all aggregators can read.
@@ -48,7 +48,7 @@ pub enum LedgerError {
     /// A proposal is too large.
     #[error("a proposal of {bytes} bytes is too large, at most {most} are accepted")]
     TooLarge {
-        /// Its size.
+        /// The size that was found, in bytes.
         bytes: usize,
         /// The limit.
         most: u32,
@@ -88,7 +88,7 @@ pub enum LedgerError {
         limit.as_secs()
     )]
     Standstill {
-        /// For how long at least.
+        /// How long the thread has hung at least.
         limit: Duration,
     },
     /// This member was removed from its group.
@@ -110,9 +110,9 @@ pub enum LedgerError {
         found.0, found.1, expected.0, expected.1
     )]
     OtherMember {
-        /// The member that it belongs to.
+        /// The member that the directory belongs to.
         found: (NodeId, String),
-        /// The member that was started on it.
+        /// The member that was started on the directory.
         expected: (NodeId, String),
     },
     /// The entry exists, but has no payload.
@@ -129,8 +129,8 @@ pub enum LedgerError {
 /// The member that leads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
-    /// Which one.
+    /// The leader's number.
     pub id: disk::NodeId,
-    /// The URL at which it is reached.
+    /// The URL at which the leader is reached.
     pub address: String,
 }

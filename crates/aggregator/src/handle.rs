@@ -156,7 +156,7 @@ impl Handle {
         }
     }
 
-    /// Whether its disk is nearly full. If it leads, it then accepts no reports and no new runs.
+    /// Whether this member's disk is nearly full. If it leads, it then accepts no reports and no new runs.
     #[must_use]
     pub fn is_short(&self) -> bool {
         self.shared.short.load(Ordering::Relaxed)
@@ -217,7 +217,7 @@ impl Handle {
         }
     }
 
-    /// Whether this member considers that one the leader.
+    /// Whether this member considers the member `id` the leader.
     pub(crate) fn is_led_by(&self, id: NodeId) -> bool {
         self.shared.read_node().leader() == Some(id)
     }

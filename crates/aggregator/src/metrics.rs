@@ -14,7 +14,7 @@ use prometheus_client::registry::{Registry, Unit};
 
 use crate::Handle;
 
-/// From a fast disk to an election, in seconds.
+/// The histogram's buckets, in seconds: from a fast disk to an election.
 const BUCKETS: [f64; 9] = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.2, 1.0, 5.0];
 
 /// How long commits take.
@@ -22,7 +22,7 @@ pub(crate) fn commit_times() -> Histogram {
     Histogram::new(BUCKETS)
 }
 
-/// Entries of one write.
+/// The histogram's buckets for the number of entries in one write.
 const ENTRIES: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
 /// The writes that are synced: how long each takes, and how many entries share it.

@@ -97,24 +97,24 @@ pub enum FileError {
 /// A payload cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PayloadError {
-    /// The ledger cannot return it.
+    /// The ledger cannot return the payload.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// It cannot be decompressed.
+    /// The payload cannot be decompressed.
     #[error("the payload of entry {index} cannot be decompressed")]
     Decompress {
-        /// Its index in the log.
+        /// The payload's index in the log.
         index: u64,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: std::io::Error,
     },
-    /// It is not a spec report.
+    /// The payload is not a spec report.
     #[error("the payload of entry {index} is not a spec report")]
     Report {
-        /// Its index in the log.
+        /// The payload's index in the log.
         index: u64,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: multibeam_ginkgo::report::ReportError,
     },

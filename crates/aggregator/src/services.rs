@@ -35,7 +35,7 @@ pub fn ledger_server(ledger: Handle, forward: Option<Forward>) -> LedgerServer<L
     server(LedgerService::new(ledger, forward))
 }
 
-/// The same for the ledger of a single run, which lies among its results.
+/// The service for the ledger of a single run, which lies among its results.
 #[doc(hidden)]
 #[must_use]
 pub fn embedded_ledger_server(ledger: Handle) -> LedgerServer<LedgerService> {
@@ -106,7 +106,7 @@ fn ledger_status(error: &LedgerError) -> Status {
     }
 }
 
-/// The same for files.
+/// What a caller learns about a failure to make a result file.
 fn file_status(error: &FileError) -> Status {
     match error {
         FileError::NoRun { .. }

@@ -31,7 +31,9 @@ pub use self::disk::{Disk, Identity, SharedReader};
 pub use self::durable::Store;
 #[cfg(feature = "fixtures")]
 pub use self::memory_disk::{MemoryDisk, Writes};
-pub use self::room::Room;
+pub use self::room::DiskSpace;
+/// The earlier name of [`DiskSpace`].
+pub use self::room::DiskSpace as Room;
 
 /// The store cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +45,7 @@ pub enum StoreError {
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// Why it failed.
+        /// Why the operation failed.
         #[source]
         source: io::Error,
     },
@@ -133,7 +135,7 @@ pub enum StoreError {
     Founded {
         /// The directory.
         dir: PathBuf,
-        /// The member that it belongs to.
+        /// The member that the directory belongs to.
         identity: Identity,
     },
     /// The caller broke the rules of [`Disk`].
@@ -176,7 +178,7 @@ pub enum StoreError {
     Alone {
         /// The directory.
         dir: PathBuf,
-        /// Why.
+        /// The reason, as a message for users.
         what: String,
     },
     /// A backup cannot be written or read.
@@ -184,7 +186,7 @@ pub enum StoreError {
     Backup {
         /// What was tried.
         action: &'static str,
-        /// Why it failed.
+        /// Why the operation failed.
         #[source]
         source: io::Error,
     },

@@ -14,7 +14,7 @@ const SIZES: [(u64, usize); 3] = [(300, 300_000), (10_000, 1500), (30_000, 300)]
 
 /// In kilobytes. The log has 114 MB, and then 90 MB are staged; what this needs differs by some 20 MB
 /// from run to run.
-const MOST_KB: u64 = 140 << 10;
+const MAX_KB: u64 = 140 << 10;
 
 fn peak_kb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
@@ -82,6 +82,6 @@ fn a_large_log_stays_on_disk() {
     let steps = format!(
         "{wrote} written, {read} read, {staged} staged, {installed} installed, {tidied} tidied, {peak}"
     );
-    assert!(peak < MOST_KB, "the process has had, in kB: {steps}");
+    assert!(peak < MAX_KB, "the process has had, in kB: {steps}");
     println!("kB: {steps}");
 }

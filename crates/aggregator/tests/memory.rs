@@ -18,7 +18,7 @@ const OUTPUT: usize = 4 << 20;
 
 /// What the whole process may reach, in kilobytes. The ledger in memory holds the compressed
 /// payloads, which are small here.
-const MOST_KB: u64 = 110 << 10;
+const MAX_KB: u64 = 110 << 10;
 
 #[derive(Default)]
 struct Count(u64);
@@ -93,5 +93,5 @@ async fn large_outputs_pass_through() {
         assert!(out.0 > sum * 9 / 10, "{file} has {} bytes", out.0);
     }
     let peak = peak_kb();
-    assert!(peak < MOST_KB, "the process has had {peak} kB");
+    assert!(peak < MAX_KB, "the process has had {peak} kB");
 }

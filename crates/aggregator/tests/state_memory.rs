@@ -23,10 +23,10 @@ const ENTRIES: u64 = 2000;
 const SIZE: usize = 50_000;
 
 /// How much both members may use together, in kilobytes.
-const MOST_KB: u64 = 64 << 10;
+const MAX_KB: u64 = 64 << 10;
 
 /// What may wait for two members that are down.
-const MOST_WAITING_KB: u64 = 128 << 10;
+const MAX_WAITING_KB: u64 = 128 << 10;
 
 fn memory_kb(what: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
@@ -50,7 +50,7 @@ async fn memory_stays_bounded() {
     assert!(sent(&mut a).await);
     let grown = memory_kb("VmHWM:") - before;
     println!("a state of {bytes} bytes took {grown} kB");
-    assert!(grown < MOST_KB, "both sides took {grown} kB");
+    assert!(grown < MAX_KB, "both sides took {grown} kB");
 
     a.knows(&[(3, &silent.address), (4, "http://127.0.0.1:1")]);
     let before = memory_kb("VmRSS:");
@@ -64,5 +64,5 @@ async fn memory_stays_bounded() {
     }
     let grown = memory_kb("VmRSS:").saturating_sub(before);
     println!("1 GB for members that are down took {grown} kB");
-    assert!(grown < MOST_WAITING_KB + MOST_KB, "what waits took {grown} kB");
+    assert!(grown < MAX_WAITING_KB + MAX_KB, "what waits took {grown} kB");
 }

@@ -1,6 +1,7 @@
 //! The catalog of a target, as a worker sends it.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use bytes::Bytes;
 use multibeam_ginkgo::admission::Admission;
@@ -20,8 +21,8 @@ pub(crate) struct SentCatalog {
     /// The digest that the worker sent.
     pub(crate) digest: String,
     pub(crate) bytes: Vec<u8>,
-    /// Its content, or why it cannot be read.
-    pub(crate) catalog: Result<Catalog, String>,
+    /// The decoded catalog, or why it cannot be read.
+    pub(crate) catalog: io::Result<Catalog>,
     /// The order that the suite's priorities give to its groups.
     pub(crate) turns: BTreeMap<GroupId, u32>,
 }
@@ -36,9 +37,9 @@ impl SentCatalog {
 }
 
 /// Unpacks and decodes what a worker has sent.
-pub(crate) fn read_admission(packed: &[u8]) -> Result<Admission, String> {
-    let plain = unpack(packed, CATALOG_BYTES).map_err(|error| error.to_string())?;
-    Admission::decode(&Bytes::from(plain)).map_err(|error| error.to_string())
+pub(crate) fn read_admission(packed: &[u8]) -> io::Result<Admission> {
+    let plain = unpack(packed, CATALOG_BYTES)?;
+    Admission::decode(&Bytes::from(plain)).map_err(io::Error::other)
 }
 
 #[cfg(test)]
@@ -50,7 +51,7 @@ mod tests {
         let plain = zstd::bulk::compress(b"no catalog", 1).unwrap();
         for bytes in [b"no zstd".to_vec(), plain] {
             let sent = SentCatalog::read("digest".into(), bytes.clone());
-            assert!(!sent.catalog.unwrap_err().is_empty());
+            assert!(!sent.catalog.unwrap_err().to_string().is_empty());
             assert_eq!((sent.digest.as_str(), sent.bytes), ("digest", bytes));
         }
     }
@@ -59,7 +60,7 @@ mod tests {
     fn a_catalog_that_grows_without_end_is_refused() {
         let plain = vec![b' '; CATALOG_BYTES + 1];
         let sent = SentCatalog::read("digest".into(), zstd::bulk::compress(&plain, 1).unwrap());
-        let error = sent.catalog.unwrap_err();
+        let error = sent.catalog.unwrap_err().to_string();
         assert!(error.contains("larger than 134217728 bytes"), "{error}");
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct Effect {
     pub(crate) events: Vec<What>,
     /// Held back until then, too.
     pub(crate) farewell: Option<Arc<Farewell>>,
-    /// The span that it is traced under.
+    /// The span that the effect is traced under.
     pub(crate) span: Option<Span>,
 }
 

@@ -40,7 +40,7 @@ pub(crate) const CONFIRMED: Duration = Duration::from_secs(10);
 /// Why a coordinator cannot serve.
 #[derive(Debug, thiserror::Error)]
 pub enum HubError {
-    /// The aggregator does not let it become active.
+    /// The aggregator does not let this coordinator become active.
     #[error("cannot become the active coordinator at the aggregator: {0}")]
     Claim(String),
 }
@@ -56,7 +56,7 @@ pub struct Hub {
     has_logged: bool,
 }
 
-/// What this coordinator is.
+/// Whether this coordinator is active or on standby.
 #[derive(Clone, Debug)]
 enum Role {
     /// The active one.
@@ -80,7 +80,7 @@ impl Hub {
         let ledger = Ledger::new(aggregator);
         let claimed = ledger.claim(name, true).await;
         let claimed = claimed.map_err(|status| HubError::Claim(status.message().to_owned()))?;
-        let epoch = claimed.map_err(|other| HubError::Claim(format!("{other} is active")))?;
+        let epoch = claimed.map_err(|other| HubError::Claim(format!("{} is active", other.0)))?;
         let (inbox, messages) = mpsc::channel(Task::QUEUE);
         let active = ActiveHub { epoch, inbox };
         let metrics = CoordinatorMetrics::default();
@@ -158,7 +158,7 @@ impl Hub {
 
     /// A hub that stays active.
     #[cfg(test)]
-    pub(crate) fn of(active: ActiveHub, ledger: Ledger, spawner: Spawner) -> Self {
+    pub(crate) fn from_active(active: ActiveHub, ledger: Ledger, spawner: Spawner) -> Self {
         let (_, role) = watch::channel(Role::Active(active));
         Self { spawner, ledger, role, metrics: CoordinatorMetrics::default(), has_logged: false }
     }
@@ -227,7 +227,7 @@ impl Candidate {
                     self.take_over = false;
                     self.stand_by("another one, since a moment ago");
                 }
-                Ok(Err(other)) => self.stand_by(&other),
+                Ok(Err(other)) => self.stand_by(&other.0),
                 Err(status) => {
                     tracing::error!(code = ?status.code(), message = status.message(), "the ledger did not accept a request to become the active coordinator");
                 }

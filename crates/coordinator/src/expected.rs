@@ -21,7 +21,7 @@ pub(crate) struct Expected {
 impl Expected {
     /// Reads the history in the ledger, and adds what is known from elsewhere. A run begins even if the
     /// history cannot be read.
-    pub(crate) async fn of(ledger: &Ledger, known: &Arc<History>, spec: &RunSpec) -> Self {
+    pub(crate) async fn load(ledger: &Ledger, known: &Arc<History>, spec: &RunSpec) -> Self {
         let read = retry(Backoff::SERVICE, random, || ledger.history()).await;
         let (remembered, warning) = match read {
             Ok(history) => (history, None),

@@ -28,19 +28,19 @@ struct Inner {
     state: State,
     /// How often a run was read.
     reads: u64,
-    /// It accepts only the first format, as if not all of its members were upgraded.
+    /// The fake ledger accepts only the first format, as if not all of its members were upgraded.
     old: bool,
     /// The epochs whose coordinators have said that they shut down.
     left: Vec<u64>,
 }
 
 impl FakeLedger {
-    /// Serves it in the background, and returns a client.
+    /// Serves the fake ledger in the background, and returns a client.
     pub(crate) fn serve(&self, spawner: &Spawner) -> Ledger {
         Ledger::new(self.serve_at(spawner))
     }
 
-    /// Serves it in the background, and returns its endpoints.
+    /// Serves the fake ledger in the background, and returns its endpoints.
     pub(crate) fn serve_at(&self, spawner: &Spawner) -> Endpoints {
         let (connector, incoming) = memory::duplex();
         let server = memory::server().add_service(LedgerServer::new(self.clone()));
@@ -55,12 +55,12 @@ impl FakeLedger {
         state.apply(state.applied() + 1, command)
     }
 
-    /// From now on it accepts only what the first version knew.
+    /// From now on the fake ledger accepts only what the first version knew.
     pub(crate) fn be_old(&self) {
         self.inner().old = true;
     }
 
-    /// How many specs it remembers.
+    /// How many specs the fake ledger remembers.
     pub(crate) fn remembers(&self) -> usize {
         self.inner().state.history().specs()
     }

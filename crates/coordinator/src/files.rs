@@ -27,7 +27,7 @@ use crate::service::CoordinatorService;
 /// How many bytes of files a coordinator service keeps. Those of the oldest runs make room.
 const KEPT_BYTES: u64 = 4 << 30;
 
-/// See the module.
+/// The gRPC service that takes files from workers, and gives them to users.
 #[derive(Clone, Debug)]
 pub struct FilesService {
     coordinator: CoordinatorService,
@@ -45,7 +45,7 @@ struct Store {
 }
 
 impl FilesService {
-    /// For a coordinator of one run, which writes the files into the directories of its targets.
+    /// The service for a coordinator of one run, which writes the files into the directories of its targets.
     #[must_use]
     pub fn into_results(
         coordinator: CoordinatorService,
@@ -57,7 +57,7 @@ impl FilesService {
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    /// For a coordinator service, which keeps the files in a temporary directory until it ends.
+    /// The service for a coordinator service, which keeps the files in a temporary directory until it ends.
     #[must_use]
     pub fn temporary(coordinator: CoordinatorService) -> FilesServer<Self> {
         Self::into_results(coordinator, Vec::new())
@@ -103,7 +103,8 @@ impl Files for FilesService {
         let (sender, stream) = mpsc::channel(1);
         // Not joined: it ends with the last file, or when nobody reads.
         tokio::task::spawn_blocking(move || {
-            found.iter().flat_map(|it| read_all(it)).all(|file| sender.blocking_send(file).is_ok())
+            let mut files = found.iter().flat_map(|folder| read_all(folder));
+            files.all(|file| sender.blocking_send(file).is_ok())
         });
         Ok(Response::new(ReceiverStream::new(stream)))
     }
@@ -132,13 +133,13 @@ impl Store {
             && self.folders.values().map(TargetFolder::bytes).sum::<u64>() > KEPT_BYTES
         {
             let oldest = self.folders.keys().find(|other| other.0 != key.0).cloned();
-            let oldest = oldest.and_then(|it| self.folders.remove(&it)).ok_or(AddError::Full)?;
+            let oldest = oldest.and_then(|key| self.folders.remove(&key)).ok_or(AddError::Full)?;
             fs::remove_dir_all(oldest.directory())?;
         }
         self.folders.get_mut(&key).map_or(Ok(()), |folder| folder.add(&file.path, &file.data))
     }
 
-    /// Its name is random, because users choose the ids of runs.
+    /// Makes a directory for files. Its name is random, because users choose the ids of runs.
     fn new_directory(&mut self) -> std::io::Result<PathBuf> {
         let root = self.temporary.take().map_or_else(|| TempDir::with_prefix("multibeam-"), Ok)?;
         Ok(TempDir::new_in(self.temporary.insert(root))?.keep())

@@ -41,6 +41,9 @@ struct Silence {
     lasts: bool,
 }
 
+/// A claim was refused, because the coordinator with this name is active.
+pub(crate) struct OtherActive(pub(crate) String);
+
 impl Silence {
     fn in_words(&self) -> Option<String> {
         self.lasts.then(|| format!("no aggregator answers: {}", self.reason))
@@ -87,7 +90,7 @@ impl Ledger {
         answer
     }
 
-    /// The same for calls that are not retried: the error names the reason.
+    /// Notes whether a call that is not retried was answered. The error names the reason.
     fn explained<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
         self.note(answer).map_err(|status| match status.code() {
             Code::Unavailable if status.source().is_some() => {
@@ -123,11 +126,13 @@ impl Ledger {
         &self,
         coordinator: &str,
         take_over: bool,
-    ) -> Result<Result<Epoch, String>, Status> {
+    ) -> Result<Result<Epoch, OtherActive>, Status> {
         let claim = Command::Claim { coordinator: coordinator.to_owned(), at: wall(), take_over };
         match self.propose(&[claim]).await?.pop() {
             Some(Reply::Claimed(epoch)) => Ok(Ok(epoch)),
-            Some(Reply::Refused(Refusal::InOffice { coordinator })) => Ok(Err(coordinator)),
+            Some(Reply::Refused(Refusal::InOffice { coordinator })) => {
+                Ok(Err(OtherActive(coordinator)))
+            }
             other => {
                 Err(Status::internal(format!("the aggregator answers a claim with {other:?}")))
             }
@@ -169,7 +174,7 @@ impl Ledger {
         History::decode(&bytes).map_err(|error| Status::internal(error.to_string()))
     }
 
-    /// The same, encoded.
+    /// How long specs took in earlier runs, still encoded.
     pub(crate) async fn history_encoded(&self) -> Result<Vec<u8>, Status> {
         let request = ReadHistoryRequest { stale: false };
         collect(self.explained(self.client.clone().read_history(request).await)?.into_inner()).await

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_forecast::{ClusterScene, Conditions, Costs, Scene, TargetScene};
+use multibeam_forecast::{ClusterScenario, Conditions, Costs, Scenario, TargetScenario};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_history::Durations;
-use multibeam_model::load::{AUTO, Load, MOST_PROCESSES};
+use multibeam_model::load::{AUTO, Load, MAX_PROCESSES};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
 use multibeam_model::{ClusterId, GroupId, TargetId};
@@ -44,7 +44,7 @@ pub fn target_plan(
     }
     let serial = Vec::from_iter(catalog.selected_serial_groups().map(|index| index.0 as usize));
     let texts = serial.iter().map(|place| {
-        selected(catalog, &catalog.serial_groups[*place]).map(|it| catalog.spec(it).match_text())
+        selected(catalog, &catalog.serial_groups[*place]).map(|id| catalog.spec(id).match_text())
     });
     for (place, twin) in serial.iter().zip(twins(texts)) {
         let plan = group(catalog.groups.len() + place, &catalog.serial_groups[*place], true);
@@ -88,7 +88,7 @@ pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
 /// What a forecast assumes of the clusters with `processes: auto` until they are measured.
 #[must_use]
 pub fn conditions(run: &RunSpec) -> Conditions {
-    let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, it)| it.processes == AUTO);
+    let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
     Conditions { loads: auto.map(|(id, _)| (id, Load::ASSUMED)).collect(), hints: BTreeMap::new() }
 }
 
@@ -97,10 +97,10 @@ pub fn conditions(run: &RunSpec) -> Conditions {
 pub fn scene(
     run: &RunSpec,
     mut planned: impl FnMut(TargetId) -> (TargetPlan, BTreeMap<GroupId, f64>),
-) -> Scene {
+) -> Scenario {
     let targets = (0..).map(TargetId).zip(&run.targets).map(|(id, target)| {
         let (plan, spread) = planned(id);
-        TargetScene {
+        TargetScenario {
             name: target.name.clone(),
             clusters: target.clusters.iter().copied().map(ClusterId).collect(),
             plan,
@@ -108,11 +108,11 @@ pub fn scene(
         }
     });
     let cluster = |cluster: &ClusterSpec| {
-        let slots = if cluster.processes == AUTO { MOST_PROCESSES } else { cluster.processes };
+        let slots = if cluster.processes == AUTO { MAX_PROCESSES } else { cluster.processes };
         let workers = vec![slots; cluster.workers as usize];
-        ClusterScene { workers, ..ClusterScene::new(&cluster.name, 0) }
+        ClusterScenario { workers, ..ClusterScenario::new(&cluster.name, 0) }
     };
-    Scene {
+    Scenario {
         targets: targets.collect(),
         clusters: run.clusters.iter().map(cluster).collect(),
         costs: Costs::default(),
@@ -157,7 +157,9 @@ fn twins(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32>
         for text in texts {
             let (first, own) = (numbers[*first_with.entry(text).or_insert(place)], numbers[place]);
             if first != own {
-                numbers.iter_mut().filter(|it| **it == own).for_each(|it| *it = first);
+                for number in numbers.iter_mut().filter(|number| **number == own) {
+                    *number = first;
+                }
             }
         }
     }

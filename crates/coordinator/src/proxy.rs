@@ -65,10 +65,7 @@ impl Results for ResultsProxy {
         request: Request<FetchRequest>,
     ) -> Result<Response<Self::FetchStream>, Status> {
         let request = request.into_inner();
-        let asked = anywhere(|| {
-            let (mut client, request) = (self.client.clone(), request.clone());
-            async move { client.fetch(request).await }
-        });
+        let asked = anywhere(|| async { self.client.clone().fetch(request.clone()).await });
         let stream = asked.await?.into_inner();
         Ok(Response::new(Box::pin(stream)))
     }
@@ -81,10 +78,7 @@ impl Results for ResultsProxy {
             return Err(ending());
         }
         let request = request.into_inner();
-        let asked = anywhere(|| {
-            let (mut client, request) = (self.client.clone(), request.clone());
-            async move { client.follow(request).await }
-        });
+        let asked = anywhere(|| async { self.client.clone().follow(request.clone()).await });
         let mut lines = asked.await?.into_inner();
         let (sender, stream) = mpsc::channel(AHEAD);
         let drained = self.spawner.drain().requested();

@@ -25,7 +25,7 @@ pub(crate) struct LedgerReplies {
 }
 
 impl LedgerReplies {
-    /// Whether they show seals that the scheduler may not know about.
+    /// Whether the replies show seals that the scheduler may not know about.
     pub(crate) fn show_seals(&self) -> bool {
         let is_done = |(_, why): &(AttemptId, Refusal)| *why == Refusal::GroupDone;
         !self.voided.is_empty() || self.refused.iter().any(is_done)
@@ -63,7 +63,9 @@ impl LedgerReplies {
 
 /// Whether an effect contains the verdict of a target or of the run.
 pub(crate) fn is_verdict(effect: &Effect) -> bool {
-    let ends = |it: &Decision| matches!(it, Decision::EndTarget { .. } | Decision::EndRun { .. });
+    let ends = |decision: &Decision| {
+        matches!(decision, Decision::EndTarget { .. } | Decision::EndRun { .. })
+    };
     effect.decisions.iter().any(ends)
 }
 
@@ -101,7 +103,7 @@ pub(crate) fn add_ends(effect: &Effect, record: &mut RunRecord) {
 
 /// Whether a spec or a suite node that counts has failed.
 fn has_failed(record: &RunRecord, target: TargetId) -> bool {
-    let groups = record.targets.get(&target).into_iter().flat_map(|it| it.groups.values());
+    let groups = record.targets.get(&target).into_iter().flat_map(|target| target.groups.values());
     let sealed = groups.filter_map(GroupRecord::sealed).any(AttemptRecord::has_failed);
     let mut sessions = record.sessions.values().filter(|session| session.target == target);
     sealed || sessions.any(SessionRecord::has_failed_node)

@@ -68,20 +68,20 @@ impl CoordinatorService {
         Self { hub, streams, host, has_predecessors: true, known, suites, narrow: None }
     }
 
-    /// The same for a coordinator that need not wait for suite processes of an earlier one, because none can
-    /// be alive.
+    /// This service, for a coordinator that need not wait for suite processes of an earlier one, because none can be
+    /// alive.
     #[must_use]
     pub fn alone(self) -> Self {
         Self { has_predecessors: false, ..self }
     }
 
-    /// The same with additional durations that are not in its ledger.
+    /// This service, with additional durations that are not in its ledger.
     #[must_use]
     pub fn remembering(self, known: History) -> Self {
         Self { known: Arc::new(known), ..self }
     }
 
-    /// The same for a coordinator of one run whose secrets are stored encrypted. Workers get these suites, one for
+    /// This service, for a coordinator of one run whose secrets are stored encrypted. Workers get these suites, one for
     /// each target, and the ledger never sees them.
     #[must_use]
     pub fn with_suites(self, suites: impl IntoIterator<Item = SuiteSpec>) -> Self {
@@ -97,7 +97,7 @@ impl CoordinatorService {
         let create = Command::CreateRun { run: run.clone(), spec: spec_json, seed, at: created };
         let stored = self.with_ledger(async {
             // Slow things come first: once the run is in the ledger, it has to begin at once.
-            let expected = Expected::of(&self.hub.ledger, &self.known, &spec).await;
+            let expected = Expected::load(&self.hub.ledger, &self.known, &spec).await;
             expect(self.hub.ledger.propose(&[create]).await?)?;
             Ok(expected)
         });
@@ -151,13 +151,13 @@ impl CoordinatorService {
         let clusters = self.hub.ask(ask).await?.ok_or_else(|| {
             Status::not_found(format!("run {run} is not under way, or has no target {target}"))
         })?;
-        match peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve(name))) {
-            true => Ok(()),
-            false => Err(Status::permission_denied(format!(
-                "this certificate may not send the {what} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
-                clusters.join(", ")
-            ))),
+        if peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve(name))) {
+            return Ok(());
         }
+        Err(Status::permission_denied(format!(
+            "this certificate may not send the {what} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
+            clusters.join(", ")
+        )))
     }
 }
 
@@ -201,11 +201,8 @@ impl Coordinator for CoordinatorService {
                     frame = messages.message() => frame,
                     () = inbox.closed() => return,
                 };
-                let Ok(Some(Ok((number, acknowledged, message, load)))) =
-                    frame.map(|it| it.map(parse))
-                else {
-                    break;
-                };
+                let Ok(Some(frame)) = frame else { break };
+                let Ok((number, acknowledged, message, load)) = parse(frame) else { break };
                 let said = ToHub::Said { worker: worker.clone(), number, acknowledged, message };
                 let measured = load.map(|load| ToHub::Measured { worker: worker.clone(), load });
                 for message in measured.into_iter().chain([said]) {

@@ -17,9 +17,9 @@ use crate::workers::Workers;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Survivors {
     run: RunId,
-    /// The workers that may have them.
+    /// The workers that may have such processes.
     workers: BTreeSet<WorkerId>,
-    /// How long they can live after the last renewal of their worker's lease.
+    /// How long the processes can live after the last renewal of their worker's lease.
     patience: Duration,
 }
 
@@ -27,7 +27,7 @@ impl Survivors {
     /// The processes that may be alive according to the record of a run: those that were ordered to start and
     /// whose end is not known, with or without an attempt, and those of live attempts. This is complete,
     /// because both are in the ledger before a worker gets an order.
-    pub(crate) fn of(record: &RunRecord, patience: Duration) -> Self {
+    pub(crate) fn from_record(record: &RunRecord, patience: Duration) -> Self {
         let open = record.sessions.values().filter(|session| session.closed.is_none());
         let processes = open.flat_map(|session| session.processes.values());
         let alive = processes.filter(|process| process.ended.is_none());
@@ -36,7 +36,7 @@ impl Survivors {
         Self { run: record.run.clone(), workers: alive.chain(live).collect(), patience }
     }
 
-    /// Whether none of them can be alive. `last_renewal` is [`Workers::last_renewal`] for the run.
+    /// Whether none of the processes can be alive. `last_renewal` is [`Workers::last_renewal`] for the run.
     fn are_gone(&self, now: Moment, last_renewal: impl Fn(&WorkerId) -> Option<Moment>) -> bool {
         let is_over = |renewed: Moment| now.since(renewed) > self.patience;
         self.workers.iter().all(|worker| last_renewal(worker).is_none_or(is_over))
@@ -56,8 +56,8 @@ impl PendingResumes {
         self.waiting.push((survivors, reply));
     }
 
-    /// Replies to those whose survivors are gone. Has to be called when something about a worker has changed,
-    /// and regularly, because leases also end by silence.
+    /// Replies to the resumes whose survivors are gone. Has to be called when something about a worker has changed, and
+    /// regularly, because leases also end by silence.
     pub(crate) fn resolve(&mut self, now: Moment, workers: &Workers) {
         for (survivors, reply) in std::mem::take(&mut self.waiting) {
             if survivors.are_gone(now, |worker| workers.last_renewal(worker, &survivors.run)) {

@@ -52,7 +52,7 @@ async fn open_run(
         return Ok(None);
     }
     let spec = read_spec(&record.spec)?;
-    let expected = Expected::of(ledger, &Arc::<History>::default(), &spec).await;
+    let expected = Expected::load(ledger, &Arc::<History>::default(), &spec).await;
     let recovered = Recovered::take_over(&record, spec.limits.patience() + margin);
     let sessions = recovered.takeover.as_ref().map(|takeover| takeover.sessions.len());
     let live = record.live().count();

@@ -28,14 +28,14 @@ pub(crate) struct Workers {
     /// Workers that are gone, with the time when their leases were last renewed if their processes may be
     /// alive. Their attempts are lost, so they cannot come back under the same id.
     lost: BTreeMap<WorkerId, Option<Moment>>,
-    /// Since this time, no earlier coordinator can have renewed a lease.
+    /// The time since which no earlier coordinator can have renewed a lease.
     sole_since: Moment,
 }
 
 /// One worker.
 #[derive(Debug)]
 pub(crate) struct Worker {
-    /// What it has said about itself.
+    /// What the worker has said about itself.
     pub(crate) hello: Hello,
     /// Messages with their trace contexts.
     outbox: Outbox<(CoordinatorMessage, Vec<String>)>,
@@ -44,11 +44,11 @@ pub(crate) struct Worker {
     heard: Moment,
     /// The last answer of its cluster, if the cluster is not ready.
     unready: Option<String>,
-    /// Its last reading, if it has `processes: auto`.
+    /// The worker's last reading, if it has `processes: auto`.
     load: Option<Load>,
-    /// Whether it has sent its inventory. Only news after the inventory is new to this coordinator.
+    /// Whether the worker has sent its inventory. Only news after the inventory is new to this coordinator.
     has_inventory: bool,
-    /// The processes that it has or was ordered to start, except for those whose end it has reported.
+    /// The processes that the worker has or was ordered to start, except for those whose end it has reported.
     processes: BTreeSet<(RunId, ProcessId)>,
 }
 
@@ -78,7 +78,7 @@ impl Workers {
         self.known.len()
     }
 
-    /// A worker has opened a stream. Returns whether the worker is new.
+    /// Records that a worker has opened a stream. Returns whether the worker is new.
     ///
     /// # Errors
     /// If the worker was given up, or already knows a newer coordinator.
@@ -122,7 +122,7 @@ impl Workers {
         Ok(new)
     }
 
-    /// A stream has ended. The worker may come back until its lease is over.
+    /// Records that a stream has ended. The worker may come back until its lease is over.
     pub(crate) fn disconnect(&mut self, worker: &WorkerId, stream: u64) {
         if let Some(worker) = self.known.get_mut(worker)
             && worker.stream.as_ref().is_some_and(|(number, _)| *number == stream)
@@ -167,7 +167,7 @@ impl Workers {
         }
     }
 
-    /// A worker has sent its inventory.
+    /// Records that a worker has sent its inventory.
     pub(crate) fn set_inventory(
         &mut self,
         worker: &WorkerId,
@@ -185,7 +185,7 @@ impl Workers {
         self.known.get(worker).is_some_and(|worker| worker.has_inventory)
     }
 
-    /// A process is gone.
+    /// Records that a process is gone.
     pub(crate) fn ended(&mut self, worker: &WorkerId, run: &RunId, process: ProcessId) {
         if let Some(worker) = self.known.get_mut(worker) {
             worker.processes.remove(&(run.clone(), process));
@@ -284,10 +284,7 @@ impl Worker {
     /// The latest time at which its lease can have been renewed. A worker that has sent its inventory obeys
     /// only this coordinator. Before that, it may not even know that there is a new one.
     fn renewed(&self, sole_since: Moment) -> Moment {
-        match self.has_inventory {
-            true => self.heard,
-            false => self.heard.max(sole_since),
-        }
+        if self.has_inventory { self.heard } else { self.heard.max(sole_since) }
     }
 
     fn put(&mut self, message: CoordinatorMessage, traceparents: Vec<String>, number: u64) {

@@ -96,7 +96,7 @@ pub(crate) async fn find(
     options.options.check()?;
     let binary = inspect(&options.suite).await?;
     let cache = cache::Cache::open(&options.cache)?;
-    let key = cache::Key::of(&binary, options);
+    let key = cache::Key::new(&binary, options);
     let mut has_just_been_made = shared::turn(&key).lock_owned().await;
     let (catalog, dry_run, cached) = match cache.load(&key) {
         Some((catalog, dry_run))

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use multibeam_model::load::MOST_PROCESSES;
+use multibeam_model::load::MAX_PROCESSES;
 use nix::time::{ClockId, clock_gettime};
 
 use crate::memory::MemoryWatch;
@@ -26,7 +26,7 @@ const FRESH: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Host {
     memory: MemoryWatch,
-    /// How many workers with `processes: auto` share it.
+    /// How many workers with `processes: auto` share the host.
     pub(crate) workers: AtomicU32,
     slowdown: Mutex<Option<(Instant, u32)>>,
 }
@@ -62,12 +62,13 @@ impl Host {
     }
 }
 
-/// A quarter of the memory is left for peaks, for the pages of programs, and for others.
+/// How many processes fit into the memory. A quarter of the memory is left for peaks, for the pages of programs, and
+/// for others.
 fn fitting(used: &[u64], available: u64, workers: u32) -> u32 {
     let own: u64 = used.iter().sum();
     let each = own.checked_div(used.len() as u64).unwrap_or(0).max(PROCESS_MEMORY);
     let processes = available.saturating_add(own) / 4 * 3 / each / u64::from(workers.max(1));
-    processes.clamp(1, MOST_PROCESSES.into()) as u32
+    processes.clamp(1, MAX_PROCESSES.into()) as u32
 }
 
 fn work() -> Option<u32> {
@@ -89,6 +90,6 @@ mod tests {
         assert_eq!(fitting(&[100 * MIB; 10], 3000 * MIB, 1), 13, "its own do not count twice");
         assert_eq!(fitting(&[300 * MIB; 10], 1000 * MIB, 1), 10, "they need more");
         assert_eq!(fitting(&[], 0, 1), 1);
-        assert_eq!(fitting(&[], u64::MAX, 1), MOST_PROCESSES);
+        assert_eq!(fitting(&[], u64::MAX, 1), MAX_PROCESSES);
     }
 }

@@ -61,10 +61,10 @@ pub(crate) fn ends_all_at_once() -> bool {
 impl MemoryWatch {
     /// The memory that this program may use.
     pub(crate) fn of_this_program() -> Self {
-        Self::of(WholeGroup::of_this_program())
+        Self::from_group(WholeGroup::of_this_program())
     }
 
-    fn of(group: Option<WholeGroup>) -> Self {
+    fn from_group(group: Option<WholeGroup>) -> Self {
         Self { group: group.map(Arc::new), processes: Arc::default(), turn: Arc::default() }
     }
 
@@ -176,7 +176,7 @@ mod tests {
         write("memory.oom.group", "1\n");
         write("memory.stat", "file 0\nshmem 0\nslab_reclaimable 0\n");
         write("memory.current", "1073741824\n");
-        let watch = MemoryWatch::of(Some(WholeGroup::at(directory.path())));
+        let watch = MemoryWatch::from_group(Some(WholeGroup::at(directory.path())));
         let other = small();
         let mut modest = watch.add(i32::try_from(other.id()).unwrap());
         // This program uses more than `cat`.
@@ -196,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn nothing_is_watched_where_the_kernel_ends_one_process() {
-        let watch = MemoryWatch::of(None);
+        let watch = MemoryWatch::from_group(None);
         let mut process = watch.add(i32::try_from(std::process::id()).unwrap());
         tokio::select! {
             biased;

@@ -41,7 +41,7 @@ pub enum Coordinator {
     /// No coordinator has answered yet.
     #[default]
     Unknown,
-    /// It is connected.
+    /// A coordinator is connected.
     Known,
     /// No coordinator can be reached, with the reason.
     Away(String),

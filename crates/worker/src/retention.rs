@@ -15,7 +15,7 @@ const LATELY: Duration = Duration::from_secs(60 * 60);
 /// How much output is kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Keep {
-    /// For how long; `None` for no limit.
+    /// How long output is kept; `None` for no limit.
     pub time: Option<Duration>,
     /// The most bytes for all runs together; `None` for no limit.
     pub bytes: Option<u64>,
@@ -25,7 +25,7 @@ pub struct Keep {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Kept {
     run: RunId,
-    /// The directories of its processes. They are emptied but not removed, because a resume has to know which
+    /// The directories of the run's processes. They are emptied but not removed, because a resume has to know which
     /// processes there were.
     processes: Vec<PathBuf>,
     bytes: u64,
@@ -53,9 +53,8 @@ pub(crate) fn tidy(
     });
     for Kept { run, processes, bytes, .. } in surplus(runs.collect(), keep) {
         let mut files = processes.iter().flat_map(|path| entries(path));
-        let removed = files.try_for_each(|path| match path.is_dir() {
-            true => fs::remove_dir_all(&path),
-            false => fs::remove_file(&path),
+        let removed = files.try_for_each(|path| {
+            if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }
         });
         match removed {
             Ok(()) => tracing::info!(%run, bytes, "removed the output of a run that is over"),

@@ -20,7 +20,7 @@ impl<W: Write> Sink for W {}
 /// Output that was not kept.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Loss {
-    /// How much of it, in bytes.
+    /// How many bytes of output were lost.
     pub bytes: u64,
     /// The error of the disk, if that was the reason. Otherwise there was too much output.
     pub error: Option<String>,
@@ -141,9 +141,7 @@ pub fn read_tail(path: &Path, length: u64) -> String {
         let mut file = File::open(path)?;
         let size = file.metadata()?.len();
         file.seek(SeekFrom::Start(size.saturating_sub(length)))?;
-        let mut bytes = Vec::new();
-        file.take(length).read_to_end(&mut bytes)?;
-        Ok(bytes)
+        multibeam_files::read_head(file, length)
     };
     String::from_utf8_lossy(&read().unwrap_or_default()).into_owned()
 }

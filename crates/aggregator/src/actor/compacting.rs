@@ -15,7 +15,7 @@ use multibeam_rt::background::{Priority, in_background};
 
 use crate::LedgerError;
 
-/// How far it has got.
+/// How far a newer state has got on its way to the disk.
 #[derive(Default)]
 pub(super) enum Compacting {
     /// Nothing is in progress.
@@ -23,7 +23,7 @@ pub(super) enum Compacting {
     No,
     /// The state is being encoded.
     Making {
-        /// Returns it. The thread starts when this is polled for the first time.
+        /// Yields the encoded state. The thread starts when this is polled for the first time.
         state: BoxFuture<'static, io::Result<(Compact, Duration)>>,
         /// Payloads that have expired in the meantime, so their entries need not stay.
         forgotten: BTreeSet<u64>,
@@ -48,7 +48,7 @@ impl Compacting {
         Ok(())
     }
 
-    /// These payloads have expired.
+    /// Notes that these payloads have expired.
     pub(super) fn forget(&mut self, payloads: &[u64]) {
         match self {
             Self::No => {}

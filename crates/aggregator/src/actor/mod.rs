@@ -210,7 +210,7 @@ impl<D: Disk> Owner<D> {
         self.handle_all([input])
     }
 
-    /// Handles all of them without letting readers in between: there may be hundreds.
+    /// Handles all inputs without letting readers in between: there may be hundreds.
     fn handle_all(&mut self, inputs: impl IntoIterator<Item = Input>) -> Result<(), LedgerError> {
         let now = Moment(now_us());
         let mut node = self.shared.write_node();

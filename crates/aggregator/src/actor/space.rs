@@ -9,7 +9,7 @@ use multibeam_model::command::{Change, Command, Decision};
 
 use super::{Owner, TICK};
 use crate::LedgerError;
-use crate::store::{Disk, Room};
+use crate::store::{Disk, DiskSpace};
 
 /// Ticks between two checks of the disk: one second.
 const TICKS: u32 = (1000 / TICK.as_millis()) as u32;
@@ -25,7 +25,7 @@ pub(super) struct Space {
     reserve: bool,
     /// Ticks since the last check.
     ticks: u32,
-    /// Checks until it may hand over again.
+    /// How many checks remain until this member may hand over its leadership again.
     leads: u32,
 }
 
@@ -50,7 +50,7 @@ impl<D: Disk> Owner<D> {
         let was_short = self.shared.short.load(Ordering::Relaxed);
         if !was_short && room.is_short() {
             self.shared.short.store(true, Ordering::Relaxed);
-            let Room { free, total } = room;
+            let DiskSpace { free, total } = room;
             tracing::warn!(
                 free,
                 total,

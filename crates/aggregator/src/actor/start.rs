@@ -27,25 +27,25 @@ use crate::store::{Disk, Identity};
 pub enum Membership {
     /// One of the members that found the group. All of them get the same list.
     Founding(BTreeMap<NodeId, Member>),
-    /// It waits to be added to a group.
+    /// This member waits to be added to a group.
     Joining,
 }
 
 /// What is needed to start a member of a group.
 pub struct Setup<D> {
-    /// Its disk.
+    /// This member's disk.
     pub disk: D,
-    /// Which member it is, and of which group.
+    /// The number of this member, and its group.
     pub identity: Identity,
-    /// What it is when the disk is new.
+    /// What this member is when the disk is new.
     pub membership: Membership,
     /// The connection to the others, and the events from there; `None` if there are none.
     pub peers: Option<(Peers, mpsc::Receiver<PeerEvent>)>,
     /// How the node is set up; [`Aggregator::config`] returns the settings for production.
     pub config: NodeConfig,
-    /// Limits of its queue.
+    /// Limits of this member's queue.
     pub limits: Limits,
-    /// When its watchdog checks.
+    /// When this member's watchdog checks.
     pub looks: Looks,
 }
 

@@ -17,8 +17,8 @@ pub const STANDSTILL: Duration = Duration::from_secs(30);
 /// How often the watchdog checks.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// After this many checks without progress, the owner is stuck. Checks are counted, not time: there are none
-/// while the process is stopped or the machine sleeps.
+/// How many checks without progress show that the ledger's thread is stuck. Checks are counted, not time: there are
+/// none while the process is stopped or the machine sleeps.
 const LOOKS: u64 = STANDSTILL.as_secs() / LOOK.as_secs();
 
 /// When the watchdog checks.
@@ -27,7 +27,7 @@ pub enum Looks {
     /// Every second.
     #[default]
     EverySecond,
-    /// At each message; for tests. The watch ends with the sender.
+    /// The watchdog checks at each message; for tests. The watch ends with the sender.
     Told(Receiver<()>),
 }
 

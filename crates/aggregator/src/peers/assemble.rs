@@ -33,7 +33,7 @@ pub enum Step {
     More,
     /// These entries are complete, and must be stored before more is read.
     Stage(Vec<LogEntry>),
-    /// That was everything.
+    /// The whole state has arrived.
     All(Box<Whole>),
 }
 
@@ -42,7 +42,7 @@ pub enum Step {
 pub struct Whole {
     /// Entries that [`Step::Stage`] has not returned yet.
     pub rest: Vec<LogEntry>,
-    /// The message that announced it.
+    /// The message that announced the state.
     pub message: Received,
     /// The state.
     pub state: Vec<u8>,

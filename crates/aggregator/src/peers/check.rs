@@ -13,17 +13,17 @@ use super::config::{MESSAGE_BYTES, NAME_BYTES, PeerConfig};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// It is from another group.
+    /// The message is from another group.
     #[error(
         "this member belongs to group `{own}`, the sender to group `{theirs}` (hint: start all members of a group with the same --group)"
     )]
     Group {
         /// The group of this member.
         own: String,
-        /// That of the sender.
+        /// The group of the sender.
         theirs: String,
     },
-    /// It is for another member.
+    /// The message is for another member.
     #[error("this is member {own}, not {meant} (hint: check the addresses in the list of members)")]
     Receiver {
         /// This member.
@@ -91,7 +91,7 @@ pub enum Refusal {
     TooMuch {
         /// What.
         what: &'static str,
-        /// How much it is.
+        /// The amount that was found.
         found: u64,
         /// The limit.
         most: u64,

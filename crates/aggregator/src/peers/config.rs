@@ -13,11 +13,11 @@ use crate::store::Acquaintances;
 pub struct PeerConfig {
     /// Which member this is.
     pub node: NodeId,
-    /// The name of its group.
+    /// The name of this member's group.
     pub group: String,
     /// The address at which the others reach it, for their [`super::Connect::connect`].
     pub address: String,
-    /// The newest format of commands that it reads.
+    /// The newest format of commands that the member reads.
     pub reads: u8,
     /// The members' directories, as far as they are known.
     pub acquaintances: Arc<Acquaintances>,
@@ -33,7 +33,7 @@ pub struct PeerConfig {
 pub struct PeerLimits {
     /// Number of messages.
     pub messages: usize,
-    /// Their size in bytes.
+    /// The total size of the messages, in bytes.
     pub bytes: usize,
     /// Bytes of an incoming state, without its payloads, which are never all in memory.
     pub state_bytes: u64,
@@ -57,7 +57,7 @@ pub struct PeerTiming {
 }
 
 impl PeerConfig {
-    /// With the usual limits and waits.
+    /// A configuration with the usual limits and waits.
     #[must_use]
     pub fn new(
         node: NodeId,
@@ -106,21 +106,21 @@ const SETTLED: Duration = Duration::from_secs(2);
 const STALLED: Duration = Duration::from_secs(30);
 const FAREWELL: Duration = Duration::from_secs(1);
 
-/// Bytes of one raft message: the largest entry, and what surrounds it.
+/// The most bytes of one raft message: the largest entry, and what surrounds it.
 pub(crate) const MESSAGE_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES + (1 << 16);
-/// Bytes of one message of gRPC between members.
+/// The most bytes of one message of gRPC between members.
 pub(crate) const WIRE_BYTES: usize = MESSAGE_BYTES + (1 << 16);
-/// Waiting messages are sent together, up to this many bytes...
+/// The most bytes of waiting messages that are sent together.
 pub(crate) const ENVELOPE_BYTES: usize = 1 << 20;
-/// ... and this many messages.
+/// The most waiting messages that are sent together.
 pub(crate) const ENVELOPE_MESSAGES: usize = 1024;
-/// Bytes of an address, or of a group's name.
+/// The most bytes of an address, or of a group's name.
 pub(crate) const NAME_BYTES: usize = 512;
-/// Entries are sent in messages of at most this many bytes, ...
+/// The most bytes of a message that carries log entries.
 pub(crate) const ENTRIES_BYTES: usize = 512 << 10;
-/// ... to which each part of an entry adds this.
+/// The bytes that each part of an entry adds to a message, besides its data.
 pub(crate) const ENTRY_OVERHEAD: usize = 32;
-/// Bytes of the data of one entry.
+/// The most bytes of the data of one entry.
 pub(crate) const ENTRY_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES;
 /// Bytes of entries that are staged together: few enough for the memory, and enough to be worth a write.
 pub(crate) const STAGE_BYTES: usize = 4 << 20;

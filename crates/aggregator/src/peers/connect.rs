@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use futures::future::{BoxFuture, FutureExt};
@@ -39,16 +38,9 @@ pub struct InMemory {
 }
 
 /// Nothing is listening at an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Nobody(String);
-
-impl fmt::Display for Nobody {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "nothing is listening at {}", self.0)
-    }
-}
-
-impl Error for Nobody {}
+#[derive(Debug, thiserror::Error)]
+#[error("nothing is listening at {0}")]
+struct NoListener(String);
 
 // === impl InMemory ===
 
@@ -72,6 +64,6 @@ impl Connect for InMemory {
     fn connect(&self, address: &str) -> BoxFuture<'static, Result<Channel, ConnectError>> {
         let connector = self.lock().get(address).cloned();
         let address = address.to_owned();
-        async move { Ok(connector.ok_or(Nobody(address))?.channel()) }.boxed()
+        async move { Ok(connector.ok_or(NoListener(address))?.channel()) }.boxed()
     }
 }

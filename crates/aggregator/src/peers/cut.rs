@@ -22,7 +22,7 @@ pub(super) enum CutError {
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    /// Its run has expired since the state was made. The next state does not refer to it.
+    /// The entry's run has expired since the state was made. The next state does not refer to it.
     #[error("entry {index} is no longer there")]
     Gone { index: u64 },
     /// The sender needs no more parts.

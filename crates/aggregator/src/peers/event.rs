@@ -33,7 +33,7 @@ pub enum PeerEvent {
     Reads {
         /// The member.
         node: NodeId,
-        /// The newest format of commands that it reads.
+        /// The newest format of commands that the member reads.
         format: u8,
     },
     /// For [`multibeam_ledger::node::io::Input::SnapshotSent`]. A failure is reported only after a pause, so
@@ -41,7 +41,7 @@ pub enum PeerEvent {
     SnapshotSent {
         /// The member that the state was for.
         to: NodeId,
-        /// Whether it has all of it.
+        /// Whether the member has received the whole state.
         ok: bool,
     },
     /// A node that is not a member is reached at this address, and messages to it go there. The owner need
@@ -49,7 +49,7 @@ pub enum PeerEvent {
     Learned {
         /// The node.
         node: NodeId,
-        /// Its address.
+        /// The node's address.
         address: String,
     },
     /// A state is about to come.
@@ -61,13 +61,13 @@ pub enum PeerEvent {
     Stage {
         /// The entries.
         entries: Vec<LogEntry>,
-        /// Answered when they are stored.
+        /// Answered when the entries are stored.
         reply: Reply,
     },
     /// The whole incoming state has arrived, and its payloads are staged. For
     /// [`multibeam_ledger::node::io::Input::Snapshot`]; the owner is now responsible for the staged payloads.
     Install {
-        /// The message that announced it.
+        /// The message that announced the state.
         message: Received,
         /// The state.
         state: Vec<u8>,

@@ -30,7 +30,7 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pushed {
     Waits,
-    /// It was dropped, as the first one since messages were last taken.
+    /// The message was dropped, as the first one since messages were last taken.
     FirstDropped,
     Dropped,
 }
@@ -107,7 +107,7 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Returns when it is closed.
+    /// Returns when the queue is closed.
     pub(super) async fn closed(&self) {
         // The sender lives as long as `self`.
         let _ = self.closed.subscribe().wait_for(|closed| *closed).await;

@@ -69,7 +69,7 @@ pub(super) async fn send_state(
     let _ = shared.events.send(PeerEvent::SnapshotSent { to, ok }).await;
 }
 
-/// How often it had failed before.
+/// Counts a failure to send a state to a member. Returns how often that had failed before.
 fn failed(shared: &Shared, to: NodeId) -> u32 {
     let mut table = shared.table();
     let failures = table.failed_states.entry(to).or_default();

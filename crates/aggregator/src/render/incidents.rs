@@ -35,7 +35,8 @@ pub(super) fn cut_output(
         let Incident::OutputCut { process, cut: OutputCut { bytes, error } } = incident else {
             return None;
         };
-        let session = record.sessions.get(&process.session).filter(|it| it.target == target)?;
+        let session =
+            record.sessions.get(&process.session).filter(|session| session.target == target)?;
         Some(CutOutputJson {
             process: process.to_string(),
             cluster: cluster_name(spec, session.cluster),

@@ -11,7 +11,7 @@ use super::incidents::cluster_name;
 use super::{PayloadError, payload};
 use crate::Handle;
 
-/// Those of a target, by session and number.
+/// The failed processes of a target, by session and number.
 pub(super) fn failed_processes(
     ledger: &Handle,
     record: &RunRecord,

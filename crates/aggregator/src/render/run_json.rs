@@ -13,8 +13,8 @@ use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
 use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp};
 use multibeam_results::run_json::{
-    CleanedJson, LostAttemptJson, PlannedJson, RUN_JSON_FORMAT, RunJson, SessionJson,
-    SpecStateJson, SpecsJson, SuiteJson, TargetJson, UNCERTIFIED,
+    CleanedJson, LostAttemptJson, PlannedJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
+    SuiteJson, TargetJson, UNCERTIFIED,
 };
 use multibeam_shards::Shard;
 
@@ -78,32 +78,26 @@ pub(super) fn summary(
         });
     }
     let verdicts: Option<Vec<Verdict>> = targets.iter().map(|target| target.verdict).collect();
+    let cleaned = record.cleaned.iter().map(|cleaned| CleanedJson {
+        cluster: cluster_name(spec, cleaned.cluster),
+        removed: cleaned.removed.clone(),
+    });
     Ok(RunJson {
-        format: RUN_JSON_FORMAT,
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
-        run: record.run.0.clone(),
         name: spec.name.clone(),
         rerun_of: spec.rerun_of.clone(),
         mode: spec.mode.clone(),
         not_certifiable,
         notes,
-        started: go_time(record.created),
         ended: record.ended.map(go_time),
         cancelled_by: record.cancelled.as_ref().map(|cancelled| cancelled.by.clone()),
         resumed: record.resumed.iter().copied().map(go_time).collect(),
         verdict: verdicts.and_then(|verdicts| verdicts.into_iter().max()),
-        resumable: false,
         seed: record.seed,
         matrix_junit: spec.matrix_junit,
         targets,
-        cleaned: record
-            .cleaned
-            .iter()
-            .map(|cleaned| CleanedJson {
-                cluster: cluster_name(spec, cleaned.cluster),
-                removed: cleaned.removed.clone(),
-            })
-            .collect(),
+        cleaned: cleaned.collect(),
+        ..RunJson::new(record.run.0.clone(), go_time(record.created))
     })
 }
 
@@ -141,7 +135,9 @@ fn summarise(
     let merged = catalog.map(|catalog| merge(record, id, &catalog.planned()));
     let from = |session: SessionId| {
         let items = merged.iter().flat_map(|merged| &merged.items);
-        items.filter(|item| reporter(item).is_some_and(|it| it.session == session)).count()
+        items
+            .filter(|item| reporter(item).is_some_and(|process| process.session == session))
+            .count()
     };
     let counted = catalog.zip(merged.as_ref());
     let (specs, failures) =

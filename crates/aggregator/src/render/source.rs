@@ -29,7 +29,7 @@ pub struct TargetReport {
 /// Where a spec report comes from.
 #[derive(Clone, Debug)]
 enum Origin {
-    /// A process sent it.
+    /// A process sent the report.
     Received(PayloadRef),
     /// The spec was not selected; the dry run describes it.
     Unselected(CatalogIndex),

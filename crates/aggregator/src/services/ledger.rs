@@ -26,8 +26,8 @@ pub struct LedgerService {
     ledger: Handle,
     forward: Option<Forward>,
     clusters: Clusters,
-    /// Whether it stores what `SynchronizedBeforeSuite` returns, which often has credentials. Only a takeover reads
-    /// that from the ledger: a resume begins new sessions.
+    /// Whether the ledger stores what `SynchronizedBeforeSuite` returns, which often has credentials. Only a takeover
+    /// reads that from the ledger: a resume begins new sessions.
     keeps_suite_data: bool,
 }
 
@@ -167,9 +167,10 @@ impl Ledger for LedgerService {
     ) -> Result<Response<wire::AttendResponse>, Status> {
         let here = async |message: wire::AttendRequest| {
             let epoch = Epoch(message.epoch);
-            let newest = match message.leaves {
-                false => self.ledger.attend(epoch).await?,
-                true => self.ledger.leave(epoch).await?,
+            let newest = if message.leaves {
+                self.ledger.leave(epoch).await?
+            } else {
+                self.ledger.attend(epoch).await?
             };
             Ok(wire::AttendResponse { newest: newest.0 })
         };

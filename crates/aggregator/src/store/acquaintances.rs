@@ -29,7 +29,7 @@ const FILE: &str = "MEMBERS";
 /// What a member knows about its own directory and those of the others.
 #[derive(Debug)]
 pub struct Acquaintances {
-    /// Where this is recorded; `None` for members without a directory.
+    /// Where the numbers are recorded; `None` for members without a directory.
     path: Option<PathBuf>,
     known: Mutex<Known>,
 }
@@ -38,7 +38,7 @@ pub struct Acquaintances {
 struct Known {
     /// The number of this member's directory.
     own: u64,
-    /// Those of the others, as they were at the first contact.
+    /// The numbers of the other members' directories, as they were at the first contact.
     others: BTreeMap<NodeId, u64>,
 }
 
@@ -66,7 +66,7 @@ impl Acquaintances {
         Ok(Self { path: Some(path), known: Mutex::new(known) })
     }
 
-    /// For a member that stores nothing, with the given number.
+    /// The acquaintances of a member that stores nothing, with the given number.
     #[must_use]
     pub fn unwritten(own: u64) -> Self {
         let known = Known { own, ..Known::default() };

@@ -24,9 +24,9 @@ pub struct Alone {
     pub group: String,
     /// Up to where the log was known to be committed. Nothing before that is missing.
     pub committed: u64,
-    /// The end of its log. The entries in between were not known to be committed, but count from now on,
-    /// because some may have been acknowledged. What only others had after this end is lost, and some of that
-    /// may have been acknowledged as well.
+    /// The end of the member's log. The entries in between were not known to be committed, but count from now on,
+    /// because some may have been acknowledged. What only others had after this end is lost, and some of that may have
+    /// been acknowledged as well.
     pub last: u64,
 }
 
@@ -98,9 +98,10 @@ impl Store {
 }
 
 fn without_others(entry: &LogEntry) -> LogEntry {
-    match is_about_others(entry) {
-        true => LogEntry { kind: EntryKind::Command, data: Bytes::new(), ..*entry },
-        false => entry.clone(),
+    if is_about_others(entry) {
+        LogEntry { kind: EntryKind::Command, data: Bytes::new(), ..*entry }
+    } else {
+        entry.clone()
     }
 }
 

@@ -14,12 +14,12 @@ use super::durable::Store;
 use super::engine::Found;
 
 /// How many findings are listed. Further ones are only counted.
-const MOST: usize = 200;
+const MAX_FINDINGS: usize = 200;
 
 /// The content of a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// The member that it belongs to; `None` if it is new.
+    /// The member that the directory belongs to; `None` if it is new.
     pub node: Option<NodeId>,
     /// The member's group.
     pub group: Option<String>,
@@ -60,7 +60,7 @@ pub struct Report {
 /// not an error here, but a finding.
 pub fn check(dir: &Path) -> Result<Report, StoreError> {
     let original = Dir::open_existing(dir)?;
-    let copy = Copy::of(dir)?;
+    let copy = Copy::new(dir)?;
     let mut report = Report::default();
     match Store::open_existing(&copy.0) {
         Ok(store) => report.examine(&store),
@@ -81,7 +81,7 @@ impl Report {
     }
 
     pub(super) fn find(&mut self, what: String) {
-        if self.findings.len() < MOST {
+        if self.findings.len() < MAX_FINDINGS {
             self.findings.push(what);
         } else {
             self.more += 1;
@@ -171,7 +171,7 @@ impl Store {
 struct Copy(PathBuf);
 
 impl Copy {
-    fn of(dir: &Path) -> Result<Self, StoreError> {
+    fn new(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join("CHECK");
         // Left over from a check that was killed.
         remove(&path)?;

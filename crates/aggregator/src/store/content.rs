@@ -61,6 +61,23 @@ pub(super) struct Staged {
     pub(super) indexes: Vec<u64>,
 }
 
+/// Why a change does not fit the stored log. The numbers are indices of entries.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UnfitChange {
+    #[error("entry {first} does not follow a log of {base} to {last}")]
+    Gap { first: u64, base: u64, last: u64 },
+    #[error("entry {found} stands where {index} is expected")]
+    Misplaced { found: u64, index: u64 },
+    #[error("base {new} is not among {old} to {last}")]
+    Base { new: u64, old: u64, last: u64 },
+    #[error("a log from {first} cannot begin at {start} with base {new}")]
+    Start { first: u64, start: u64, new: u64 },
+    #[error("base {new} to be installed lies before base {old}")]
+    OlderBase { new: u64, old: u64 },
+    #[error("the entries to be kept are not in order")]
+    Unsorted,
+}
+
 impl Content {
     /// The first start.
     pub(super) fn found(&mut self, identity: &Identity, base: &Base, generation: u32) {
@@ -74,8 +91,8 @@ impl Content {
         record.base = base.clone();
     }
 
-    /// A write. Returns the first and the last index of the entries that it replaces.
-    pub(super) fn write(&mut self, write: &Write) -> Result<Option<(u64, u64)>, String> {
+    /// Applies a write. Returns the first and the last index of the entries that it replaces.
+    pub(super) fn write(&mut self, write: &Write) -> Result<Option<(u64, u64)>, UnfitChange> {
         let record = &mut self.record;
         record.seq += 1;
         if let Some(hard) = write.hard {
@@ -86,32 +103,32 @@ impl Content {
         };
         let (base, last) = (record.base.index, record.last);
         if first <= base || first > last + 1 {
-            return Err(format!("entry {first} does not follow a log of {base} to {last}"));
+            return Err(UnfitChange::Gap { first, base, last });
         }
         record.terms.retain(|&(from, _)| from < first);
         record.last = first - 1;
         for (index, entry) in (first..).zip(&write.entries) {
             if !record.append(entry.index, entry.term) {
-                return Err(format!("entry {} stands where {index} is expected", entry.index));
+                return Err(UnfitChange::Misplaced { found: entry.index, index });
             }
         }
         Ok((first <= last).then_some((first, last)))
     }
 
-    /// A later base, and perhaps a later beginning of the log.
-    pub(super) fn compact(&mut self, compact: &Compact) -> Result<(), String> {
+    /// Moves to a later base, and perhaps a later beginning of the log.
+    pub(super) fn compact(&mut self, compact: &Compact) -> Result<(), UnfitChange> {
         let record = &mut self.record;
         record.seq += 1;
         let (old, new) = (record.base.index, compact.base.index);
         let (first, start) = (record.start.first, compact.start.first);
         if new < old || new > record.last {
-            return Err(format!("base {new} is not among {old} to {}", record.last));
+            return Err(UnfitChange::Base { new, old, last: record.last });
         }
         if start < first || start > new + 1 {
-            return Err(format!("a log from {first} cannot begin at {start} with base {new}"));
+            return Err(UnfitChange::Start { first, start, new });
         }
         if !compact.keep.is_sorted() {
-            return Err("the entries to be kept are not in order".to_owned());
+            return Err(UnfitChange::Unsorted);
         }
         let mut leaving = Places::default();
         leaving.add(record.generation, first..start);
@@ -126,13 +143,13 @@ impl Content {
         Ok(())
     }
 
-    /// A new beginning, with the state of another node.
-    pub(super) fn install(&mut self, install: &Install, staged: Staged) -> Result<(), String> {
+    /// Begins anew, with the state of another node.
+    pub(super) fn install(&mut self, install: &Install, staged: Staged) -> Result<(), UnfitChange> {
         let record = &mut self.record;
         record.seq += 1;
         let (old, new, last) = (record.base.index, install.base.index, record.last);
         if new < old {
-            return Err(format!("base {new} to be installed lies before base {old}"));
+            return Err(UnfitChange::OlderBase { new, old });
         }
         // The whole log up to the new base stays. Some of its entries may never have been committed, and so
         // differ from those of the group. But then the other node has sent those that the state refers to,

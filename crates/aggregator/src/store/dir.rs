@@ -11,15 +11,17 @@
 //! | `CHECK/` | a copy of the rest, while it is being checked |
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use multibeam_files::AtomicFile;
+
 use super::StoreError;
-use super::room::Room;
+use super::room::DiskSpace;
 
 /// The format of the data this build writes.
 pub(super) const FORMAT: u32 = 4;
@@ -28,7 +30,7 @@ const FORMAT_WORD: &str = "multibeam-ledger";
 
 /// How long to wait for the lock. A process that this one is just starting shares it until it has become
 /// another program, even if the store has been closed in the meantime.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An open store directory. The lock is released when this is dropped and nobody else shares it.
 #[derive(Debug)]
@@ -77,9 +79,10 @@ impl Dir {
     /// Records durably whether a restore is in progress.
     pub(super) fn set_restoring(&self, restoring: bool) -> Result<(), StoreError> {
         let path = self.path.join(RESTORING);
-        let changed = match restoring {
-            true => File::create(&path).and_then(|file| file.sync_all()),
-            false => fs::remove_file(&path),
+        let changed = if restoring {
+            File::create(&path).and_then(|file| file.sync_all())
+        } else {
+            fs::remove_file(&path)
         };
         let synced = changed.and_then(|()| File::open(&self.path)?.sync_all());
         synced.map_err(|e| io_error("write", &path, e))
@@ -87,12 +90,12 @@ impl Dir {
 
     fn lock(path: &Path, format: u32) -> Result<Self, StoreError> {
         let lock = open_file(&path.join("LOCK"))?;
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + LOCK_TIMEOUT;
         loop {
             match lock.try_lock() {
                 Ok(()) => break,
                 Err(TryLockError::WouldBlock) if Instant::now() < until => {
-                    thread::sleep(PATIENCE / 50);
+                    thread::sleep(LOCK_TIMEOUT / 50);
                 }
                 Err(TryLockError::WouldBlock) => {
                     return Err(StoreError::Locked { dir: path.to_owned() });
@@ -120,9 +123,9 @@ impl Dir {
         synced.map_err(|e| io_error("sync", &self.path, e))
     }
 
-    /// Whether its disk has no space for a start.
+    /// Whether the directory's disk has no space for a start.
     pub(super) fn is_full(&self) -> bool {
-        Room::of(&self.path).is_some_and(|room| room.is_used_up())
+        DiskSpace::measure(&self.path).is_some_and(|room| room.is_used_up())
     }
 
     /// The directory of the engine's files.
@@ -192,15 +195,9 @@ fn write_format(dir: &Path, format: u32) -> Result<(), StoreError> {
 
 /// Writes a small file durably. It gets its name when it is complete.
 pub(super) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
-    let write = || -> io::Result<()> {
-        let new = path.with_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, path)?;
-        File::open(path.parent().unwrap_or(path))?.sync_all()
-    };
-    write().map_err(|e| io_error("write", path, e))
+    let written = AtomicFile::new(path, path.with_extension("new")).synced().write(bytes);
+    let synced = written.and_then(|()| File::open(path.parent().unwrap_or(path))?.sync_all());
+    synced.map_err(|e| io_error("write", path, e))
 }
 
 fn open_file(path: &Path) -> Result<File, StoreError> {
@@ -216,7 +213,7 @@ pub(super) fn io_error(action: &'static str, path: &Path, source: io::Error) -> 
     StoreError::Io { action, path: path.to_owned(), source }
 }
 
-/// Whether there was no space for it.
+/// Whether an error means that the disk is full.
 pub(super) fn is_full(e: &io::Error) -> bool {
     matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

@@ -11,12 +11,12 @@ use multibeam_ledger::node::disk::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Room, StoreError};
+use super::{DiskSpace, StoreError};
 
 /// The owner of a directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The member it belongs to.
+    /// The member the directory belongs to.
     pub node: NodeId,
     /// The member's group. Two groups never have the same name, not even one after another.
     pub group: String,
@@ -125,7 +125,7 @@ pub trait Disk: Send + 'static {
     }
 
     /// How much space is left; `None` if that is unknown.
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         None
     }
 

@@ -8,14 +8,14 @@ use std::sync::atomic::AtomicU64;
 
 use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, Recovered, Write};
 
-use super::content::{Content, Record, Staged};
+use super::content::{Content, Record, Staged, UnfitChange};
 use super::dir::{Dir, FORMAT};
 use super::disk::{Disk, Identity, SharedReader};
 use super::engine::{Batch, Found, PIECE, Writer};
 use super::layout::{self, FIRST, PARTS};
 use super::places::Places;
 use super::reader::Reader;
-use super::{Room, StoreError};
+use super::{DiskSpace, StoreError};
 
 /// Bytes that are staged between two flushes: as many as a large object writes between two of its own.
 const STAGE: usize = PIECE;
@@ -23,11 +23,11 @@ const STAGE: usize = PIECE;
 /// A state that is in the store before anything refers to it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Prepared {
-    /// Its base. A node has one state for each.
+    /// The state's base. A node has one state for each.
     pub(super) base: u64,
     /// The part's number.
     pub(super) number: u64,
-    /// The first of its values that still has to be written.
+    /// The first of the state's values that still has to be written.
     pub(super) next: u32,
 }
 
@@ -197,9 +197,8 @@ impl Store {
     }
 
     pub(super) fn lists(&mut self, content: &mut Content) -> Result<(), StoreError> {
-        let mut part = |places: &Places| match places.is_empty() {
-            true => Ok(None),
-            false => self.part(&places.encode()).map(Some),
+        let mut part = |places: &Places| {
+            if places.is_empty() { Ok(None) } else { self.part(&places.encode()).map(Some) }
         };
         content.record.kept = part(&content.kept)?;
         content.record.doomed = part(&content.doomed)?;
@@ -218,8 +217,8 @@ impl Store {
         Ok(())
     }
 
-    fn unfit(&self, what: String) -> StoreError {
-        StoreError::Unfit { dir: self.dir.path().to_owned(), what }
+    fn unfit(&self, why: UnfitChange) -> StoreError {
+        StoreError::Unfit { dir: self.dir.path().to_owned(), what: why.to_string() }
     }
 
     fn take_generation(&mut self) -> u32 {
@@ -368,8 +367,8 @@ impl Disk for Store {
         Arc::clone(&self.writer.progress)
     }
 
-    fn room(&self) -> Option<Room> {
-        Room::of(self.dir.path())
+    fn room(&self) -> Option<DiskSpace> {
+        DiskSpace::measure(self.dir.path())
     }
 
     fn reader(&self) -> SharedReader {

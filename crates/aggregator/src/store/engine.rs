@@ -76,7 +76,7 @@ pub(super) struct Engine {
 #[derive(Debug)]
 pub(super) struct Writer {
     pub(super) engine: Engine,
-    /// How often it was synced.
+    /// How often the store was synced.
     pub(super) progress: Arc<AtomicU64>,
 }
 
@@ -84,9 +84,10 @@ pub(super) struct Writer {
 
 impl Failure {
     fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
-        match is_full(&source) {
-            true => Self::Full,
-            false => Self::Io { action, path: path.to_owned(), source },
+        if is_full(&source) {
+            Self::Full
+        } else {
+            Self::Io { action, path: path.to_owned(), source }
         }
     }
 }

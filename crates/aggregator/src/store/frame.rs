@@ -24,7 +24,7 @@ pub(super) struct Frame(Vec<LogEntry>);
 /// A frame that is to be stored.
 #[derive(Debug)]
 pub(super) struct Packed {
-    /// The index of its first entry.
+    /// The index of the frame's first entry.
     pub(super) first: u64,
     pub(super) object: Vec<u8>,
 }
@@ -72,12 +72,12 @@ impl Frame {
         (begins && ascends).then_some(Self(entries))
     }
 
-    /// The index of its first entry.
+    /// The index of the frame's first entry.
     pub(super) fn first(&self) -> u64 {
         self.0.first().map_or(0, |entry| entry.index)
     }
 
-    /// The index of its last entry.
+    /// The index of the frame's last entry.
     pub(super) fn last(&self) -> u64 {
         self.0.last().map_or(0, |entry| entry.index)
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, ReadLog, Recovered, Write};
 
 use super::StoreError;
-use super::content::{Content, Staged};
+use super::content::{Content, Staged, UnfitChange};
 use super::disk::{Disk, Identity, SharedReader};
 use super::layout::FIRST;
 
@@ -21,7 +21,7 @@ pub struct MemoryDisk(Arc<Mutex<Shared>>);
 pub struct Writes {
     /// Calls of [`Disk::write`].
     pub writes: usize,
-    /// How many of them had to be synced.
+    /// How many of the writes had to be synced.
     pub synced: usize,
     /// How many entries each of them had, in order; without those that had none.
     pub batches: Vec<usize>,
@@ -98,7 +98,7 @@ impl MemoryDisk {
         self.lock().failing = true;
     }
 
-    /// How often it was written to since it was made.
+    /// How often the disk was written to since it was made.
     #[must_use]
     pub fn writes(&self) -> Writes {
         self.lock().writes.clone()
@@ -134,7 +134,7 @@ impl MemoryDisk {
 
 impl Image {
     fn apply(&mut self, change: &Change) -> Result<bool, StoreError> {
-        let unfit = |what| StoreError::Unfit { dir: dir(), what };
+        let unfit = |why: UnfitChange| StoreError::Unfit { dir: dir(), what: why.to_string() };
         match change {
             Change::Found(identity, base, state) => {
                 if let Some(identity) = self.content.record.identity.clone() {

@@ -15,7 +15,7 @@ impl Places {
         self.0.values().map(Vec::len).sum()
     }
 
-    /// All of them, oldest generation first.
+    /// All places, oldest generation first.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, u64)> {
         self.0
             .iter()
@@ -88,7 +88,7 @@ impl Places {
         }
     }
 
-    /// Encodes them. Neighbouring indices are close together, so their differences take about one byte each.
+    /// Encodes the places. Neighbouring indices are close together, so their differences take about one byte each.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (&generation, all) in &self.0 {

@@ -94,7 +94,8 @@ impl Reader {
 
     fn find(&self, epoch: u64, generation: u32, index: u64) -> Result<Found<LogEntry>, StoreError> {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = recent.as_ref().filter(|it| (it.epoch, it.generation) == (epoch, generation));
+        let known =
+            recent.as_ref().filter(|last| (last.epoch, last.generation) == (epoch, generation));
         if let Some(entry) = known.and_then(|known| known.frame.entry(index)) {
             return Ok(Found::Object(entry.clone()));
         }

@@ -11,21 +11,21 @@ const RESERVE: u64 = 64 << 20;
 /// On a small disk, the reserve is its size divided by this.
 const SHARE: u64 = 20;
 
-/// Below this, a storage engine cannot even open its files, because it writes whole segments.
+/// The free bytes that a storage engine needs even to open its files, because it writes whole segments.
 const START: u64 = 1 << 20;
 
 /// The space on the disk of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct DiskSpace {
     /// Bytes that we can use.
     pub free: u64,
     /// Bytes of the whole disk.
     pub total: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// The space on the disk of a directory; `None` if the system does not say.
-    pub(super) fn of(dir: &Path) -> Option<Self> {
+    pub(super) fn measure(dir: &Path) -> Option<Self> {
         let disk = statvfs(dir).ok()?;
         let size = disk.fragment_size();
         Some(Self { free: disk.blocks_available() * size, total: disk.blocks() * size })
@@ -73,7 +73,7 @@ mod tests {
             (64 * mib, 500 * gib, false, false),
             (80 * mib, 500 * gib, false, true),
         ] {
-            let room = Room { free, total };
+            let room = DiskSpace { free, total };
             assert_eq!((room.is_short(), room.is_ample()), (short, ample), "{room:?}");
         }
     }

@@ -22,8 +22,8 @@ const WORD: &str = "multibeam-backup";
 const FORMAT: u32 = 1;
 const SUM: usize = 8;
 
-/// Larger frames are damaged: entries are far smaller, and states come in pieces.
-const MOST: u32 = 256 << 20;
+/// The size limit of a frame. Larger frames are damaged: entries are far smaller, and states come in pieces.
+const MAX_FRAME_BYTES: u32 = 256 << 20;
 
 /// The beginning of a backup.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -138,13 +138,12 @@ impl<R: Read> Reader<R> {
         self.take(&mut kind)?;
         self.take(&mut length)?;
         let length = u32::from_le_bytes(length);
-        if length > MOST {
+        if length > MAX_FRAME_BYTES {
             return Err(bad("a part of it is damaged"));
         }
         // This grows with the data that is there, so that a damaged length allocates nothing.
-        let mut body = Vec::new();
-        let taken = self.input.by_ref().take(u64::from(length)).read_to_end(&mut body);
-        if taken.map_err(read)? < length as usize {
+        let body = multibeam_files::read_head(&mut self.input, length.into()).map_err(read)?;
+        if body.len() < length as usize {
             return Err(bad("its end is missing"));
         }
         self.digest.update(&body);

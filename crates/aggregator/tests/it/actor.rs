@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::hooked::{Hooked, command};
 use bytes::Bytes;
-use multibeam_aggregator::store::{Disk, Identity, MemoryDisk, Room};
+use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk};
 use multibeam_aggregator::{
     Aggregator, Handle, LedgerError, Limits, Looks, Membership, Setup, Store, StoreError,
 };
@@ -264,7 +264,7 @@ async fn a_disk_that_is_nearly_full_takes_only_what_is_small() {
     assert_eq!(handle.propose(vec![create("before", b"")]).await.unwrap(), [Reply::Done]);
     let total = 100 << 30;
     let becomes = async |free, short| {
-        *room.lock().unwrap() = Some(Room { free, total });
+        *room.lock().unwrap() = Some(DiskSpace { free, total });
         while handle.is_short() != short {
             tokio::task::yield_now().await;
         }

@@ -118,9 +118,10 @@ async fn a_worker_reports_for_its_own_cluster_only() {
         done(&served.ledger, vec![hand_out(0, 1, 1)]).await;
         for command in &all {
             let answer = send(&mut served, std::slice::from_ref(command)).await;
-            match allowed {
-                true => assert!(!matches!(answer.unwrap()[..], [Reply::Refused(_)])),
-                false => assert_eq!(answer.unwrap_err().code(), Code::PermissionDenied),
+            if allowed {
+                assert!(!matches!(answer.unwrap()[..], [Reply::Refused(_)]))
+            } else {
+                assert_eq!(answer.unwrap_err().code(), Code::PermissionDenied)
             }
         }
         // What the ledger does not know is left to the ledger to refuse.

@@ -18,7 +18,7 @@ pub(super) const FOLDERS: [&str; 2] = [SUITE_FILES, "evidence"];
 /// The most bytes in each of these folders.
 const FOLDER_BYTES: u64 = 1 << 30;
 
-/// The most files in each of them.
+/// The most files in each folder of a target.
 const FOLDER_FILES: usize = 20_000;
 
 /// The longest path, in bytes.
@@ -30,7 +30,7 @@ const PATH_DEPTH: usize = 12;
 /// Why a file was not added.
 #[derive(Debug, thiserror::Error)]
 pub enum AddError {
-    /// Its path is not allowed.
+    /// The file's path is not allowed.
     #[error(
         "expected a plain path of at most {PATH_DEPTH} names below files/ or evidence/, got {path:?}"
     )]
@@ -38,13 +38,13 @@ pub enum AddError {
         /// The beginning of the path.
         path: String,
     },
-    /// It is too large.
+    /// The file is too large.
     #[error("a file is larger than {} MiB", MAX_FILE_BYTES >> 20)]
     TooLarge,
     /// There are too many files.
     #[error("the limit for the files of a target is reached")]
     Full,
-    /// The disk refuses it.
+    /// The disk refuses the file.
     #[error("cannot keep a file: {0}")]
     Disk(#[from] io::Error),
 }
@@ -91,7 +91,7 @@ impl TargetFolder {
             if there.is_file() && there.len() == size && fs::read(&place)? == data {
                 return Ok(());
             }
-            let end = wanted.extension().map(|it| format!(".{}", it.to_string_lossy()));
+            let end = wanted.extension().map(|end| format!(".{}", end.to_string_lossy()));
             place = wanted.with_extension(format!("{number}{}", end.unwrap_or_default()));
         }
         if data.len() > MAX_FILE_BYTES {
@@ -116,7 +116,7 @@ fn folder_of(path: &str) -> Option<usize> {
     let is_allowed = path.len() <= PATH_BYTES
         && path.split('/').count() <= PATH_DEPTH
         && path.split('/').all(is_plain)
-        && !path.contains(|it: char| it.is_control() || it == '\\');
+        && !path.contains(|c: char| c.is_control() || c == '\\');
     let (folder, _) = path.split_once('/').filter(|_| is_allowed)?;
     FOLDERS.iter().position(|known| *known == folder)
 }

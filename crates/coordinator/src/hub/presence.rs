@@ -121,7 +121,7 @@ impl Task {
         }
     }
 
-    /// A worker has shut down cleanly. None of its processes is alive, so there is no need to wait for the
+    /// Records that a worker has shut down cleanly. None of its processes is alive, so there is no need to wait for the
     /// end of its lease.
     fn worker_leaves(&mut self, worker: &WorkerId, farewell: Farewell, now: Moment) {
         tracing::info!(%worker, cluster = farewell.cluster(), "worker left");

@@ -312,7 +312,7 @@ async fn a_run_is_refused_while_no_aggregator_answers() {
     let (tasks, task) = (TaskGroup::new(), hub());
     let (inbox, _messages) = mpsc::channel(8);
     let active = ActiveHub { epoch: task.epoch, inbox };
-    let hub = Hub::of(active, task.ledger.clone(), tasks.spawner());
+    let hub = Hub::from_active(active, task.ledger.clone(), tasks.spawner());
     let service = CoordinatorService::new(hub, "h".to_owned());
     let spec_json = serde_json::to_vec(&a_run("r", &["a"]).spec).unwrap().into();
     let submit = wire::SubmitRequest { spec_json, ..wire::SubmitRequest::default() };
@@ -365,7 +365,7 @@ async fn a_worker_sends_catalogs_of_what_its_own_cluster_serves() {
     let active = ActiveHub { epoch: task.epoch, inbox };
     let until = Until { fenced: std::future::pending(), shutdown: std::future::pending() };
     spawner.spawn("hub", task.run(messages, until));
-    let hub = Hub::of(active, ledger, spawner);
+    let hub = Hub::from_active(active, ledger, spawner);
     let run = Box::new(a_run("r", &["a", "b"]));
     assert!(hub.ask(|reply| ToHub::Begin(run, reply)).await.unwrap().is_ok());
 

@@ -30,7 +30,8 @@ impl ActiveRun {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let status = self.status.targets.get(attempt.target.0 as usize);
-        let in_status = status.and_then(|it| it.unsealed.iter().find(|it| it.attempt == attempt));
+        let in_status =
+            status.and_then(|target| target.unsealed.iter().find(|open| open.attempt == attempt));
         let in_status = in_status.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected.in_target(attempt.target);
         let specs = events::specs_of(catalog, attempt.group).iter();
@@ -67,7 +68,9 @@ fn count(
     in_status: &[Failure],
 ) -> Counted {
     let merged = merge(record, target, &catalog.planned());
-    let messages = in_status.iter().map(|it| ((it.attempt, it.spec.as_str()), it.message.as_str()));
+    let messages = in_status
+        .iter()
+        .map(|failure| ((failure.attempt, failure.spec.as_str()), failure.message.as_str()));
     let messages: BTreeMap<_, _> = messages.collect();
     let cluster = |process: &ProcessId| {
         record.sessions.get(&process.session).map_or(ClusterId(0), |session| session.cluster)

@@ -43,7 +43,7 @@ impl ActiveRun {
                 }
                 let text = catalog.full_text(spec);
                 let specs = specs_of(catalog, attempt.group);
-                let next = specs.iter().position(|it| *it == spec).map_or(0, |at| at + 1);
+                let next = specs.iter().position(|other| *other == spec).map_or(0, |at| at + 1);
                 let selected = catalog.spec(spec).is_selected();
                 let done = What::SpecDone {
                     attempt: *attempt,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Conditions, Scene, planned_groups, rest};
+use multibeam_forecast::{Bar, Conditions, Scenario, planned_groups, rest};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
@@ -37,15 +37,15 @@ const MANY: usize = 50_000;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// When each group should run. This is one simulation, so that short runs have it too.
-    Course(Arc<Scene>, Conditions),
+    Course(Arc<Scenario>, Conditions),
     /// How long the whole run should take, with a range. This is many simulations.
-    Plan(Arc<Scene>, Conditions),
+    Plan(Arc<Scenario>, Conditions),
     /// For the rest of the run.
     Rest {
         /// Its current state.
         scheduler: Box<Scheduler>,
         /// The run as it was planned.
-        scene: Arc<Scene>,
+        scene: Arc<Scenario>,
         /// The current time.
         now: Moment,
     },
@@ -65,7 +65,7 @@ pub(crate) enum Forecast {
 /// The forecasts of one run.
 #[derive(Debug)]
 pub(super) struct Forecasts {
-    scene: Arc<Scene>,
+    scene: Arc<Scenario>,
     conditions: Conditions,
     /// The next of the forecasts that are made once, for the run from its beginning.
     once: Option<Once>,
@@ -120,7 +120,7 @@ impl Request {
 impl Forecasts {
     /// For a run whose targets have no plan yet. If an earlier coordinator began the run, there is no first forecast:
     /// only a part of the run is left.
-    pub(super) fn new(scene: Scene, conditions: Conditions, recovered: bool) -> Self {
+    pub(super) fn new(scene: Scenario, conditions: Conditions, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
         let once = (!recovered).then_some(Once::Course);
         Self { scene, conditions, once, bars: Vec::new(), under_way: false, next, changed: false }
@@ -199,7 +199,7 @@ impl ActiveRun {
         let known = |target: &super::Target| target.catalog.is_some() || target.refused;
         let due = self.forecasts.changed || now >= self.forecasts.next;
         // The forecast of the rest comes first: people are watching.
-        let request = if due && self.targets.iter().any(|it| it.catalog.is_some()) {
+        let request = if due && self.targets.iter().any(|target| target.catalog.is_some()) {
             self.forecasts.changed = false;
             let scheduler = Box::new(self.scheduler.clone());
             Request::Rest { scheduler, scene: Arc::clone(&self.forecasts.scene), now }
@@ -246,14 +246,14 @@ impl ActiveRun {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_forecast::{ClusterScene, Costs, TargetScene};
+    use multibeam_forecast::{ClusterScenario, Costs, TargetScenario};
     use multibeam_model::GroupId;
     use multibeam_model::plan::GroupPlan;
     use multibeam_model::run::Concurrency;
 
     use super::*;
 
-    fn scene_of(groups: u32) -> Scene {
+    fn scene_of(groups: u32) -> Scenario {
         let group = |id| GroupPlan {
             id: GroupId(id),
             serial: false,
@@ -266,9 +266,9 @@ mod tests {
         };
         let plan = TargetPlan { target: TargetId(0), groups: (0..groups).map(group).collect() };
         let (name, clusters, spread) = ("t".to_owned(), vec![ClusterId(0)], BTreeMap::new());
-        let targets = vec![TargetScene { name, clusters, plan, spread }];
+        let targets = vec![TargetScenario { name, clusters, plan, spread }];
         let (costs, concurrency) = (Costs::default(), Concurrency::default());
-        Scene { targets, clusters: vec![ClusterScene::new("c", 2)], costs, concurrency }
+        Scenario { targets, clusters: vec![ClusterScenario::new("c", 2)], costs, concurrency }
     }
 
     #[test]

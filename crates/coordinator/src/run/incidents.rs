@@ -27,7 +27,8 @@ impl ActiveRun {
             "" => format!("it is longer than {} bytes (limits.spoolLimit)", self.spec.limits.spool),
             error => error.to_owned(),
         };
-        let target = self.spec.targets.get(target.0 as usize).map_or("?", |it| it.name.as_str());
+        let target =
+            self.spec.targets.get(target.0 as usize).map_or("?", |target| target.name.as_str());
         let cluster = self.cluster_name(cluster);
         let message = format!(
             "output of process {process} of target {target} on cluster {cluster} is cut off: {why}"
@@ -41,7 +42,9 @@ impl ActiveRun {
     /// interrupted.
     pub(super) fn warn_of_hung(&mut self, process: ProcessId) {
         let Some(session) = self.status.sessions.get(&process.session) else { return };
-        let Some(running) = session.running.iter().find(|it| it.process == process) else { return };
+        let Some(running) = session.running.iter().find(|spec| spec.process == process) else {
+            return;
+        };
         let attempt = running.attempt;
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let specs = specs_of(catalog, attempt.group);

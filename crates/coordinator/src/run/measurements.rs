@@ -24,13 +24,13 @@ impl Measurements {
         self.open.entry(attempt).or_default().push((spec, took));
     }
 
-    /// An attempt was sealed: it counts.
+    /// Records that an attempt was sealed: it counts.
     pub(super) fn sealed(&mut self, attempt: AttemptId) {
         let durations = self.open.remove(&attempt).unwrap_or_default();
         self.sealed.entry(attempt.target).or_default().extend(durations);
     }
 
-    /// An attempt was lost: it never counts.
+    /// Records that an attempt was lost: it never counts.
     pub(super) fn lost(&mut self, attempt: AttemptId) {
         self.open.remove(&attempt);
     }

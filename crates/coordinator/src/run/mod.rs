@@ -66,9 +66,9 @@ pub(crate) struct Begin {
     pub(crate) spec: RunSpec,
     pub(crate) expected: Expected,
     pub(crate) seed: i64,
-    /// When it was made.
+    /// When the run was made.
     pub(crate) created: Timestamp,
-    /// When it was last resumed, if it was.
+    /// When the run was last resumed, if it was.
     pub(crate) resumed: Option<Timestamp>,
     /// The state that an earlier coordinator has left, for the scheduler.
     pub(crate) recovered: Option<Recovered>,
@@ -81,10 +81,10 @@ pub(crate) struct Begin {
 }
 
 impl Begin {
-    /// Whether it begins without waiting for its clusters, because an earlier coordinator has left sessions
-    /// open, or because it is cancelled and only has to end.
+    /// Whether the run begins without waiting for its clusters, because an earlier coordinator has left sessions open,
+    /// or because it is cancelled and only has to end.
     pub(crate) fn begins_at_once(&self) -> bool {
-        let takeover = self.recovered.as_ref().and_then(|it| it.takeover.as_ref());
+        let takeover = self.recovered.as_ref().and_then(|past| past.takeover.as_ref());
         takeover
             .is_some_and(|takeover| !takeover.sessions.is_empty() || takeover.cancelled.is_some())
     }
@@ -120,9 +120,9 @@ pub(crate) struct ActiveRun {
     past: Option<Arc<RunRecord>>,
     admitted: BTreeMap<TargetId, SentCatalog>,
     unconfirmed: Unconfirmed,
-    /// Whether it waits for its turn because another run uses one of its clusters.
+    /// Whether the run waits for its turn because another run uses one of its clusters.
     queued: bool,
-    /// When it was last resumed, if it was.
+    /// When the run was last resumed, if it was.
     resumed: Option<Timestamp>,
     silent: SilentWorkers,
     /// Until when more workers are expected; `None` after that. Then watchers are told which clusters have none.
@@ -135,25 +135,25 @@ pub(crate) struct ActiveRun {
 struct Target {
     /// What discovery found, once that was sent to the ledger.
     catalog: Option<Arc<Catalog>>,
-    /// Its suite, and a worker that has it.
+    /// The target's suite, and a worker that has it.
     first: Option<(WorkerId, Found)>,
     /// The suites of workers that are not yet accepted or refused.
     answers: BTreeMap<WorkerId, Found>,
-    /// All workers that have prepared it.
+    /// All workers that have prepared the target.
     ready: BTreeSet<WorkerId>,
     /// Workers that have another suite.
     mismatched: BTreeSet<WorkerId>,
-    /// Workers that cannot prepare it, and why.
+    /// Workers that cannot prepare the target, and why.
     unable: BTreeMap<WorkerId, String>,
-    /// Clusters that cannot serve it.
+    /// Clusters that cannot serve the target.
     out: BTreeSet<ClusterId>,
     /// The catalog that was in the ledger before a resume or a takeover.
     admitted: Option<CatalogRecord>,
-    /// The first of its clusters whose version became known, and that version.
+    /// The first of the target's clusters whose version became known, and that version.
     git_version: Option<(String, String)>,
-    /// Whether it cannot run.
+    /// Whether the target cannot run.
     refused: bool,
-    /// Whether it had ended before a resume or a takeover, so that no worker has to prepare it.
+    /// Whether the target had ended before a resume or a takeover, so that no worker has to prepare it.
     over: bool,
 }
 
@@ -162,7 +162,7 @@ impl Target {
     fn new(past: Option<&RunRecord>, id: TargetId) -> Self {
         let past = past.and_then(|record| record.targets.get(&id));
         let admitted = past.and_then(|target| target.catalog.clone());
-        Self { admitted, over: past.is_some_and(|it| it.end.is_some()), ..Self::default() }
+        Self { admitted, over: past.is_some_and(|past| past.end.is_some()), ..Self::default() }
     }
 }
 
@@ -252,7 +252,7 @@ impl ActiveRun {
         this
     }
 
-    /// Whether it waits for a cluster that another run uses.
+    /// Whether the run waits for a cluster that another run uses.
     pub(crate) fn is_queued(&self) -> bool {
         self.queued
     }
@@ -279,7 +279,7 @@ impl ActiveRun {
         Some(clusters.iter().map(name).collect())
     }
 
-    /// How long its workers may be silent before they are given up.
+    /// How long the run's workers may be silent before they are given up.
     pub(crate) fn patience(&self) -> Duration {
         self.spec.limits.patience()
     }
@@ -294,7 +294,7 @@ impl ActiveRun {
         self.scheduler.is_over()
     }
 
-    /// Whether its end is in the ledger and was shown.
+    /// Whether the run's end is in the ledger and was shown.
     pub(crate) fn has_shown_end(&self) -> bool {
         self.status.verdict.is_some()
     }

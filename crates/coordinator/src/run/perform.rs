@@ -16,13 +16,12 @@ impl ActiveRun {
     pub(super) fn perform(&mut self, output: Output) {
         match output {
             Output::Commit { decisions, then } => {
+                let clusters = &self.spec.clusters;
                 for decision in &decisions {
-                    let clusters = &self.spec.clusters;
-                    self.spans.decided(decision, |cluster| {
+                    self.spans.decided(decision, |id| {
                         clusters
-                            .get(cluster.0 as usize)
-                            .map(|it| it.name.clone())
-                            .unwrap_or_default()
+                            .get(id.0 as usize)
+                            .map_or_else(String::new, |spec| spec.name.clone())
                     });
                 }
                 self.unconfirmed.decided(&decisions);
@@ -85,7 +84,7 @@ impl ActiveRun {
         }
     }
 
-    /// A target has ended. The committer corrects the verdict if the ledger knows of a failure.
+    /// Records that a target has ended. The committer corrects the verdict if the ledger knows of a failure.
     fn target_ended(&mut self, target: TargetId, verdict: Verdict, cause: Option<Cause>) {
         let at = wall();
         let records = self.measurement_of(target, at);

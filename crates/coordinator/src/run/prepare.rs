@@ -21,6 +21,21 @@ use crate::effects::Effect;
 /// About how many processes `auto` keeps busy, for the first estimate.
 const AUTO_PROCESSES: u32 = 20;
 
+/// Why a target cannot run on its clusters.
+#[derive(Debug, thiserror::Error)]
+enum WrongCluster {
+    #[error(
+        "clusters {first} and {name} are the same (its kube-system namespace has the UID {uid}) (hint: name it once)"
+    )]
+    Duplicate { first: String, name: String, uid: String },
+    #[error(
+        "cluster {name} runs {found}, but cluster {first} runs {version} (hint: all clusters of a target must have one version)"
+    )]
+    MixedVersions { name: String, found: String, first: String, version: String },
+    #[error("{0} (hint: a certified run needs the same minor version)")]
+    Uncertifiable(String),
+}
+
 impl ActiveRun {
     /// Asks a worker to discover the targets that its cluster serves.
     pub(super) fn ask_to_prepare(&mut self, worker: &WorkerId, cluster: ClusterId) {
@@ -64,7 +79,7 @@ impl ActiveRun {
         };
         // This refuses the whole target, because it is not known which of two clusters is wrong.
         if let Err(reason) = self.identify(target, cluster, prepared.cluster.as_ref()) {
-            return self.refuse_target(target, reason, now);
+            return self.refuse_target(target, reason.to_string(), now);
         }
         let Some(state) = self.target_mut(target) else { return };
         state.unable.remove(worker);
@@ -80,28 +95,22 @@ impl ActiveRun {
         target: TargetId,
         cluster: ClusterId,
         identity: Option<&ClusterIdentity>,
-    ) -> Result<(), String> {
+    ) -> Result<(), WrongCluster> {
         let Some(identity) = identity else { return Ok(()) };
         let first = *self.identities.entry(identity.uid.clone()).or_insert(cluster);
-        if first != cluster {
-            return Err(format!(
-                "clusters {} and {} are the same (its kube-system namespace has the UID {}) (hint: name it once)",
-                self.cluster_name(first),
-                self.cluster_name(cluster),
-                identity.uid
-            ));
-        }
         let name = self.cluster_name(cluster).to_owned();
+        if first != cluster {
+            let first = self.cluster_name(first).to_owned();
+            return Err(WrongCluster::Duplicate { first, name, uid: identity.uid.clone() });
+        }
         let Some(state) = self.target_mut(target) else { return Ok(()) };
+        let found = identity.git_version.clone();
         let (first, version) =
-            state.git_version.get_or_insert_with(|| (name.clone(), identity.git_version.clone()));
-        if *version == identity.git_version {
+            state.git_version.get_or_insert((name.clone(), found.clone())).clone();
+        if version == found {
             return Ok(());
         }
-        Err(format!(
-            "cluster {name} runs {}, but cluster {first} runs {version} (hint: all clusters of a target must have one version)",
-            identity.git_version
-        ))
+        Err(WrongCluster::MixedVersions { name, found, first, version })
     }
 
     /// The version of a target's clusters, once a worker has said it.
@@ -126,7 +135,7 @@ impl ActiveRun {
             }
         };
         if let Err(reason) = self.supports(target, &catalog) {
-            return self.refuse_target(target, reason, now);
+            return self.refuse_target(target, reason.to_string(), now);
         }
         if self.spec.certified {
             self.warn_of_own_settings(target, &catalog);
@@ -145,7 +154,7 @@ impl ActiveRun {
         catalog: &Catalog,
         mut turns: BTreeMap<GroupId, u32>,
     ) {
-        let clusters = self.spec.targets.get(target.0 as usize).map(|it| it.clusters.len());
+        let clusters = self.spec.targets.get(target.0 as usize).map(|target| target.clusters.len());
         if clusters == Some(1) && self.spec.limits.concurrency.per_cluster == Some(1) {
             turns = catalog.selected_groups().map(|group| (GroupId(group.0), group.0)).collect();
         }
@@ -155,7 +164,8 @@ impl ActiveRun {
     /// Warns of settings in the suite's own code. In a certified run, only arguments should change what it
     /// does.
     fn warn_of_own_settings(&mut self, target: TargetId, catalog: &Catalog) {
-        let name = self.spec.targets.get(target.0 as usize).map_or("?", |it| it.name.as_str());
+        let name =
+            self.spec.targets.get(target.0 as usize).map_or("?", |target| target.name.as_str());
         let warnings = catalog.own_settings.iter().map(|setting| {
             format!("the suite of target {name} {setting}: this is set in its own code, not by an argument")
         });
@@ -171,7 +181,7 @@ impl ActiveRun {
         }
     }
 
-    /// The same for one target, also if the worker is there but could not send it.
+    /// Asks another worker for a target's catalog, because `gone` was lost or could not send it.
     fn ask_another_for_catalog(&mut self, id: TargetId, gone: &WorkerId) {
         let Some(target) = self.targets.get_mut(id.0 as usize) else { return };
         target.ready.remove(gone);
@@ -196,7 +206,7 @@ impl ActiveRun {
                 let mismatched = std::mem::take(&mut target.mismatched);
                 if let Some(spec) = self.spec.targets.get(id.0 as usize) {
                     let order = self.prepare_order(id, spec);
-                    self.sends.extend(mismatched.into_iter().map(|it| (it, order.clone())));
+                    self.sends.extend(mismatched.into_iter().map(|worker| (worker, order.clone())));
                 }
             }
         }
@@ -204,7 +214,7 @@ impl ActiveRun {
 
     /// Checks whether the suite was built for the clusters' version. For a certified run the minor versions
     /// must be equal.
-    fn supports(&mut self, target: TargetId, catalog: &Catalog) -> Result<(), String> {
+    fn supports(&mut self, target: TargetId, catalog: &Catalog) -> Result<(), WrongCluster> {
         let Some(suite) = catalog.suite_version.as_deref() else { return Ok(()) };
         let cluster = self.target_mut(target).and_then(|target| target.git_version.clone());
         let cluster = cluster.map(|(_, version)| version);
@@ -213,7 +223,7 @@ impl ActiveRun {
         };
         let text = format!("the suite is of {suite}, but the clusters run {cluster}");
         if self.spec.certified {
-            return Err(format!("{text} (hint: a certified run needs the same minor version)"));
+            return Err(WrongCluster::Uncertifiable(text));
         }
         self.show(What::Warning { message: text });
         Ok(())
@@ -255,7 +265,7 @@ impl ActiveRun {
     pub(crate) fn at_work_since(&self, target: TargetId) -> Timestamp {
         let Some(state) = self.targets.get(target.0 as usize) else { return wall() };
         let resumed = self.resumed.filter(|_| !state.over);
-        let admitted = state.admitted.as_ref().map(|it| it.at);
+        let admitted = state.admitted.as_ref().map(|admitted| admitted.at);
         admitted.map_or_else(wall, |at| resumed.map_or(at, |resumed| resumed.max(at)))
     }
 

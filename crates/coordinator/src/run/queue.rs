@@ -15,13 +15,13 @@ impl ActiveRun {
         }
     }
 
-    /// The run that it waits for, if it waits.
+    /// The run that this one waits for, if any.
     pub(crate) fn waits_for(&self) -> Option<RunId> {
         let queue = self.status.queued.as_ref().filter(|_| self.queued)?;
         Some(RunId(queue.behind.clone()))
     }
 
-    /// Its turn has come.
+    /// Ends the run's wait for its clusters.
     pub(super) fn dequeue(&mut self) {
         self.queued = false;
         if self.status.queued.is_some() {

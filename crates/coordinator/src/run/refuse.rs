@@ -96,14 +96,15 @@ impl ActiveRun {
 
     /// Refuses a target if all its workers are there and none has its suite.
     fn refuse_hopeless(&mut self, target: TargetId, now: Moment) {
-        let Some(clusters) = self.spec.targets.get(target.0 as usize).map(|it| &it.clusters) else {
+        let Some(clusters) = self.spec.targets.get(target.0 as usize).map(|spec| &spec.clusters)
+        else {
             return;
         };
         let serving: Vec<(&WorkerId, &ClusterId)> =
             self.workers.iter().filter(|(_, cluster)| clusters.contains(&cluster.0)).collect();
         let is_complete = |cluster: &u32| {
             let there = serving.iter().filter(|(_, serves)| serves.0 == *cluster).count();
-            let expected = self.spec.clusters.get(*cluster as usize).map_or(1, |it| it.workers);
+            let expected = self.spec.clusters.get(*cluster as usize).map_or(1, |spec| spec.workers);
             there > 0 && (self.workers_due.is_none() || there >= expected as usize)
         };
         // Workers with processes of an earlier coordinator may come back.
@@ -117,7 +118,7 @@ impl ActiveRun {
         if state.mismatched.is_empty() || state.first.is_some() || !complete || !none_of_use {
             return;
         }
-        let refused = self.status.targets.get(target.0 as usize).map(|it| &it.refused);
+        let refused = self.status.targets.get(target.0 as usize).map(|target| &target.refused);
         if let Some(last) = refused.and_then(|refused| refused.last()) {
             self.refuse_target(target, last.reason.clone(), now);
         }
@@ -142,7 +143,7 @@ impl ActiveRun {
         let status = self.status.targets.get(target.0 as usize);
         let mut refused = status.into_iter().flat_map(|status| &status.refused);
         // Only the ledger knows which workers an earlier coordinator has refused.
-        let known = refused.any(|it| it.worker == worker.0);
+        let known = refused.any(|refusal| refusal.worker == worker.0);
         let Some(cluster) =
             self.workers.get(worker).copied().filter(|_| known || self.past.is_some())
         else {

@@ -95,7 +95,7 @@ impl ActiveRun {
     }
 
     fn was_sealed(&self, attempt: AttemptId) -> bool {
-        let target = self.recovered.as_ref().and_then(|it| it.targets.get(&attempt.target));
+        let target = self.recovered.as_ref().and_then(|past| past.targets.get(&attempt.target));
         let group = target.and_then(|target| target.groups.get(&attempt.group));
         group.is_some_and(|group| group.sealed.is_some())
     }

@@ -17,7 +17,7 @@ const HEARTBEATS: u32 = 3;
 /// The silent workers of a run.
 #[derive(Debug, Default)]
 pub(super) struct SilentWorkers {
-    /// Those that watchers were told about.
+    /// The silent workers that watchers were told about.
     announced: BTreeSet<WorkerId>,
     /// Workers with processes of an earlier coordinator that have not come back.
     awaited: BTreeMap<WorkerId, Awaited>,
@@ -29,7 +29,7 @@ struct Awaited {
     cluster: ClusterId,
     since: Moment,
     until: Moment,
-    /// Whether it has shut down cleanly, so that only a restarted worker is expected.
+    /// Whether the worker has shut down cleanly, so that only a restarted worker is expected.
     stopped: bool,
 }
 
@@ -47,7 +47,7 @@ impl SilentWorkers {
 impl ActiveRun {
     /// After a takeover: notes the workers whose processes may be alive.
     pub(super) fn await_workers(&mut self, now: Moment) {
-        let takeover = self.recovered.as_ref().and_then(|it| it.takeover.as_ref());
+        let takeover = self.recovered.as_ref().and_then(|past| past.takeover.as_ref());
         let Some(takeover) = takeover else { return };
         let until = now + takeover.patience;
         for session in takeover.sessions.values() {

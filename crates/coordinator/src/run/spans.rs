@@ -43,7 +43,8 @@ impl Spans {
             );
             (TargetId(place), span)
         };
-        let targets = (0..).zip(&spec.targets).map(|(place, it)| target(place, &it.name)).collect();
+        let targets =
+            (0..).zip(&spec.targets).map(|(place, spec)| target(place, &spec.name)).collect();
         Self { run, targets, sessions: BTreeMap::new(), attempts: BTreeMap::new() }
     }
 
@@ -111,7 +112,7 @@ impl Spans {
         }
     }
 
-    /// The ledger has sealed an attempt.
+    /// Records that the ledger has sealed an attempt.
     pub(super) fn sealed(&mut self, attempt: AttemptId, failed: bool) {
         if let Some(span) = self.attempts.remove(&attempt) {
             span.record("outcome", if failed { "failed" } else { "passed" });
@@ -121,7 +122,7 @@ impl Spans {
         }
     }
 
-    /// The ledger has refused an assignment.
+    /// Records that the ledger has refused an assignment.
     pub(super) fn refused(&mut self, attempt: AttemptId, why: &Refusal) {
         if let Some(span) = self.attempts.remove(&attempt) {
             span.record("outcome", "refused");

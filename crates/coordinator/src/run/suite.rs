@@ -15,7 +15,7 @@ use super::{ActiveRun, Target};
 pub(super) struct Found {
     /// The suite's binary.
     pub(super) suite: String,
-    /// The catalog: the specs that it lists.
+    /// The catalog: the specs that the suite lists.
     pub(super) catalog: String,
 }
 
@@ -30,6 +30,27 @@ enum Choice {
     Tie(WorkerId, WorkerId),
 }
 
+/// How a worker's suite differs from that of its target. Digests are shortened.
+#[derive(Debug, thiserror::Error)]
+enum WrongSuite {
+    #[error(
+        "its suite is not the one that this run began with: the binary (SHA-256 {0}) or its list of specs is another one (hint: put the old binary and its arguments back, or start a new run; a suite with its own --version may need MULTIBEAM_ASK_VERSION=1)"
+    )]
+    Changed(String),
+    #[error(
+        "its suite has the SHA-256 {suite}, that of the run has {expected} (hint: give it the same binary, or say in the run file which one is meant: suite.sha256)"
+    )]
+    NotRequested { suite: String, expected: String },
+    #[error(
+        "its suite has the SHA-256 {suite}, that of worker {first} has {known} (hint: give all workers of a target the same binary)"
+    )]
+    OtherBinary { suite: String, first: WorkerId, known: String },
+    #[error(
+        "its suite lists other specs than that of worker {0} (hint: do arguments or environment differ?)"
+    )]
+    OtherSpecs(WorkerId),
+}
+
 // === impl ActiveRun ===
 
 impl ActiveRun {
@@ -37,24 +58,26 @@ impl ActiveRun {
     pub(super) fn settle_suite(&mut self, id: TargetId, now: Moment) {
         let voters = self.voters(id);
         let run = self.id.clone();
-        let expected = self.spec.targets.get(id.0 as usize).and_then(|it| it.suite_digest.clone());
+        let expected =
+            self.spec.targets.get(id.0 as usize).and_then(|spec| spec.suite_digest.clone());
         let Some(target) = self.target_mut(id).filter(|target| !target.refused) else { return };
         if target.first.is_none() {
             let answers = target.answers.iter();
             let known = expected.is_some() || target.admitted.is_some();
-            let first = match known {
-                true => answers
+            let first = if known {
+                answers
                     .filter(|(_, found)| target.wants(expected.as_deref(), found).is_ok())
                     .map(|(worker, _)| worker.clone())
-                    .next(),
-                false => match choose(&target.answers, voters) {
+                    .next()
+            } else {
+                match choose(&target.answers, voters) {
                     Choice::Of(worker) => Some(worker),
                     Choice::Open => return,
                     Choice::Tie(one, other) => {
                         let reason = explain_tie(&target.answers, &one, &other);
                         return self.refuse_target(id, reason, now);
                     }
-                },
+                }
             };
             if let Some(found) = first.as_ref().and_then(|first| target.answers.get(first)) {
                 target.first = first.clone().map(|first| (first, found.clone()));
@@ -70,7 +93,7 @@ impl ActiveRun {
             let Some(target) = self.target_mut(id) else { return };
             match target.agrees(expected.as_deref(), &found) {
                 Ok(()) => self.accept_worker(id, &worker, now),
-                Err(reason) => self.refuse_worker(id, &worker, reason, now),
+                Err(reason) => self.refuse_worker(id, &worker, reason.to_string(), now),
             }
         }
     }
@@ -81,7 +104,8 @@ impl ActiveRun {
         self.targets[id.0 as usize].first.is_some()
     }
 
-    /// The same for all targets. Called when fewer answers are expected than before.
+    /// Decides the suite of each target for which enough workers have answered. Called when fewer answers are expected
+    /// than before.
     pub(super) fn settle_suites(&mut self, now: Moment) {
         self.target_ids().for_each(|target| self.settle_suite(target, now));
     }
@@ -107,7 +131,7 @@ impl ActiveRun {
             let able = there.iter().filter(|worker| {
                 !target.unable.contains_key(**worker) && !self.unready.contains(**worker)
             });
-            let expected = self.spec.clusters.get(*cluster as usize).map_or(0, |it| it.workers);
+            let expected = self.spec.clusters.get(*cluster as usize).map_or(0, |spec| spec.workers);
             let coming = match self.workers_due {
                 Some(_) => (expected as usize).saturating_sub(there.len()),
                 None => 0,
@@ -122,35 +146,31 @@ impl ActiveRun {
 
 impl Target {
     /// Checks a worker's suite against the one that the run began with or that the run file names.
-    fn wants(&self, expected: Option<&str>, found: &Found) -> Result<(), String> {
+    fn wants(&self, expected: Option<&str>, found: &Found) -> Result<(), WrongSuite> {
+        let suite = short(&found.suite).to_owned();
         if self.admitted.as_ref().is_some_and(|admitted| admitted.digest != found.catalog) {
-            return Err(format!(
-                "its suite is not the one that this run began with: the binary (SHA-256 {}) or its list of specs is another one (hint: put the old binary and its arguments back, or start a new run; a suite with its own --version may need MULTIBEAM_ASK_VERSION=1)",
-                short(&found.suite)
-            ));
+            return Err(WrongSuite::Changed(suite));
         }
         match expected.filter(|expected| *expected != found.suite && self.admitted.is_none()) {
-            Some(expected) => Err(format!(
-                "its suite has the SHA-256 {}, that of the run has {} (hint: give it the same binary, or say in the run file which one is meant: suite.sha256)",
-                short(&found.suite),
-                short(expected)
-            )),
+            Some(expected) => {
+                Err(WrongSuite::NotRequested { suite, expected: short(expected).into() })
+            }
             None => Ok(()),
         }
     }
 
     /// Checks whether a worker has the suite of this target and found the same specs in it.
-    fn agrees(&self, expected: Option<&str>, found: &Found) -> Result<(), String> {
+    fn agrees(&self, expected: Option<&str>, found: &Found) -> Result<(), WrongSuite> {
         self.wants(expected, found)?;
         match &self.first {
-            Some((first, known)) if known.suite != found.suite => Err(format!(
-                "its suite has the SHA-256 {}, that of worker {first} has {} (hint: give all workers of a target the same binary)",
-                short(&found.suite),
-                short(&known.suite)
-            )),
-            Some((first, known)) if known.catalog != found.catalog => Err(format!(
-                "its suite lists other specs than that of worker {first} (hint: do arguments or environment differ?)"
-            )),
+            Some((first, known)) if known.suite != found.suite => Err(WrongSuite::OtherBinary {
+                suite: short(&found.suite).into(),
+                first: first.clone(),
+                known: short(&known.suite).into(),
+            }),
+            Some((first, known)) if known.catalog != found.catalog => {
+                Err(WrongSuite::OtherSpecs(first.clone()))
+            }
             _ => Ok(()),
         }
     }

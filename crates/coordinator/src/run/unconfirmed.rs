@@ -66,7 +66,7 @@ impl ActiveRun {
         }
         for input in answers {
             match &input {
-                Input::EndsTaken { attempts } => attempts.iter().for_each(|it| self.confirmed(*it)),
+                Input::EndsTaken { attempts } => attempts.iter().for_each(|id| self.confirmed(*id)),
                 Input::LossVoided { attempt, failed } => {
                     self.spans.sealed(*attempt, *failed);
                     if self.unconfirmed.0.remove(attempt).is_some()

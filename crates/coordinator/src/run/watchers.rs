@@ -9,8 +9,8 @@ use multibeam_model::{AttemptId, TargetId};
 use super::{ActiveRun, events};
 use crate::clock::{event, wall};
 
-/// With so many warnings, those of workers are dropped.
-const MOST_WARNINGS: usize = 200;
+/// The number of a run's warnings from which further warnings of workers are dropped.
+const MAX_WARNINGS: usize = 200;
 
 impl ActiveRun {
     /// Shows a remark of a worker of this target, unless watchers know it or it comes too late.
@@ -19,16 +19,16 @@ impl ActiveRun {
         match remark {
             _ if self.has_shown_end() => {}
             Remark::Warning { message } => {
-                if status.warnings.len() < MOST_WARNINGS && !status.warnings.contains(&message) {
+                if status.warnings.len() < MAX_WARNINGS && !status.warnings.contains(&message) {
                     self.show(What::Warning { message });
                 }
             }
-            Remark::WaitingIfLate(it) if !self.is_late(&it) => {}
-            Remark::Waiting(it) | Remark::WaitingIfLate(it) => {
-                let runs =
-                    it.attempt.target == target && status.running(it.process, it.attempt).is_some();
-                if runs && status.note_of(it.process) != it.note {
-                    self.show(What::SpecWaiting(it));
+            Remark::WaitingIfLate(wait) if !self.is_late(&wait) => {}
+            Remark::Waiting(wait) | Remark::WaitingIfLate(wait) => {
+                let runs = wait.attempt.target == target
+                    && status.running(wait.process, wait.attempt).is_some();
+                if runs && status.note_of(wait.process) != wait.note {
+                    self.show(What::SpecWaiting(wait));
                 }
             }
         }

@@ -15,7 +15,7 @@ use crate::effects::Effect;
 use crate::workers::Farewell;
 
 impl ActiveRun {
-    /// A worker has joined. `unready` is the last answer of its cluster, if the cluster is not ready.
+    /// Records that a worker has joined. `unready` is the last answer of its cluster, if the cluster is not ready.
     pub(crate) fn worker_joined(&mut self, hello: &Hello, unready: Option<&str>, now: Moment) {
         let cluster = self.cluster_named(&hello.cluster);
         let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
@@ -56,12 +56,12 @@ impl ActiveRun {
         }
     }
 
-    /// A worker was silent for this long that none of its processes can be alive.
+    /// Gives up a worker that was silent for so long that none of its processes can be alive.
     pub(crate) fn worker_lost(&mut self, worker: &WorkerId, reason: &str, now: Moment) {
         self.worker_gone(worker, reason, None, now);
     }
 
-    /// A worker has shut down cleanly. It may come back until this time.
+    /// Records that a worker has shut down cleanly. It may come back until this time.
     pub(crate) fn worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
         self.worker_gone(worker, "it was stopped", Some(until), now);
     }

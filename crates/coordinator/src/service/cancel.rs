@@ -12,7 +12,7 @@ use crate::clock::wall;
 use crate::messages::ToHub;
 
 /// How long a forced cancellation waits for the ledger before it continues without it.
-const LEDGER_PATIENCE: Duration = Duration::from_secs(5);
+const LEDGER_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl CoordinatorService {
     pub(super) async fn cancel_run(
@@ -30,7 +30,7 @@ impl CoordinatorService {
         let accepted = async { expect(self.hub.ledger.propose(&[cancel]).await?) };
         if !force {
             self.with_ledger(accepted).await?;
-        } else if let Ok(accepted) = tokio::time::timeout(LEDGER_PATIENCE, accepted).await {
+        } else if let Ok(accepted) = tokio::time::timeout(LEDGER_TIMEOUT, accepted).await {
             accepted?;
         } else {
             // Without the ledger nothing can be decided, but the processes can be killed.

@@ -1,6 +1,7 @@
 //! Runs only a part of the specs that a suite's filters select.
 
 use std::fmt::Debug;
+use std::io;
 use std::sync::Arc;
 
 use multibeam_ginkgo::admission::Admission;
@@ -29,7 +30,7 @@ pub trait Narrow: Debug + Send + Sync {
 }
 
 impl CoordinatorService {
-    /// The same for a coordinator of one run, which runs only a part of the selected specs.
+    /// This service, for a coordinator of one run, which runs only a part of the selected specs.
     #[must_use]
     pub fn narrowing(self, narrow: Option<Arc<dyn Narrow>>) -> Self {
         Self { narrow, ..self }
@@ -51,11 +52,11 @@ impl CoordinatorService {
                     .ask(|reply| ToHub::ClusterVersion { run: run.clone(), target, reply })
                     .await?;
                 spawn_blocking(move || {
-                    let plain =
-                        read_admission(&bytes).and_then(|whole| by.narrow(target, version, &whole));
-                    match plain.and_then(|it| {
-                        zstd::bulk::compress(&it, 3).map_err(|error| error.to_string())
-                    }) {
+                    let narrowed = read_admission(&bytes).and_then(|whole| {
+                        let plain = by.narrow(target, version, &whole).map_err(io::Error::other)?;
+                        zstd::bulk::compress(&plain, 3)
+                    });
+                    match narrowed {
                         Ok(bytes) => SentCatalog::read(digest, bytes),
                         Err(why) => SentCatalog {
                             digest,

@@ -26,7 +26,7 @@ impl CoordinatorService {
         resumable(&record, force)?;
         if self.has_predecessors {
             let patience = read_spec(&record.spec)?.limits.patience();
-            let survivors = Survivors::of(&record, patience);
+            let survivors = Survivors::from_record(&record, patience);
             self.hub.ask(|reply| ToHub::AwaitSurvivors { survivors, reply }).await?;
             // Things may have changed meanwhile.
             self.not_under_way(&run).await?;
@@ -35,7 +35,7 @@ impl CoordinatorService {
         }
         // Slow things come first: once the ledger has resumed the run, it has to begin at once.
         let spec = read_spec(&record.spec)?;
-        let expected = Expected::of(&self.hub.ledger, &self.known, &spec).await;
+        let expected = Expected::load(&self.hub.ledger, &self.known, &spec).await;
         // For all other targets, discovery runs again, because their suites may have changed.
         let complete = |target: &TargetRecord| target.end.as_ref().is_some_and(is_complete);
         let admitted = admitted(&self.hub.ledger, &record, complete).await?;
@@ -47,10 +47,11 @@ impl CoordinatorService {
         let queued = record.queued();
         let lost = record.live().map(|(attempt, live)| {
             let worker = live.worker.0.clone();
-            decide(match queued.contains(&attempt) {
+            decide(if queued.contains(&attempt) {
                 // It never began, so it does not count as one of the group's attempts.
-                true => Decision::Return { attempt },
-                false => Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } },
+                Decision::Return { attempt }
+            } else {
+                Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } }
             })
         });
         let open = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
@@ -79,11 +80,12 @@ impl CoordinatorService {
 
     async fn not_under_way(&self, run: &RunId) -> Result<(), Status> {
         let here = self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await?;
-        match here.is_some_and(|watched| watched.status.verdict.is_none()) {
-            true => Err(Status::already_exists(format!(
+        if here.is_some_and(|watched| watched.status.verdict.is_none()) {
+            Err(Status::already_exists(format!(
                 "run {run} is under way (hint: `multibeam attach {run}` follows it)"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Takes the remarks of workers.
 
-use multibeam_model::remark::MOST_REMARK;
+use multibeam_model::remark::MAX_REMARK_BYTES;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TellRequest;
 use multibeam_rt::access::Peer;
@@ -15,9 +15,11 @@ impl CoordinatorService {
         let TellRequest { run, target, remark_json } = request.into_inner();
         let (run, target) = (RunId(run), TargetId(target));
         self.may_send(peer, &run, target, "remarks").await?;
-        let json = Some(remark_json).filter(|json| json.len() <= MOST_REMARK);
+        let json = Some(remark_json).filter(|json| json.len() <= MAX_REMARK_BYTES);
         let remark = json.and_then(|json| serde_json::from_slice(&json).ok()).ok_or_else(|| {
-            Status::invalid_argument(format!("expected a remark of at most {MOST_REMARK} bytes"))
+            Status::invalid_argument(format!(
+                "expected a remark of at most {MAX_REMARK_BYTES} bytes"
+            ))
         })?;
         self.hub.active()?.tell(ToHub::Remark { run, target, remark }).await
     }

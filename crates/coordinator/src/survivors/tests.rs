@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const SURVIVOR_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn at(secs: u64) -> Moment {
     Moment(secs * 1_000_000)
@@ -95,7 +95,7 @@ fn connect(workers: &mut Workers, name: &str, now: Moment) {
 fn are_gone(record: &RunRecord, workers: &Workers, now: Moment) -> bool {
     let (reply, mut answer) = oneshot::channel();
     let mut pending = PendingResumes::default();
-    pending.add(Survivors::of(record, PATIENCE), reply);
+    pending.add(Survivors::from_record(record, SURVIVOR_TIMEOUT), reply);
     pending.resolve(now, workers);
     answer.try_recv().is_ok()
 }

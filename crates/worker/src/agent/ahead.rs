@@ -10,15 +10,15 @@ use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::prepare::{Workshop, discovery_of};
+use super::prepare::{DiscoveryTools, discovery_of};
 use super::shared::Shared;
 use super::target::Target;
 use crate::discover::{Binary, DiscoverOptions, is_worth_remembering, look_ahead};
 use crate::memory;
 use crate::suite::process::GuardProgram;
 
-/// How long it may take to stop. A suite process that is killed takes milliseconds.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long the discovery for later runs may take to stop. A suite process that is killed takes milliseconds.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Only one suite of a host is looked into at a time, because each start takes as much memory as a suite process.
 pub(super) type Turn = Arc<Mutex<()>>;
@@ -40,7 +40,7 @@ impl Ahead {
         {
             return;
         }
-        let Workshop { guard, cache, suite } = shared.workshop.clone();
+        let DiscoveryTools { guard, cache, suite } = shared.tools.clone();
         let seed = target.catalog.seed;
         let options = discovery_of(&target.suite, suite.as_deref(), &cache, seed, false);
         let digest = target.catalog.suite_digest.clone();
@@ -61,11 +61,11 @@ impl Ahead {
         });
     }
 
-    /// Stops it. Nothing is left then.
+    /// Stops the discovery for later runs, and waits for its end.
     pub(super) async fn end(&mut self) {
         self.stop.send_replace(true);
         let ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(PATIENCE, ended).await.is_err() {
+        if timeout(STOP_TIMEOUT, ended).await.is_err() {
             tracing::warn!("a discovery for later runs does not stop");
         }
     }

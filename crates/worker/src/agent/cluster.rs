@@ -90,7 +90,7 @@ pub fn check_kubeconfig(
 pub(super) struct Trouble {
     /// What is wrong, for the user.
     pub(super) message: String,
-    /// Whether it may pass by itself.
+    /// Whether the trouble may pass by itself.
     pub(super) is_transient: bool,
 }
 
@@ -116,7 +116,7 @@ impl From<Trouble> for PrepareError {
 /// What a clean-up did.
 #[derive(Debug, Default)]
 pub(super) struct Cleaned {
-    /// A line for each thing that it removed.
+    /// A line for each thing that the clean-up removed.
     pub(super) removed: Vec<String>,
     /// A line for each thing that it could not remove.
     pub(super) failed: Vec<String>,
@@ -216,18 +216,18 @@ impl ClusterLink {
     pub(super) async fn trouble(&self) -> Option<String> {
         match self.cluster.ready(self.probing.deadline).await {
             Readiness::Denied { .. } => None,
-            readiness => in_words(readiness).err(),
+            readiness => describe_problem(readiness),
         }
     }
 
-    /// Whether the API server can be used now, and its answer if not.
-    pub(super) async fn look(&self) -> Result<(), String> {
-        in_words(self.cluster.ready(self.probing.deadline).await)
+    /// Why the API server cannot be used now, wrong credentials included. `None` if it can.
+    pub(super) async fn why_unready(&self) -> Option<String> {
+        describe_problem(self.cluster.ready(self.probing.deadline).await)
     }
 
     /// Waits until the API server can be used.
     pub(super) async fn answers(&self) {
-        while self.look().await.is_err() {
+        while self.why_unready().await.is_some() {
             tokio::time::sleep(self.probing.interval).await;
         }
     }
@@ -282,7 +282,7 @@ impl ClusterLink {
     ) -> Cleaned {
         let scope = Scope { dead, shared, alone, ..Scope::default() };
         let cleaned =
-            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_AT_MOST, still_alone);
+            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_TIMEOUT, still_alone);
         let report = match cleaned.await {
             Ok(report) => report,
             Err(error) => {
@@ -304,13 +304,13 @@ impl ClusterLink {
     }
 }
 
-fn in_words(readiness: Readiness) -> Result<(), String> {
+fn describe_problem(readiness: Readiness) -> Option<String> {
     match readiness {
-        Readiness::Ready => Ok(()),
+        Readiness::Ready => None,
         Readiness::NotReady { status, failing } => {
-            Err(format!("/readyz answers {status} ({})", failing.join(", ")))
+            Some(format!("/readyz answers {status} ({})", failing.join(", ")))
         }
-        Readiness::Denied { reason } | Readiness::Unreachable { reason } => Err(reason),
+        Readiness::Denied { reason } | Readiness::Unreachable { reason } => Some(reason),
     }
 }
 
@@ -324,7 +324,7 @@ fn line(entry: &Entry) -> String {
 }
 
 /// How long a clean-up waits until namespaces are gone.
-const CLEAN_UP_AT_MOST: Duration = Duration::from_secs(120);
+const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a clean-up may wait for the API server before it begins again. The scheduler waits for 300 s
 /// altogether.

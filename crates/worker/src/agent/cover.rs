@@ -57,16 +57,9 @@ fn add(own: &Path, profile: &Path, run: &RunId) -> io::Result<()> {
     let mut options = File::options();
     let lock = options.read(true).write(true).create(true).open(beside(".run"))?;
     lock.lock()?;
-    let earlier = match read(&lock)? == run.0 {
-        true => read(&File::open(profile)?)?,
-        false => String::new(),
-    };
+    let earlier = if read(&lock)? == run.0 { read(&File::open(profile)?)? } else { String::new() };
     let sum = merge(&[&earlier, &read(&File::open(own)?)?]).map_err(io::Error::other)?;
-    let new = beside(".new");
-    fs::write(&new, sum).and_then(|()| fs::rename(&new, profile)).inspect_err(|_| {
-        // There may be no such file.
-        let _ = fs::remove_file(&new);
-    })?;
+    multibeam_files::AtomicFile::new(profile, beside(".new")).write(sum)?;
     lock.set_len(0)?;
     lock.write_all_at(run.0.as_bytes(), 0)?;
     fs::remove_file(own)

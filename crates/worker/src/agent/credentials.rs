@@ -77,10 +77,11 @@ fn remove_abandoned(parent: &Path) {
     let paths: Vec<PathBuf> = ours.map(|entry| entry.path()).collect();
     for path in paths {
         let user = nix::unistd::geteuid().as_raw();
-        let is_own = fs::symlink_metadata(&path).is_ok_and(|it| it.is_dir() && it.uid() == user);
+        let is_own =
+            fs::symlink_metadata(&path).is_ok_and(|meta| meta.is_dir() && meta.uid() == user);
         // An empty one may be about to be locked.
         let is_filled = || fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
-        if is_own && is_filled() && File::open(&path).is_ok_and(|it| it.try_lock().is_ok()) {
+        if is_own && is_filled() && File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok()) {
             let _ = fs::remove_dir_all(&path);
         }
     }

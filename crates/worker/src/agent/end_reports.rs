@@ -27,7 +27,7 @@ pub(super) struct EndReports {
 #[derive(Debug)]
 struct Kept {
     session: SessionId,
-    /// In the order in which the processes ended.
+    /// The reports, in the order in which the processes ended.
     reports: Vec<Bytes>,
     bytes: usize,
 }

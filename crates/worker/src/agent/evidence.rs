@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use multibeam_evidence::record::{Evidence, FILE, FOLDER, Needs, Record, Spec};
+use multibeam_evidence::snapshot::Snapshot;
 use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::link::ProcessNews;
@@ -27,17 +28,17 @@ use super::files::Uploader;
 use super::holds::mark_of;
 use super::shared::Shared;
 use super::target::Target;
-use super::tell::Teller;
+use super::tell::RemarkSender;
 
 /// How long the end of a process waits for its evidence.
-const PATIENCE: Duration = Duration::from_secs(30);
+const COLLECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// Watches the cluster for one suite process, and collects evidence when a spec fails.
 #[derive(Debug)]
 pub(super) struct Observer {
-    scene: Arc<Scene>,
+    context: Arc<Context>,
     running: watch::Sender<Running>,
-    /// Ends with this.
+    /// The background tasks, which end when the observer is dropped.
     _notes: JoinSet<()>,
     collecting: JoinSet<()>,
     failures: u32,
@@ -45,7 +46,7 @@ pub(super) struct Observer {
 
 /// What the tasks of an observer share.
 #[derive(Debug)]
-struct Scene {
+struct Context {
     watcher: Arc<Watcher>,
     /// The mark of the process.
     owner: String,
@@ -53,7 +54,7 @@ struct Scene {
     process: ProcessId,
     target_id: TargetId,
     target: Arc<Target>,
-    teller: Teller,
+    remarks: RemarkSender,
     files: Uploader,
 }
 
@@ -80,24 +81,25 @@ impl Observer {
         (target_id, target): (TargetId, &Arc<Target>),
     ) -> Option<Self> {
         let owner = mark_of(run, process)?.to_string();
-        let watcher = shared.config.limits.watchers.of(shared.cluster.get()?.as_ref()?.cluster());
+        let watcher =
+            shared.config.limits.watchers.get_or_start(shared.cluster.get()?.as_ref()?.cluster());
         watcher.store().add_owner(&owner);
-        let scene = Arc::new(Scene {
+        let context = Arc::new(Context {
             watcher,
             owner,
             run: run.clone(),
             process,
             target_id,
             target: Arc::clone(target),
-            teller: Teller::new(shared.coordinator.clone(), run.clone(), target_id),
+            remarks: RemarkSender::new(shared.coordinator.clone(), run.clone(), target_id),
             files: shared.files.clone(),
         });
         let (running, mut notes) = (watch::Sender::new(Running::default()), JoinSet::new());
-        notes.spawn(notes::tell_gaps(Arc::clone(&scene)));
-        notes.spawn(notes::tell_waits(Arc::clone(&scene), running.subscribe()));
-        notes.spawn(admission::try_dry_runs(Arc::clone(&scene), running.subscribe()));
-        notes.spawn(collect::read_ahead(Arc::clone(&scene), running.subscribe()));
-        Some(Self { scene, running, _notes: notes, collecting: JoinSet::new(), failures: 0 })
+        notes.spawn(notes::warn_of_gaps(Arc::clone(&context)));
+        notes.spawn(notes::report_waits(Arc::clone(&context), running.subscribe()));
+        notes.spawn(admission::try_dry_runs(Arc::clone(&context), running.subscribe()));
+        notes.spawn(collect::read_ahead(Arc::clone(&context), running.subscribe()));
+        Some(Self { context, running, _notes: notes, collecting: JoinSet::new(), failures: 0 })
     }
 
     pub(super) fn on_news(&self, news: &ProcessNews) {
@@ -112,62 +114,65 @@ impl Observer {
         if header.run_time == 0 && !header.state.is_failure() {
             return false;
         }
-        let (scene, now) = (Arc::clone(&self.scene), now());
+        let (context, now) = (Arc::clone(&self.context), now());
         let next =
             Running { attempt: self.running.borrow().attempt, since: now, ..Running::default() };
         let ended = self.running.send_replace(next);
-        let mut store = scene.watcher.store();
-        store.forget(&scene.owner, ended.since);
+        let mut store = context.watcher.store();
+        store.forget(&context.owner, ended.since);
         if !header.state.is_failure() {
             return false;
         }
         // News of the last spec's namespace may have come late. Kubernetes' suite names the right ones.
         let (all, text) =
-            (store.namespaces_of(&scene.owner, ended.since), String::from_utf8_lossy(raw));
+            (store.namespaces_of(&context.owner, ended.since), String::from_utf8_lossy(raw));
         let named: Vec<String> = all.iter().filter(|name| text.contains(*name)).cloned().collect();
         let snapshot = store.snapshot(if named.is_empty() { all } else { named }, now);
         drop(store);
-        let begun = GoTime::parse(&header.start_time).filter(|it| !it.is_zero());
-        let from = begun.map_or(ended.since, |it| Timestamp(it.since(&GoTime::from_unix_nanos(0))));
+        let begun = GoTime::parse(&header.start_time).filter(|time| !time.is_zero());
+        let from =
+            begun.map_or(ended.since, |time| Timestamp(time.since(&GoTime::from_unix_nanos(0))));
         let spec = Spec { name: header.key().text, from, to: now, ..Spec::default() };
         self.failures += 1;
         let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
-        let folder = format!("{subject}-{}-{}", scene.process, self.failures);
+        let folder = format!("{subject}-{}-{}", context.process, self.failures);
         // A fault that the last probe found may be gone by now, and then it is not the cause.
-        let had_fault = scene.target.probed.borrow().last().is_some_and(|it| !it.faults.is_empty());
-        let had_unmet = scene.target.lacks_need_of(&spec.name);
-        let piles_up = scene.watcher.count_failure(now) || had_fault || had_unmet;
+        let had_fault =
+            context.target.probed.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
+        let had_unmet = context.target.lacks_need_of(&spec.name);
+        let piles_up = context.watcher.count_failure(now) || had_fault || had_unmet;
         while self.collecting.try_join_next().is_some() {}
-        self.collecting.spawn(async move { collect(&scene, &folder, spec, snapshot, ended).await });
+        self.collecting
+            .spawn(async move { collect(&context, &folder, spec, snapshot, ended).await });
         piles_up
     }
 
     /// Waits for the evidence that is under way, and sends what is new about the cluster.
     pub(super) async fn end(mut self) {
-        let scene = Arc::clone(&self.scene);
+        let context = Arc::clone(&self.context);
         let rest = async {
             while self.collecting.join_next().await.is_some() {}
-            let seen = scene.cluster();
+            let seen = context.cluster();
             let has_faults = seen.evidence.probes.iter().any(|probe| !probe.faults.is_empty())
                 || seen.needs.checkups.iter().any(|checkup| !checkup.unmet.is_empty());
             // A probe that finds nothing matters, too: it shows that a fault was over.
             let matters = has_faults || !seen.evidence.incidents.is_empty();
-            if matters && scene.watcher.is_news((scene.run.clone(), scene.target_id), &seen) {
+            if matters && context.watcher.is_news((context.run.clone(), context.target_id), &seen) {
                 let json = serde_json::to_string_pretty(&seen).unwrap_or_default();
-                scene.send(&format!("cluster-{}", seen.evidence.cluster), FILE, &json).await;
+                context.send(&format!("cluster-{}", seen.evidence.cluster), FILE, &json).await;
             }
         };
-        let _ = tokio::time::timeout(PATIENCE, rest).await;
+        let _ = tokio::time::timeout(COLLECT_TIMEOUT, rest).await;
     }
 }
 
-// === impl Scene ===
+// === impl Context ===
 
-impl Scene {
+impl Context {
     /// What is known of the cluster so far.
     fn cluster(&self) -> Record {
         let mut incidents = self.watcher.store().incidents(now());
-        incidents.iter_mut().for_each(|it| it.detail = self.masked(&it.detail));
+        incidents.iter_mut().for_each(|incident| incident.detail = self.masked(&incident.detail));
         let evidence = Evidence {
             format: multibeam_evidence::record::FORMAT,
             cluster: self.watcher.cluster.name().to_owned(),
@@ -179,6 +184,18 @@ impl Scene {
             evidence,
             needs: Needs { unmet: Vec::new(), checkups: self.target.checkups.borrow().clone() },
         }
+    }
+
+    /// Warns that something in the cluster cannot be read.
+    async fn warn_of_gap(&self, cluster: &str, gap: &str) {
+        let warning = format!("cluster {cluster}: {gap}; failures will have less evidence");
+        self.remarks.warn(warning).await;
+    }
+
+    /// The objects in the namespaces of the spec that began at `since`.
+    fn snapshot(&self, since: Timestamp, now: Timestamp) -> Snapshot {
+        let store = self.watcher.store();
+        store.snapshot(store.namespaces_of(&self.owner, since), now)
     }
 
     fn masked(&self, text: &str) -> String {
@@ -207,7 +224,7 @@ impl Scene {
     }
 }
 
-impl Drop for Scene {
+impl Drop for Context {
     fn drop(&mut self) {
         self.watcher.store().remove_owner(&self.owner);
         self.watcher.share_wait(&self.run, &self.owner, None);

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 /// For how long a file is sent again while no coordinator answers. The end of its process waits meanwhile.
-const PATIENCE: Duration = Duration::from_secs(15);
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Sends files. They are taken only while their run is under way.
 #[derive(Clone, Debug)]
@@ -54,7 +54,8 @@ impl Uploader {
             let sent = timeout(UPLOAD_DEADLINE, client.put(request.clone())).await;
             match sent.unwrap_or_else(|_| Err(Status::deadline_exceeded("it took too long"))) {
                 Err(status)
-                    if status.recovery() == Recovery::Retry && begun.elapsed() < PATIENCE => {}
+                    if status.recovery() == Recovery::Retry && begun.elapsed() < UPLOAD_TIMEOUT => {
+                }
                 sent => return sent.map(drop),
             }
             sleep(Backoff::SERVICE.delay(failures, random())).await;
@@ -89,7 +90,7 @@ impl Uploader {
             };
             let error = format!("files stay on the worker, first of all {}: {why}", file.display());
             left.get_or_insert(LeftOut { bytes: 0, error }).bytes +=
-                std::fs::metadata(&file).map_or(0, |it| it.len());
+                std::fs::metadata(&file).map_or(0, |meta| meta.len());
         }
         left.map_or(Ok(()), Err)
     }

@@ -21,7 +21,7 @@ const NODES: Duration = Duration::from_secs(30);
 /// How long a request may take. Beyond that it makes no difference.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// See the module.
+/// Measures the load of the host and the cluster, for a worker with `processes: auto`.
 #[derive(Debug)]
 pub(super) struct Gauge {
     host: Arc<Host>,

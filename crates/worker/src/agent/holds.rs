@@ -15,7 +15,7 @@ use super::cluster::{ClusterLink, Trouble};
 /// A third of the lock's duration.
 pub(super) const RENEWAL: Duration = Duration::from_secs(20);
 
-/// This file is next to the directories of the run's processes.
+/// The file with the cluster's state before the run. It is next to the directories of the run's processes.
 const BASELINE: &str = "baseline.json";
 
 /// A run's hold on the cluster.
@@ -61,10 +61,11 @@ impl Holds {
             return Ok(false);
         }
         let lock = cluster.lock(run, host, worker).await?;
-        let found = match cleanup {
-            true => cluster_as_found(cluster, directory).await.map(Some),
+        let found = if cleanup {
+            cluster_as_found(cluster, directory).await.map(Some)
+        } else {
             // Without clean-up, the credentials need not allow listing objects.
-            false => Ok(None),
+            Ok(None)
         };
         let baseline = match found {
             Ok(baseline) => baseline,
@@ -88,7 +89,7 @@ impl Holds {
     }
 
     /// Renews all locks. The error says that another run has taken the cluster.
-    pub(super) async fn renew(&self) -> Result<(), String> {
+    pub(super) async fn renew(&self) -> Result<(), LockError> {
         let holds: Vec<Arc<Hold>> = self.held.lock().await.values().cloned().collect();
         let mut lost = Ok(());
         for hold in holds {
@@ -121,17 +122,16 @@ impl Holds {
 }
 
 impl Hold {
-    async fn renew(&self) -> Result<(), String> {
+    async fn renew(&self) -> Result<(), LockError> {
         let lock = self.lock.lock().await;
         let Some(lock) = lock.as_ref() else { return Ok(()) };
         match lock.renew().await {
-            Ok(()) => Ok(()),
             Err(LockError::Cluster(error)) => {
                 // As long as the API server does not answer, nobody else can take the lock either.
                 tracing::warn!(%error, "cannot renew the run lock, trying again");
                 Ok(())
             }
-            Err(lost) => Err(lost.to_string()),
+            result => result,
         }
     }
 
@@ -175,7 +175,7 @@ async fn cluster_as_found(cluster: &ClusterLink, directory: &Path) -> Result<Bas
     }
 }
 
-/// The directory with those of a run's processes on this worker.
+/// The directory that holds the directories of a run's processes on this worker.
 pub(super) fn directory_of(data: &Path, run: &RunId) -> PathBuf {
     data.join(&run.0)
 }

@@ -20,7 +20,7 @@ const SHIPPING: Duration = Duration::from_secs(5);
 /// How long the worker waits for an answer after it has told the coordinator that it leaves.
 const LEAVE_ANSWER: Duration = Duration::from_millis(500);
 
-/// How many times it says so.
+/// How many times the worker tries to tell the coordinator that it leaves.
 const LEAVE_TRIES: u32 = 6;
 
 impl Agent {

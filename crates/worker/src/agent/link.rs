@@ -36,7 +36,7 @@ pub(super) enum Received {
     Message {
         /// The message.
         message: CoordinatorMessage,
-        /// Its trace contexts.
+        /// The message's trace contexts.
         contexts: Vec<String>,
     },
     /// The coordinator refuses this worker permanently.
@@ -57,7 +57,7 @@ pub(super) struct Link {
     inbox: Inbox,
     epoch: Option<u64>,
     metrics: WorkerMetrics,
-    /// With `processes: auto`.
+    /// The readings of the load; only with `processes: auto`.
     readings: Option<watch::Receiver<Load>>,
 }
 

@@ -82,15 +82,15 @@ pub struct HostLimits {
 /// The configuration of a worker.
 #[derive(Clone, Debug)]
 pub struct AgentConfig {
-    /// Its id.
+    /// The worker's id.
     pub worker: WorkerId,
-    /// Its cluster's name in run files.
+    /// The worker's cluster's name in run files.
     pub cluster: String,
     /// The cluster's kubeconfig on this host; `None` for suites that need no cluster.
     pub kubeconfig: Option<PathBuf>,
     /// The kubeconfig's context.
     pub context: Option<String>,
-    /// How many suite processes it offers, or [`AUTO`].
+    /// How many suite processes the worker offers, or [`AUTO`].
     pub slots: u32,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub suite: Option<PathBuf>,
@@ -111,7 +111,7 @@ pub struct AgentConfig {
     pub probing: Probing,
     /// A locked file that the guards keep open as long as any suite process is alive.
     pub alive: Option<Arc<File>>,
-    /// The metrics that it updates.
+    /// The metrics that the worker updates.
     pub metrics: WorkerMetrics,
 }
 
@@ -121,7 +121,7 @@ pub enum AgentError {
     /// The coordinator has given it up, so its attempts are lost. It may connect again under another id.
     #[error("the coordinator has given this worker up: {0}")]
     GivenUp(String),
-    /// The coordinator refuses it permanently.
+    /// The coordinator refuses the worker permanently.
     #[error("the coordinator refuses this worker: {0}")]
     Refused(String),
 }

@@ -17,7 +17,7 @@ use crate::metrics::SPOOL;
 /// The report directory of a process, in its own directory.
 pub(super) const REPORTS: &str = "reports";
 
-/// The same while its files may have secrets.
+/// The report directory of a process while its files may still have secrets.
 const ORIGINALS: &str = "originals";
 
 /// How many of the files that are left out are named.
@@ -26,11 +26,11 @@ const MAX_NAMED: usize = 50;
 /// Where a process writes.
 #[derive(Debug)]
 pub(super) struct Originals {
-    /// The file for its output.
+    /// The file for the process's output.
     pub(super) output: PathBuf,
-    /// Its report directory.
+    /// The process's report directory.
     pub(super) reports: PathBuf,
-    /// Its own directory.
+    /// The process's own directory.
     directory: PathBuf,
     _private: Option<CredentialsDirectory>,
 }
@@ -75,7 +75,8 @@ impl Originals {
     }
 }
 
-/// The original is replaced too. Its end is read later, and could begin in the middle of a secret.
+/// Takes secrets out of a process's output. The original is replaced too. Its end is read later, and could begin in the
+/// middle of a secret.
 fn clean_output(cleaner: Cleaner<'_>, original: &Path, kept: &Path) -> io::Result<()> {
     let mut copy = NamedTempFile::new_in(original.parent().unwrap_or(original))?;
     cleaner.copy_text(File::open(original)?, &mut copy)?;

@@ -25,7 +25,7 @@ use crate::suite::secrets::Secrets;
 
 /// Where discovery runs, and where it stores its results.
 #[derive(Clone, Debug)]
-pub(super) struct Workshop {
+pub(super) struct DiscoveryTools {
     pub(super) guard: GuardProgram,
     pub(super) cache: PathBuf,
     /// The suite binary on this host, if it replaces the path in the run file.
@@ -34,7 +34,7 @@ pub(super) struct Workshop {
 
 /// Discovers a target, and asks the cluster for its identity.
 pub(super) async fn prepare(
-    workshop: &Workshop,
+    tools: &DiscoveryTools,
     order: &Prepare,
     cluster: Option<&ClusterLink>,
 ) -> Result<(Target, Prepared), PrepareError> {
@@ -45,7 +45,7 @@ pub(super) async fn prepare(
         }
         None => None,
     };
-    let target = target(workshop, order, cluster).await?;
+    let target = target(tools, order, cluster).await?;
     if cluster.is_some() {
         for missing in missing_programs(&target.suite, &target.binary, &target.catalog) {
             tracing::warn!("{missing}");
@@ -124,14 +124,14 @@ pub fn check_binary(path: &Path) -> Result<(), String> {
 }
 
 async fn target(
-    workshop: &Workshop,
+    tools: &DiscoveryTools,
     order: &Prepare,
     cluster: Option<&ClusterLink>,
 ) -> Result<Target, PrepareError> {
     let Prepare { suite, seed, certified, .. } = order;
-    let binary = workshop.suite.as_deref();
-    let wanted = discovery_of(suite, binary, &workshop.cache, *seed, *certified);
-    let found = find(&workshop.guard, &wanted, true).await;
+    let binary = tools.suite.as_deref();
+    let wanted = discovery_of(suite, binary, &tools.cache, *seed, *certified);
+    let found = find(&tools.guard, &wanted, true).await;
     let found = found
         .map_err(|error| PrepareError { input: true, message: explain(suite, &wanted, &error) })?;
     let failed = |what: &str, error: std::io::Error| PrepareError {

@@ -28,11 +28,11 @@ use tokio::time::Instant;
 use super::host::is_kubernetes;
 use super::lease;
 use super::target::{REPO_LIST_VARIABLE, Target};
-use super::tell::Teller;
+use super::tell::RemarkSender;
 use crate::suite::process::{GuardProgram, Launch, spawn};
 
 /// How long a check has to fail. A cluster is never as busy as at the beginning of a run.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// When a probe ends in any case.
 const DEADLINE: Duration = Duration::from_secs(90);
@@ -41,7 +41,7 @@ const DEADLINE: Duration = Duration::from_secs(90);
 const SPACING: Duration = Duration::from_secs(120);
 
 /// How many probes a worker makes for a target.
-const MOST_PROBES: usize = 20;
+const MAX_PROBES: usize = 20;
 
 /// How long serial specs wait for the empty namespace to go.
 const REMOVAL: Duration = Duration::from_secs(20);
@@ -62,14 +62,14 @@ pub(super) struct Job {
     pub(super) guard: GuardProgram,
     /// The directory of the process.
     pub(super) directory: PathBuf,
-    pub(super) teller: Teller,
+    pub(super) remarks: RemarkSender,
     pub(super) news: mpsc::Sender<WorkerMessage>,
 }
 
 /// The probes of one suite process.
 #[derive(Debug, Default)]
 pub(super) struct Probes {
-    /// `None` if it makes none, or no more.
+    /// What to probe; `None` if the process makes no probes, or no more.
     job: Option<Arc<Job>>,
     tasks: JoinSet<()>,
     asked: watch::Sender<Asked>,
@@ -80,9 +80,9 @@ pub(super) struct Probes {
 /// What is asked of a probe that is under way.
 #[derive(Clone, Copy, Debug, Default)]
 struct Asked {
-    /// To end its checks now.
+    /// Whether the probe should end its checks now.
     stop: bool,
-    /// Not to wait for its namespace to go.
+    /// Whether the probe should not wait until its namespace is gone.
     hurry: bool,
 }
 
@@ -106,7 +106,8 @@ impl Probes {
         self.start(job, true, |last| last.is_none());
     }
 
-    /// A spec has failed. So a probe that is under way is no longer stopped when the last parallel spec ends.
+    /// Records that a spec has failed. So a probe that is under way is no longer stopped when the last parallel spec
+    /// ends.
     pub(super) fn note_failure(&self) {
         if let Some(job) = &self.job {
             job.target.has_failures.store(true, Ordering::Relaxed);
@@ -116,7 +117,7 @@ impl Probes {
     /// Probes again, unless the last probe has only just begun, or serial specs have.
     pub(super) fn again(&mut self) {
         let Some(job) = self.job.clone() else { return };
-        let is_left = job.target.probed.borrow().len() < MOST_PROBES;
+        let is_left = job.target.probed.borrow().len() < MAX_PROBES;
         self.start(job, false, |last| is_left && last.is_none_or(|last| last.elapsed() >= SPACING));
     }
 
@@ -221,7 +222,7 @@ impl Job {
         self.target.checkups.send_modify(|all| all.push(checkup.clone()));
         for unmet in &checkup.unmet {
             let Some(need) = unmet.need() else { continue };
-            warn_of(unmet, &self.target, self.cluster.name(), &self.teller).await;
+            warn_of(unmet, &self.target, self.cluster.name(), &self.remarks).await;
             if is_required && need.fields.is_empty() && self.target.specs_with(need) > 0 {
                 self.end_target(&need.fault, &unmet.proof).await;
                 is_required = false;
@@ -248,14 +249,14 @@ impl Job {
         for fault in &faults {
             // Without the proof, which varies: the same warning is shown only once.
             let (what, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
-            self.teller
+            self.remarks
                 .warn(format!("probe of {cluster}: {what}, so {specs} (hint: {advice})"))
                 .await;
         }
         // A slow cluster is worth a warning only to those who rely on the probe.
         let doubts = if is_required { found.doubts.clone() } else { untried(seen) };
         if is_first && !doubts.is_empty() {
-            self.teller.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
+            self.remarks.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
         }
         if let Some(fault) = faults.first().filter(|_| is_required) {
             self.end_target(&fault.what, &fault.proof).await;
@@ -289,12 +290,12 @@ impl Job {
         });
         let usual =
             ProbeSettings::new(image, secret, value_of(&suite.args, "dns-domain").as_deref());
-        Some(ProbeSettings { patience: PATIENCE, deadline: DEADLINE, ..usual })
+        Some(ProbeSettings { patience: CHECK_TIMEOUT, deadline: DEADLINE, ..usual })
     }
 }
 
 /// Warns once of an unmet need, unless it does not matter to the selected specs.
-pub(super) async fn warn_of(unmet: &Unmet, target: &Target, cluster: &str, teller: &Teller) {
+pub(super) async fn warn_of(unmet: &Unmet, target: &Target, cluster: &str, remarks: &RemarkSender) {
     let Some(need) = unmet.need() else { return };
     let specs = target.specs_with(need);
     // Many clusters change pods in ways that no spec notices. Other needs that name no specs concern them all.
@@ -307,5 +308,5 @@ pub(super) async fn warn_of(unmet: &Unmet, target: &Target, cluster: &str, telle
         _ => format!(", so {} may fail", count(specs, "selected spec")),
     };
     let (fault, proof, advice) = (&need.fault, &unmet.proof, &need.advice);
-    teller.warn(format!("probe of {cluster}: {fault} ({proof}){so} (hint: {advice})")).await;
+    remarks.warn(format!("probe of {cluster}: {fault} ({proof}){so} (hint: {advice})")).await;
 }

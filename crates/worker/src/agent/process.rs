@@ -23,7 +23,7 @@ use tracing::Instrument as _;
 use self::hung::HungWatch;
 use super::executions::Executions;
 use super::host::is_kubernetes;
-use super::start::{Context, Started, start};
+use super::start::{Context, StartError, Started, start};
 use super::starts::{self, Inbox, ToProcess, TurnRequest};
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::spool::Loss;
@@ -59,13 +59,13 @@ pub(super) async fn run(
     let turn = turn_request.turn(&mut inbox).await;
     let started = match turn {
         Some(_) => start(&context).await,
-        None => Err("it was stopped before it began".to_owned()),
+        None => Err(StartError::Stopped),
     };
     let started = match started {
         Ok(started) => started,
-        Err(message) => {
+        Err(error) => {
             let end = ProcessEnd::NotStarted;
-            let ended = ProcessNews::Ended { end, complete: false, last_output: message };
+            let ended = ProcessNews::Ended { end, complete: false, last_output: error.to_string() };
             return tell(&context, ended).await;
         }
     };
@@ -139,9 +139,9 @@ pub(super) struct Shell {
     pub(super) checks: JoinSet<Done>,
     /// Whether the coordinator ordered its kill.
     pub(super) killed: bool,
-    /// Whether it was interrupted, or is about to be. A second interrupt would abort its clean-up.
+    /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
-    /// Whether it is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up under way.
+    /// Whether the process is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up under way.
     aborts: bool,
     /// Whether Ginkgo has begun its suite, and so handles signals.
     has_begun: bool,
@@ -155,7 +155,7 @@ pub(super) struct Shell {
     waits: JoinSet<Done>,
     executions: Executions,
     grace: Duration,
-    /// Holds its turn to start until its first request.
+    /// Holds the process's turn to start until its first request.
     starting: Option<AbortHandle>,
 }
 
@@ -368,7 +368,7 @@ impl Shell {
                 }
                 Output::News(news) => {
                     self.executions.on_news(&news);
-                    self.context.observer.iter().for_each(|it| it.on_news(&news));
+                    self.context.observer.iter().for_each(|observer| observer.on_news(&news));
                     tell(&self.context, news).await;
                 }
             }

@@ -6,7 +6,7 @@ use multibeam_rt::endpoints::Endpoints;
 
 use super::{Agent, AgentConfig, AgentError};
 
-/// The pause before it joins again, so that it does not spin if it is given up at once.
+/// The pause before the worker joins again, so that it does not spin if it is given up at once.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Works like [`Agent::serve`], and starts anew each time the worker is given up. `config` gets the number of the

@@ -30,7 +30,7 @@ use super::ahead::Ahead;
 use super::files::Uploader;
 use super::gauge::Gauge;
 use super::holds::{Holds, directories_of_processes};
-use super::prepare::Workshop;
+use super::prepare::DiscoveryTools;
 use super::shared::Shared;
 use super::starts::ToProcess;
 use super::uploads::Uploads;
@@ -49,7 +49,7 @@ pub(super) struct Runs {
     /// The lease and heartbeat interval of each run. The shortest ones apply.
     paces: BTreeMap<RunId, Pace>,
     processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ToProcess>>,
-    /// The same with those that have ended.
+    /// All processes that were started, including those that have ended.
     started: BTreeSet<(RunId, ProcessId)>,
     /// The facts of each session. The order to start a process may be older than a fact, and still come after it.
     facts: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
@@ -75,7 +75,7 @@ impl Runs {
     ) -> Self {
         let heard = lease::now();
         let lease = lease::deadline(heard, Limits::default().lease);
-        let workshop = Workshop {
+        let tools = DiscoveryTools {
             guard: config.guard.clone(),
             cache: config.cache.clone(),
             suite: config.suite.clone(),
@@ -83,7 +83,7 @@ impl Runs {
         let shared = Shared {
             gauge: (config.slots == AUTO).then(|| Gauge::new(Arc::clone(&config.limits.host))),
             config,
-            workshop,
+            tools,
             coordinator,
             ledger,
             files,

@@ -22,17 +22,17 @@ use super::end_reports::EndReports;
 use super::files::Uploader;
 use super::gauge::{self, Gauge};
 use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
-use super::prepare::{Workshop, prepare};
+use super::prepare::{DiscoveryTools, prepare};
 use super::target::Target;
 
 /// How long orders to clean up after other workers are collected. They come in bursts, one for each process.
 const GATHER: Duration = Duration::from_millis(200);
 
-/// See the module.
+/// What the tasks of a worker share: its targets, its cluster, and connections to the services.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) config: AgentConfig,
-    pub(super) workshop: Workshop,
+    pub(super) tools: DiscoveryTools,
     pub(super) coordinator: CoordinatorClient<Endpoints>,
     pub(super) ledger: LedgerClient<Inject<Endpoints>>,
     pub(super) files: Uploader,
@@ -46,7 +46,7 @@ pub(super) struct Shared {
     /// Dead processes of other workers whose clean-up has not begun.
     pub(super) orphans: Mutex<BTreeMap<RunId, BTreeSet<ProcessId>>>,
     pub(super) holds: Holds,
-    /// With `processes: auto`.
+    /// Measures the load; only with `processes: auto`.
     pub(super) gauge: Option<Gauge>,
     pub(super) reports: Arc<EndReports>,
 }
@@ -67,7 +67,7 @@ impl Shared {
         order: &Prepare,
     ) -> Result<(Target, multibeam_model::link::Prepared), PrepareError> {
         let cluster = self.cluster(order.limits.cluster_unready).await?;
-        let found = prepare(&self.workshop, order, cluster.as_deref()).await?;
+        let found = prepare(&self.tools, order, cluster.as_deref()).await?;
         if let Some(cluster) = &cluster {
             self.hold(cluster, order).await?;
         }
@@ -184,27 +184,27 @@ impl Shared {
     pub(super) async fn monitor(&self, mut epoch: watch::Receiver<Option<Epoch>>) {
         let mut ready = true;
         let mut renewed = tokio::time::Instant::now();
-        let mut held = Ok(());
+        let mut lost_lock = None;
         loop {
             let Some(cluster) = self.cluster.get().cloned().flatten() else {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 continue;
             };
-            let mut look = cluster.look().await;
-            if look.is_ok() {
+            let mut problem = cluster.why_unready().await;
+            if problem.is_none() {
                 if renewed.elapsed() >= RENEWAL {
                     renewed = tokio::time::Instant::now();
-                    held = self.holds.renew().await;
+                    lost_lock = self.holds.renew().await.err();
                 }
-                look = held.clone();
+                problem = lost_lock.as_ref().map(ToString::to_string);
             }
             let other = epoch.has_changed().unwrap_or(false);
             if other {
                 epoch.mark_unchanged();
             }
-            if look.is_ok() != ready || (other && !ready) {
-                ready = look.is_ok();
-                let detail = look.err().unwrap_or_default();
+            if problem.is_none() != ready || (other && !ready) {
+                ready = problem.is_none();
+                let detail = problem.unwrap_or_default();
                 let _ = self.news.send(WorkerMessage::ClusterReady { ready, detail }).await;
             }
             tokio::time::sleep(cluster.probing().interval).await;

@@ -12,7 +12,7 @@ use multibeam_rt::trace::Inject;
 use crate::driver::Shipment;
 use crate::metrics::WorkerMetrics;
 
-/// This is fast, and good enough for reports, which are text.
+/// The zstd level: fast, and good enough for reports, which are text.
 const COMPRESSION: i32 = 1;
 
 /// Sends shipments of one run.
@@ -26,10 +26,10 @@ pub(super) struct Shipper {
 /// The aggregator will never accept the shipment.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ShipError {
-    /// It refuses the request.
+    /// The aggregator refuses the request.
     #[error("the aggregator refuses reports of this worker: {0}")]
     Refused(String),
-    /// Its answer cannot be read.
+    /// The aggregator's answer cannot be read.
     #[error(
         "the aggregator's answer cannot be read (hint: run the same version of multibeam everywhere)"
     )]

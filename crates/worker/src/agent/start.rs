@@ -1,10 +1,11 @@
 //! Starts a suite process, with its server, arguments, and environment.
 
 use std::fs::File;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use multibeam_ginkgo::argv::Process;
+use multibeam_ginkgo::argv::{ArgvError, Process};
 use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
@@ -49,7 +50,7 @@ pub(super) struct Context {
     pub(super) start: StartProcess,
     pub(super) guard: GuardProgram,
     pub(super) memory: MemoryWatch,
-    /// Its own directory, for its output and reports.
+    /// The process's own directory, for its output and reports.
     pub(super) directory: PathBuf,
     pub(super) lease: watch::Receiver<BootMillis>,
     pub(super) shipper: Shipper,
@@ -59,7 +60,7 @@ pub(super) struct Context {
     /// The cluster's name in run files.
     pub(super) cluster_name: String,
     pub(super) cluster: Option<Arc<ClusterLink>>,
-    /// The mark that it puts on everything that it creates in the cluster.
+    /// The mark that the process puts on everything that it creates in the cluster.
     pub(super) mark: Option<SuiteMark>,
     pub(super) observer: Option<Observer>,
     /// See [`crate::suite::process::Launch::alive`].
@@ -71,27 +72,40 @@ pub(super) struct Context {
 pub(super) struct Started {
     pub(super) handle: Handle,
     pub(super) requests: mpsc::Receiver<Incoming>,
-    /// Its messages that cannot be used.
+    /// The process's messages that cannot be used.
     pub(super) refusals: mpsc::Receiver<MessageError>,
     pub(super) originals: Originals,
     /// Dropping this ends the server.
     _server: TaskGroup,
 }
 
-/// Binds the process's server and starts the process. The error is a message for users.
-pub(super) async fn start(context: &Context) -> Result<Started, String> {
+/// Why a suite process was not started.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StartError {
+    #[error("cannot create {0}, or a temporary directory: {1}")]
+    Directory(PathBuf, #[source] io::Error),
+    #[error("cannot open a port on the loopback interface: {0}")]
+    Port(#[source] io::Error),
+    #[error("cannot write {0}: {1}")]
+    Write(PathBuf, #[source] io::Error),
+    #[error(transparent)]
+    Arguments(#[from] ArgvError),
+    #[error(transparent)]
+    Spawn(#[from] process::SpawnError),
+    #[error("it was stopped before it began")]
+    Stopped,
+}
+
+/// Binds the process's server and starts the process.
+pub(super) async fn start(context: &Context) -> Result<Started, StartError> {
     let directory = &context.directory;
     let has_secrets = !context.target.redactor.current().secrets().is_empty();
     // Only the workers within `multibeam run` have that file.
     let originals = Originals::create(directory, has_secrets, context.alive.is_some());
-    let originals = originals.map_err(|error| {
-        format!("cannot create {}, or a temporary directory: {error}", directory.display())
-    })?;
+    let originals = originals.map_err(|error| StartError::Directory(directory.clone(), error))?;
     let reports = &originals.reports;
-    let mut server = Server::bind()
-        .await
-        .map_err(|error| format!("cannot open a port on the loopback interface: {error}"))?
-        .with_secrets(context.target.redactor.clone());
+    let server = Server::bind().await.map_err(StartError::Port)?;
+    let mut server = server.with_secrets(context.target.redactor.clone());
     let refusals = server.refusals();
     let host = server.expect_process(context.process.number.0, context.target.protocol);
     let mut args = arguments(context, &host, &reports.to_string_lossy())?;
@@ -114,7 +128,7 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     let write = |name: &str, text: &str| {
         let path = directory.join(name);
         let written = std::fs::write(&path, text).and_then(|()| std::path::absolute(&path));
-        written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+        written.map_err(|error| StartError::Write(path, error))
     };
     if let Some(list) = &target.suite.images.repo_list {
         launch = launch.env(REPO_LIST_VARIABLE, write("repo-list.yaml", list)?);
@@ -130,8 +144,7 @@ pub(super) async fn start(context: &Context) -> Result<Started, String> {
     }
     let own = target.suite.env.get(GODEBUG).map(Into::into).or_else(|| std::env::var_os(GODEBUG));
     launch = launch.env(GODEBUG, last_words::godebug(own));
-    let handle = process::spawn_without(&context.guard, launch, &personal).await;
-    let handle = handle.map_err(|error| error.to_string())?;
+    let handle = process::spawn_without(&context.guard, launch, &personal).await?;
     let (requests_tx, requests) = mpsc::channel(16);
     let tasks = TaskGroup::new();
     let name = format!("server of {}", context.process);
@@ -155,14 +168,14 @@ async fn would_wait_for_lost_pods(context: &Context) -> bool {
         && cluster.has_stranded_pods().await
 }
 
-fn arguments(context: &Context, host: &str, reports: &str) -> Result<Vec<String>, String> {
+fn arguments(context: &Context, host: &str, reports: &str) -> Result<Vec<String>, StartError> {
     let target = &context.target;
     let catalog = &target.catalog;
     let first = context.process.number.is_first();
     let not_here = if first {
         let share = context.start.serial_share.iter();
         let share = share.filter_map(|group| serial_index(catalog, *group)).collect();
-        catalog.skip_all_serial_but(&share).map_err(|error| error.to_string())?
+        catalog.skip_all_serial_but(&share)?
     } else {
         Vec::new()
     };

@@ -31,9 +31,9 @@ type Waiting = Pin<Box<dyn Future<Output = Turn> + Send>>;
 
 /// A request for a turn.
 pub(super) enum TurnRequest {
-    /// It is first in the queue.
+    /// The process is first in the queue.
     First(Turn),
-    /// It has to wait for others.
+    /// The process has to wait for others.
     Behind(Waiting),
 }
 
@@ -42,7 +42,7 @@ pub(super) enum TurnRequest {
 pub(super) enum ToProcess {
     /// An order of the coordinator, and the trace contexts that came with it.
     Order(ProcessOrder, Vec<String>),
-    /// A fact of its session.
+    /// A fact of the process's session.
     Fact(SessionFact),
     /// The worker shuts down.
     Leave,
@@ -182,7 +182,7 @@ mod tests {
         assert!(turn.is_some());
         for order in orders {
             let message = b.recv().await;
-            assert!(matches!(message, Some(ToProcess::Order(it, _)) if it == order));
+            assert!(matches!(message, Some(ToProcess::Order(sent, _)) if sent == order));
         }
 
         for stop in [stop(StopHow::Interrupt), stop(StopHow::Kill), ToProcess::Leave] {

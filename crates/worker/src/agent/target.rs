@@ -24,17 +24,17 @@ pub(super) const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
 /// What the worker needs to start processes for a target.
 #[derive(Debug)]
 pub(super) struct Target {
-    /// Its name in the run file.
+    /// The target's name in the run file.
     pub(super) name: String,
     /// The suite binary on this host.
     pub(super) binary: PathBuf,
-    /// How its processes talk to the worker.
+    /// How the target's processes talk to the worker.
     pub(super) protocol: Protocol,
     /// The working directory of its processes.
     pub(super) directory: PathBuf,
     /// The suite as the run describes it.
     pub(super) suite: SuiteSpec,
-    /// The same as options for Ginkgo.
+    /// The suite's settings as options for Ginkgo.
     pub(super) options: SuiteOptions,
     /// Takes the secrets of the suite out of what it prints.
     pub(super) redactor: Secrets,
@@ -52,13 +52,13 @@ pub(super) struct Target {
     pub(super) dry_run: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
     pub(super) digest: String,
-    /// Whether its suite was looked into for later runs.
+    /// Whether the target's suite was looked into for later runs.
     pub(super) is_looked_ahead: AtomicBool,
-    /// Whether one of its specs has failed on this worker.
+    /// Whether one of the target's specs has failed on this worker.
     pub(super) has_failures: AtomicBool,
-    /// When this worker's last probe for it began.
+    /// When this worker's last probe for the target began.
     pub(super) last_probe: std::sync::Mutex<Option<tokio::time::Instant>>,
-    /// What those probes have found, the oldest first.
+    /// What the probes for the target have found, the oldest first.
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
     /// Which needs of specs those probes have found met, the oldest first.
     pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
@@ -96,7 +96,7 @@ impl Target {
     /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.
     pub(super) fn first_spec(&self, group: GroupId) -> &str {
         let specs = self.map.parallel.iter().chain(&self.map.serial).nth(group.0 as usize);
-        specs.into_iter().flatten().find(|it| it.selected).map_or("", |it| &it.key.text)
+        specs.into_iter().flatten().find(|spec| spec.selected).map_or("", |spec| &spec.key.text)
     }
 }
 

@@ -10,18 +10,18 @@ use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 
 /// How long a remark waits for a coordinator.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sends the remarks about one target.
 #[derive(Clone, Debug)]
-pub(super) struct Teller {
+pub(super) struct RemarkSender {
     client: CoordinatorClient<Endpoints>,
     run: RunId,
     target: TargetId,
 }
 
-impl Teller {
-    /// For a target that this worker serves.
+impl RemarkSender {
+    /// A sender for a target that this worker serves.
     pub(super) fn new(client: CoordinatorClient<Endpoints>, run: RunId, target: TargetId) -> Self {
         Self { client, run, target }
     }
@@ -42,7 +42,7 @@ impl Teller {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.tell(request).await }
         });
-        if !matches!(tokio::time::timeout(PATIENCE, sent).await, Ok(Ok(_))) {
+        if !matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_))) {
             tracing::info!(?remark, "the coordinator did not take a remark");
         }
     }

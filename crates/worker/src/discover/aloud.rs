@@ -66,9 +66,10 @@ impl Steps<'_> {
             DiscoverError::io(format!("use the cache directory {}", path.display()))(name)
         })?;
         let options = &self.options.options;
-        let args = match shuffled {
-            true => options.shuffled().dry_run(report, seed),
-            false => options.dry_run(report, seed),
+        let args = if shuffled {
+            options.shuffled().dry_run(report, seed)
+        } else {
+            options.dry_run(report, seed)
         };
         let mut handle = self.start(&format!("{name}.log"), args, self.options.timeout).await?;
         let exit = handle.wait().await;
@@ -83,7 +84,7 @@ impl Steps<'_> {
                 Ok((report.into(), Version::in_output(&text)))
             }
             (exit, Ok(_)) => Err(self.no_listing(Listing::Failed, exit, &text)),
-            (exit, Err(_)) => Err(self.no_listing(Listing::of(&text), exit, &text)),
+            (exit, Err(_)) => Err(self.no_listing(Listing::parse(&text), exit, &text)),
         }
     }
 

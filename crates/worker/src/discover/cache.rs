@@ -1,7 +1,7 @@
 //! The cache of discoveries on disk. If an entry cannot be read, the suite is discovered again.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +32,7 @@ const SEEDS: &str = ".seeds.json";
 pub(super) struct Key(String);
 
 impl Key {
-    pub(super) fn of(binary: &Binary, options: &DiscoverOptions) -> Self {
+    pub(super) fn new(binary: &Binary, options: &DiscoverOptions) -> Self {
         Self::with_seed(binary, options, options.seed)
     }
 
@@ -267,11 +267,7 @@ impl Cache {
 
 /// Writes a file atomically: readers see either all of it or nothing.
 fn replace(scratch: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let temporary = scratch.join("new");
-    let mut file = File::create(&temporary)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)
+    multibeam_files::AtomicFile::new(path, scratch.join("new")).synced().write(bytes)
 }
 
 /// A directory that is removed when this is dropped.

@@ -18,7 +18,7 @@ use crate::suite::process::Handle;
 use crate::suite::server::{Incoming, Server};
 
 /// How long a suite may take to notice an interrupt. If it notices at all, that takes milliseconds.
-const PATIENCE: Duration = Duration::from_secs(30);
+const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How a probe's process ended, and what the probe found.
 pub(super) struct Talk {
@@ -50,7 +50,7 @@ pub(super) async fn talk(
     tokio::pin!(serving);
     let handle = steps.start(spool, args(&host), steps.options.timeout).await?;
     let mut alive = KillOnDrop(Some(Pid::from_raw(handle.pid())));
-    let output = Output::of(&handle);
+    let output = Output::new(&handle);
     // As a task it runs on the thread of its connection. Otherwise each request would have to wake another one.
     let mut conversation = JoinSet::new();
     conversation.spawn(async move {
@@ -141,7 +141,7 @@ impl Conversation {
                 let _ = reply.send(answer);
             }
             Step::Hold => {
-                self.held = Some((reply, Instant::now() + PATIENCE));
+                self.held = Some((reply, Instant::now() + INTERRUPT_TIMEOUT));
                 self.interrupt().await;
             }
             Step::Interrupt(answer) => {
@@ -194,7 +194,7 @@ struct Output {
 }
 
 impl Output {
-    fn of(handle: &Handle) -> Self {
+    fn new(handle: &Handle) -> Self {
         Self { link: PathBuf::from(format!("/proc/{}/fd/1", handle.pid())), own: None }
     }
 

@@ -175,7 +175,7 @@ impl Output {
 
     /// Picks the line that says which flag is wrong, because pages of flags follow it. If there is none,
     /// picks the end.
-    pub(super) fn of(text: &str) -> Self {
+    pub(super) fn new(text: &str) -> Self {
         if let Some(line) =
             text.lines().find(|line| line.starts_with("flag provided but not defined"))
         {
@@ -202,11 +202,11 @@ mod tests {
 
     #[test]
     fn output_is_cut_to_what_matters() {
-        assert_eq!(Output::of(" \n").to_string(), "");
+        assert_eq!(Output::new(" \n").to_string(), "");
         let usage =
             format!("flag provided but not defined: -x\nUsage:\n{}", "flags\n".repeat(9999));
-        assert_eq!(Output::of(&usage).0, "flag provided but not defined: -x");
+        assert_eq!(Output::new(&usage).0, "flag provided but not defined: -x");
         let long = "\u{e9}".repeat(5000);
-        assert_eq!(Output::of(&long).0.len(), Output::SHOWN);
+        assert_eq!(Output::new(&long).0.len(), Output::SHOWN);
     }
 }

@@ -119,7 +119,7 @@ impl Steps<'_> {
                 if called && has_finished_tests(&text) {
                     return self.replaced_transport();
                 }
-                let listing = if called { Listing::Failed } else { Listing::of(&text) };
+                let listing = if called { Listing::Failed } else { Listing::parse(&text) };
                 self.no_listing(listing, exit, &text)
             }
             source => DiscoverError::Probe {

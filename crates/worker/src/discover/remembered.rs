@@ -63,7 +63,7 @@ pub(super) async fn discover(
             let Some((catalog, report)) = computed.await else {
                 return start(guard, options, binary, cache, computable, ready(None)).await;
             };
-            let dry_run = cache.store(&Key::of(binary, options), &catalog, &report)?;
+            let dry_run = cache.store(&Key::new(binary, options), &catalog, &report)?;
             (catalog, dry_run)
         }
     };
@@ -125,7 +125,7 @@ async fn start(
 ) -> Result<Listed, DiscoverError> {
     let (computed, shown) = tokio::join!(computed, compute(guard, options, binary, cache));
     let (catalog, report, quiet) = shown?;
-    let key = Key::of(binary, options);
+    let key = Key::new(binary, options);
     let dry_run = cache.store(&key, &catalog, &report)?;
     let equal = computed.map(|(computed, _)| computed == catalog);
     if equal == Some(false) {

@@ -62,7 +62,7 @@ impl<'a> Steps<'a> {
     }
 
     pub(super) fn output(handle: &Handle) -> Output {
-        Output::of(&Self::said(handle))
+        Output::new(&Self::said(handle))
     }
 
     pub(super) fn suite(&self) -> PathBuf {
@@ -80,7 +80,7 @@ impl<'a> Steps<'a> {
 
     /// Why a program did not list its specs.
     pub(super) fn no_listing(&self, listing: Listing, exit: Exit, text: &str) -> DiscoverError {
-        let (suite, output) = (self.suite(), Output::of(text));
+        let (suite, output) = (self.suite(), Output::new(text));
         match listing {
             Listing::Failed => DiscoverError::DryRunFailed { suite, exit, output },
             Listing::Version1 => DiscoverError::GinkgoV1 { suite },
@@ -129,7 +129,7 @@ pub(super) enum Listing {
 impl Listing {
     /// When a Go program refuses a flag, it prints all its flags on indented lines. Other programs only
     /// repeat the refused one. If a filter cannot be read, Ginkgo itself says so.
-    pub(super) fn of(output: &str) -> Self {
+    pub(super) fn parse(output: &str) -> Self {
         let refuses = |flag: &str| output.contains(&format!("not defined: -ginkgo.{flag}"));
         // The first flags that the two kinds of starts use.
         let refuses_ours = refuses("dry-run") || refuses("parallel.process");
@@ -167,13 +167,13 @@ mod tests {
     #[test]
     fn tells_programs_by_the_flags_they_print() {
         let refusal = "flag provided but not defined: -ginkgo.dry-run\nUsage:\n";
-        assert_eq!(Listing::of(&format!("{refusal}  -test.v\n")), Listing::Foreign);
-        assert_eq!(Listing::of(&format!("{refusal}  -ginkgo.dryRun\n")), Listing::Version1);
+        assert_eq!(Listing::parse(&format!("{refusal}  -test.v\n")), Listing::Foreign);
+        assert_eq!(Listing::parse(&format!("{refusal}  -ginkgo.dryRun\n")), Listing::Version1);
         let own = "flag provided but not defined: -x\nUsage:\n  --ginkgo.dry-run\n";
-        assert_eq!(Listing::of(own), Listing::Failed);
-        assert_eq!(Listing::of("hello"), Listing::Foreign);
+        assert_eq!(Listing::parse(own), Listing::Failed);
+        assert_eq!(Listing::parse("hello"), Listing::Foreign);
         for repeats in ["ls: unrecognized option '--ginkgo.dry-run'\n", "--ginkgo.dry-run --x\n"] {
-            assert_eq!(Listing::of(repeats), Listing::Foreign);
+            assert_eq!(Listing::parse(repeats), Listing::Foreign);
         }
     }
 

@@ -6,7 +6,7 @@ use multibeam_model::link::{ProcessNews, StopHow};
 
 use super::deadline::Deadline;
 use super::failure::SuiteEnd;
-use super::suite_map::SAME_SPECS;
+use super::suite_map::{Mismatch, SAME_SPECS};
 use super::{Driver, Output, Ticket, Waiting};
 
 impl Driver {
@@ -33,7 +33,8 @@ impl Driver {
         self.refused || self.has_skipped_oddly
     }
 
-    /// The process has passed over a selected spec. If that is because of the suite's timeout, its target ends.
+    /// Records that the process has passed over a selected spec. If that is because of the suite's timeout, its target
+    /// ends.
     pub(super) fn passed_over(&mut self, spec: &SpecHeader, out: &mut Vec<Output>) {
         if let Some(message) = self.deadline.and_then(|deadline| deadline.missed_by(spec)) {
             return self.journal.tell(ProcessNews::Mismatch { message }, out);
@@ -43,8 +44,8 @@ impl Driver {
         self.has_skipped_oddly |= !is_ending && !self.failed;
     }
 
-    fn check(&mut self, suite: &SuiteReport) -> Result<(), String> {
-        self.map.check(self.process.number, &suite.header)?;
+    fn check(&mut self, suite: &SuiteReport) -> Result<(), Mismatch> {
+        self.map.check_header(self.process.number, &suite.header)?;
         if let Some(excluded) = self.excluded {
             self.surplus = self.map.check_selection(&suite.header, excluded)?;
         }

@@ -15,7 +15,7 @@ const MAX_HEAD_START: i64 = 1_000_000_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadline {
     start: GoTime,
-    /// In nanoseconds.
+    /// The suite's timeout, in nanoseconds.
     timeout: i64,
 }
 

@@ -13,7 +13,7 @@ use super::message::Ended;
 use super::{Driver, Output, Shipment, Ticket, Waiting};
 use crate::suite::last_words::split_at_crash;
 
-/// How much of its output goes into the news.
+/// How much of the process's output goes into the news.
 const OUTPUT_BYTES: usize = 2048;
 
 const SKIPPED_AFTER_CRASH: &str =

@@ -28,20 +28,20 @@ const RACE: &str = "race detected during execution of test";
 #[derive(Clone, Debug)]
 pub(super) struct SuiteEnd {
     pub(super) succeeded: bool,
-    /// Whether its source has focused specs.
+    /// Whether the suite's source has focused specs.
     pub(super) focused: bool,
-    /// Why it failed, besides specs and suite nodes.
+    /// Why the suite failed, besides specs and suite nodes.
     pub(super) reasons: Vec<String>,
 }
 
 /// What a process was doing when it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum At {
-    /// It ran a spec, or started its session. That is repeated if it was ended from outside.
+    /// The process ran a spec, or started its session. That is repeated if it was ended from outside.
     Repeated,
-    /// It waited for a group, or started while others were running. Other processes can continue without it.
+    /// The process waited for a group, or started while others were running. Other processes can continue without it.
     Waiting,
-    /// It was at the end of its suite. That is not repeated.
+    /// The process was at the end of its suite. That is not repeated.
     Rest,
 }
 
@@ -49,15 +49,15 @@ pub(super) enum At {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ending<'a> {
     pub(super) end: ProcessEnd,
-    /// Whether it was stopped.
+    /// Whether the process was stopped.
     pub(super) stopped: bool,
-    /// Whether its suite has a known reason to be failed: a failure was reported, counted or not, or the process was
-    /// recalled.
+    /// Whether the process's suite has a known reason to be failed: a failure was reported, counted or not, or the
+    /// process was recalled.
     pub(super) has_reason: bool,
-    /// What it reported at the end, if it got that far.
+    /// What the process reported at the end, if it got that far.
     pub(super) suite: Option<&'a SuiteEnd>,
     pub(super) at: At,
-    /// The end of its output outside of specs and suite nodes.
+    /// The end of the process's output outside of specs and suite nodes.
     pub(super) output: &'a str,
 }
 

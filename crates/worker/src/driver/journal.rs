@@ -46,7 +46,7 @@ impl Journal {
         self.advance(out);
     }
 
-    /// A shipment is durable. `news` about it comes before everything that waited for it.
+    /// Records that a shipment is durable. `news` about it comes before everything that waited for it.
     pub(super) fn shipped(
         &mut self,
         ticket: Ticket,

@@ -17,7 +17,7 @@ pub struct Ticket(pub u64);
 pub enum Input {
     /// A request of the process.
     Request {
-        /// Identifies it for the answer.
+        /// Identifies the request for the answer.
         ticket: Ticket,
         /// The request.
         request: Request,
@@ -61,15 +61,15 @@ pub enum Input {
 /// How a process has ended.
 #[derive(Debug)]
 pub struct Ended {
-    /// Identifies what is shipped because of it.
+    /// Identifies what is shipped because of the process's end.
     pub ticket: Ticket,
-    /// How.
+    /// How the process ended.
     pub end: ProcessEnd,
-    /// Whether its worker killed it.
+    /// Whether the process's worker killed it.
     pub killed: bool,
     /// When, by the wall clock.
     pub at: Timestamp,
-    /// The end of its output.
+    /// The end of the process's output.
     pub output: String,
 }
 

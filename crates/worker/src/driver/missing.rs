@@ -17,9 +17,10 @@ impl Driver {
             Request::Counter => self.parallel.unreported().first(),
             Request::DidRun(report) if report.header.is_spec() => {
                 let key = report.header.key();
-                match self.serial.has_begun() {
-                    true => passed_by(&self.map, self.serial.unreported(), &key),
-                    false => passed_by(&self.map, self.parallel.unreported().iter(), &key),
+                if self.serial.has_begun() {
+                    passed_by(&self.map, self.serial.unreported(), &key)
+                } else {
+                    passed_by(&self.map, self.parallel.unreported().iter(), &key)
                 }
             }
             _ => None,
@@ -48,8 +49,9 @@ impl Driver {
     /// The answer to a substitute is not for the process. It means that the request that waited has its turn.
     pub(super) fn resume_postponed(&mut self, out: &mut Vec<Output>) {
         while let Some((ticket, _)) = self.postponed
-            && let Some(at) =
-                out.iter().position(|it| matches!(it, Output::Answer(to, _) if *to == ticket))
+            && let Some(at) = out
+                .iter()
+                .position(|output| matches!(output, Output::Answer(to, _) if *to == ticket))
             && let Some((ticket, request)) = self.postponed.take()
         {
             out.remove(at);

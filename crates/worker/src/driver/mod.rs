@@ -101,9 +101,10 @@ pub struct Driver {
     descriptions: Descriptions,
     /// For process 1: how many selected specs its filters name, because they run elsewhere.
     excluded: Option<usize>,
-    /// How many specs it selects beyond the others. Only excluded ones whose names have changed may explain that.
+    /// How many specs the process selects beyond the others. Only excluded ones whose names have changed may explain
+    /// that.
     surplus: usize,
-    /// Whether it has passed over a selected spec for no known reason.
+    /// Whether the process has passed over a selected spec for no known reason.
     has_skipped_oddly: bool,
     retirement: Retirement,
     deadline: Option<Deadline>,

@@ -14,7 +14,7 @@ use super::{Expected, SuiteMap, Ticket};
 /// How `/counter` is answered.
 #[derive(Debug)]
 pub(super) enum Counter {
-    /// At once. If an attempt begins, with that.
+    /// The request is answered at once. Holds the attempt that begins with the answer, if any.
     Answer(Answer, Option<AttemptId>),
     /// When a group comes. `wants` says that the coordinator has to be asked for one.
     Held { wants: bool },
@@ -24,7 +24,7 @@ pub(super) enum Counter {
 #[derive(Debug)]
 struct Current {
     attempt: AttemptId,
-    /// How many reports it has so far.
+    /// How many reports the group has so far.
     reported: u32,
     /// Whether the process has asked whether to stop, which it does before each spec that it runs.
     active: bool,
@@ -46,7 +46,7 @@ pub(super) struct Parallel {
     asked: bool,
     /// Groups without a selected spec. The process goes through them last, so that its reporting nodes see them.
     pub(super) unselected: VecDeque<GroupId>,
-    /// Whether it has begun with those.
+    /// Whether the process has begun with the groups in `unselected`.
     is_at_unselected: bool,
 }
 
@@ -74,7 +74,7 @@ impl Parallel {
         self.asked
     }
 
-    /// Whether it runs a group, as far as is known.
+    /// Whether the process runs a group, as far as is known.
     pub(super) fn is_running(&self) -> bool {
         self.current.as_ref().is_some_and(|current| {
             let group = self.map.parallel_group(current.attempt.group).unwrap_or_default();
@@ -90,21 +90,21 @@ impl Parallel {
 
     /// The specs without a report in a group that the process is known to have begun.
     pub(super) fn unreported(&self) -> &[Expected] {
-        let begun = self.current.as_ref().filter(|it| it.active || it.reported > 0);
+        let begun = self.current.as_ref().filter(|group| group.active || group.reported > 0);
         let rest = begun.and_then(|current| {
             self.map.parallel_group(current.attempt.group)?.get(current.reported as usize..)
         });
         rest.unwrap_or_default()
     }
 
-    /// The group that it runs, unless that no longer counts.
+    /// The group that the process runs, unless that no longer counts.
     pub(super) fn running(&self) -> Option<Running<'_>> {
         let current = self.current.as_ref().filter(|current| !current.void)?;
         let group = self.map.parallel_group(current.attempt.group)?;
         Running::new(current.attempt, group, current.reported as usize)
     }
 
-    /// Whether it has no group and will get no more.
+    /// Whether the process has no group and will get no more.
     pub(super) fn is_over(&self) -> bool {
         self.no_more && self.queue.is_empty() && !self.is_running()
     }
@@ -181,12 +181,13 @@ impl Parallel {
         }
         let Some(current) = self.current.as_mut() else {
             // After "no more" an interrupted process may still report skipped specs.
-            return match header.was_passed_over() {
-                true => Placed::Ignored,
-                false => Placed::Mismatch(format!(
+            return if header.was_passed_over() {
+                Placed::Ignored
+            } else {
+                Placed::Mismatch(format!(
                     "{} was reported although no group was handed out",
                     header.key()
-                )),
+                ))
             };
         };
         let attempt = current.attempt;

@@ -13,7 +13,7 @@ pub(super) enum Recall {
     /// None was ordered.
     #[default]
     No,
-    /// It was ordered, and a group may still run.
+    /// The recall was ordered, and a group may still run.
     Ordered,
     /// The process is held between two groups.
     Held(Ticket),
@@ -37,7 +37,7 @@ impl Recall {
         self == Self::Ordered
     }
 
-    /// The process has come to the end of a group. Returns whether it is held there.
+    /// Records that the process has come to the end of a group. Returns whether it is held there.
     pub(super) fn holds(&mut self, ticket: Ticket) -> bool {
         let holds = *self == Self::Ordered;
         if holds {

@@ -15,7 +15,7 @@ use super::{Driver, Expected, Output, Shipment, Ticket, Waiting};
 /// Where a spec report belongs.
 #[derive(Debug)]
 pub(super) enum Placed {
-    /// To this attempt.
+    /// The report belongs to this attempt.
     Report { attempt: AttemptId, ordinal: u32, expected: Expected },
     /// The suite skipped a selected spec, so its group did not run. There is only one of these for each attempt.
     NotRun { attempt: AttemptId, ordinal: u32 },
@@ -44,7 +44,7 @@ impl Placed {
 #[derive(Debug)]
 pub(super) struct Running<'a> {
     pub(super) attempt: AttemptId,
-    /// How many of its specs have a report.
+    /// How many of the group's specs have a report.
     pub(super) reported: usize,
     /// The others.
     pub(super) rest: &'a [Expected],

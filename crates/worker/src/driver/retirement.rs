@@ -13,9 +13,9 @@ use super::{Driver, Expected, Output};
 pub(super) enum Retirement {
     #[default]
     No,
-    /// It finishes the group that it runs.
+    /// The process finishes the group that it runs.
     Finishing,
-    /// It begins no other.
+    /// The process begins no further group.
     Done,
 }
 

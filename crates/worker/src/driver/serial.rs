@@ -92,7 +92,7 @@ impl Serial {
         Running::new(share.attempt, &self.map.serial[group], at).filter(|_| !share.void)
     }
 
-    /// Whether its last report has ended a group.
+    /// Whether the process's last report has ended a group.
     pub(super) fn is_between_groups(&self) -> bool {
         self.cursor.1 == 0
     }

@@ -14,11 +14,11 @@ pub(super) const SAME_SPECS: &str = "(hint: which specs a suite has and selects 
 /// One spec that a group should report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
-    /// Its index in the catalog.
+    /// The spec's index in the catalog.
     pub spec: SpecIndex,
-    /// What identifies it.
+    /// What identifies the spec.
     pub key: SpecKey,
-    /// Whether the run's filters select it.
+    /// Whether the run's filters select the spec.
     pub selected: bool,
 }
 
@@ -35,6 +35,23 @@ pub struct SuiteMap {
     pub serial: Vec<Vec<Expected>>,
 }
 
+/// How the suite of a process differs from the discovered one. The text follows the name of the process.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Mismatch {
+    #[error(
+        "has the seed {found} instead of {expected} (hint: the suite must not set RandomSeed itself)"
+    )]
+    Seed { found: i64, expected: i64 },
+    #[error("has RandomizeAllSpecs set to {0} instead of {expected} (hint: the suite must set it everywhere or nowhere)", expected = !.0)]
+    RandomizeAll(bool),
+    #[error("has {found} specs instead of {total} {SAME_SPECS}")]
+    Total { found: u32, total: usize },
+    #[error("selects {found} specs instead of {nearest} {SAME_SPECS}")]
+    Selected { found: usize, nearest: usize },
+    #[error("has a spec that discovery did not find: {0:?} {SAME_SPECS}")]
+    UnknownSpec(String),
+}
+
 impl SuiteMap {
     /// Checks that a process has this very suite, by its first report. Otherwise the indices mean something else to
     /// it.
@@ -42,22 +59,25 @@ impl SuiteMap {
     /// # Errors
     /// What differs and what to do, in words that follow the name of the process.
     pub fn check(&self, process: ProcessNumber, suite: &SuiteHeader) -> Result<(), String> {
+        self.check_header(process, suite).map_err(|mismatch| mismatch.to_string())
+    }
+
+    /// Checks the seed, the shuffling, and the numbers of specs that a process reports.
+    pub(super) fn check_header(
+        &self,
+        process: ProcessNumber,
+        suite: &SuiteHeader,
+    ) -> Result<(), Mismatch> {
         let config = &suite.suite_config;
         if config.random_seed != self.seed {
-            return Err(format!(
-                "has the seed {} instead of {} (hint: the suite must not set RandomSeed itself)",
-                config.random_seed, self.seed
-            ));
+            return Err(Mismatch::Seed { found: config.random_seed, expected: self.seed });
         }
         if config.randomize_all_specs != self.randomize_all {
-            return Err(format!(
-                "has RandomizeAllSpecs set to {} instead of {} (hint: the suite must set it everywhere or nowhere)",
-                config.randomize_all_specs, self.randomize_all
-            ));
+            return Err(Mismatch::RandomizeAll(config.randomize_all_specs));
         }
         let (total, found) = (self.specs().count(), suite.pre_run_stats);
         if found.total_specs as usize != total {
-            return Err(format!("has {} specs instead of {total} {SAME_SPECS}", found.total_specs));
+            return Err(Mismatch::Total { found: found.total_specs, total });
         }
         // The filters of process 1 exclude the serial specs of other clusters.
         let excluded = if process.is_first() { usize::MAX } else { 0 };
@@ -72,13 +92,13 @@ impl SuiteMap {
         &self,
         suite: &SuiteHeader,
         excluded: usize,
-    ) -> Result<usize, String> {
+    ) -> Result<usize, Mismatch> {
         let all = self.specs().filter(|spec| spec.selected).count();
         let expected = all.saturating_sub(excluded);
         let found = suite.pre_run_stats.specs_that_will_run as usize;
         if !(expected..=all).contains(&found) {
             let nearest = found.clamp(expected, all);
-            return Err(format!("selects {found} specs instead of {nearest} {SAME_SPECS}"));
+            return Err(Mismatch::Selected { found, nearest });
         }
         Ok(found - expected)
     }
@@ -100,7 +120,7 @@ impl SuiteMap {
     }
 
     /// Checks the specs of a process, which Ginkgo names since 2.37. A name may have changed, but not with its location.
-    pub(super) fn check_names(&self, identities: &[String]) -> Result<(), String> {
+    pub(super) fn check_names(&self, identities: &[String]) -> Result<(), Mismatch> {
         if identities.is_empty() {
             return Ok(());
         }
@@ -113,9 +133,7 @@ impl SuiteMap {
             parts.any(|(text, location)| texts.contains(text) || locations.contains(location))
         };
         match identities.iter().find(|identity| !is_known(identity)) {
-            Some(other) => {
-                Err(format!("has a spec that discovery did not find: {other:?} {SAME_SPECS}"))
-            }
+            Some(other) => Err(Mismatch::UnknownSpec(other.clone())),
             None => Ok(()),
         }
     }

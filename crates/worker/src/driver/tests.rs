@@ -90,10 +90,11 @@ impl Bench {
     /// Reports a spec, lets the ledger reply, and returns what follows. Only a failed spec waits for the reply.
     fn report(&mut self, request: Request, reply: Reply) -> Vec<Output> {
         let failed =
-            matches!(&request, Request::DidRun(it) if state_of(it.header.state).is_failure());
+            matches!(&request, Request::DidRun(spec) if state_of(spec.header.state).is_failure());
         let (ticket, mut all) = self.ask(request);
         assert!(
-            all.iter().any(|it| matches!(it, Output::Ship(shipped, _) if *shipped == ticket)),
+            all.iter()
+                .any(|output| matches!(output, Output::Ship(shipped, _) if *shipped == ticket)),
             "expected a shipment, got {all:?}"
         );
         assert_eq!(answer_to(&all, ticket), (!failed).then_some(Answer::Ok), "{all:?}");

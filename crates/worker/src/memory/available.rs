@@ -11,7 +11,7 @@ pub(super) fn below(root: &Path) -> Option<u64> {
     let (own, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));
     let host = entry(&text("proc/meminfo"), "MemAvailable:").map(|kib| kib << 10);
     let v1 = groups(&own, "memory", &mount.join("memory")).into_iter().filter_map(left_in_v1);
-    let v2 = groups(&own, "", &mount).into_iter().filter_map(|it| WholeGroup::at(&it).memory());
+    let v2 = groups(&own, "", &mount).into_iter().filter_map(|dir| WholeGroup::at(&dir).memory());
     v2.map(|memory| memory.limit.saturating_sub(memory.used)).chain(v1).chain(host).min()
 }
 

@@ -6,8 +6,8 @@ use std::path::{Component, Path, PathBuf};
 /// How much of the limit is kept free: a sixteenth, within these bounds. Without a reserve, the memory could
 /// be used up between two readings.
 const RESERVE: u64 = 16;
-const LEAST_RESERVE: u64 = 32 << 20;
-const MOST_RESERVE: u64 = 512 << 20;
+const MIN_RESERVE: u64 = 32 << 20;
+const MAX_RESERVE: u64 = 512 << 20;
 
 /// The group whose limit applies to this program.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) struct WholeGroup {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Memory {
     pub(super) limit: u64,
-    /// Without memory that the kernel can reclaim before it kills anything.
+    /// The bytes in use, without memory that the kernel can reclaim before it kills anything.
     pub(super) used: u64,
 }
 
@@ -48,7 +48,7 @@ impl WholeGroup {
         Self { directory: directory.to_owned() }
     }
 
-    /// What it uses at this moment. `None` once it has no limit.
+    /// What the cgroup uses at this moment. `None` once it has no limit.
     pub(super) fn memory(&self) -> Option<Memory> {
         let limit = read(&self.directory, "memory.max")?;
         let current = read(&self.directory, "memory.current")?;
@@ -63,7 +63,7 @@ impl WholeGroup {
 /// The group of a program and those above it, from its `/proc/self/cgroup`. Version 2 has an empty `controller`.
 pub(super) fn groups(own: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
     let mut lines = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
-    let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|it| it == controller))
+    let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|name| name == controller))
     else {
         return Vec::new();
     };
@@ -88,9 +88,9 @@ pub(super) fn read(group: &Path, name: &str) -> Option<u64> {
 // === impl Memory ===
 
 impl Memory {
-    /// Whether it will soon be used up.
+    /// Whether the memory will soon be used up.
     pub(super) fn is_short(self) -> bool {
-        let reserve = (self.limit / RESERVE).clamp(LEAST_RESERVE, MOST_RESERVE);
+        let reserve = (self.limit / RESERVE).clamp(MIN_RESERVE, MAX_RESERVE);
         self.used.saturating_add(reserve) > self.limit
     }
 }

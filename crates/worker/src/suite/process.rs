@@ -56,17 +56,17 @@ impl GuardProgram {
 pub struct Launch {
     /// The suite binary.
     pub program: PathBuf,
-    /// Its arguments.
+    /// The process's arguments.
     pub args: Vec<OsString>,
     /// Variables that are added to the environment of this process.
     pub env: Vec<(OsString, OsString)>,
     /// The working directory. Reports show it as the suite's path.
     pub directory: PathBuf,
-    /// File for its standard output and error.
+    /// File for the process's standard output and error.
     pub spool: PathBuf,
     /// How many bytes of the beginning of its output are kept. The end is kept as well.
     pub spool_limit: u64,
-    /// When it is killed, unless the lease is renewed.
+    /// When the process is killed, unless the lease is renewed.
     pub lease: BootMillis,
     /// The name that the program gets as `argv[0]`; `None` for its path.
     pub name: Option<OsString>,
@@ -163,7 +163,7 @@ impl Control {
 }
 
 impl Handle {
-    /// A clone of its control, for other tasks.
+    /// A clone of the process's control, for other tasks.
     pub fn control(&self) -> Control {
         self.control.clone()
     }
@@ -220,7 +220,7 @@ pub async fn spawn(guard: &GuardProgram, launch: Launch) -> Result<Handle, Spawn
     spawn_without(guard, launch, &[]).await
 }
 
-/// The same for a process that does not inherit some environment variables. [`Launch::env`] can still set them.
+/// Starts a process that does not inherit some environment variables. [`Launch::env`] can still set them.
 pub(crate) async fn spawn_without(
     guard: &GuardProgram,
     launch: Launch,

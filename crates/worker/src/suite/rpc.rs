@@ -23,7 +23,7 @@ const READ_BYTES: usize = 16 << 10;
 pub struct Connection {
     stream: TcpStream,
     input: BytesMut,
-    /// Translates its messages.
+    /// Translates the process's messages.
     pub codec: Codec,
 }
 

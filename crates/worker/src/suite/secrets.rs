@@ -23,7 +23,7 @@ impl Secrets {
         Self { of_suite, cluster, last }
     }
 
-    /// For all secrets so far.
+    /// The redactor for all secrets so far.
     pub(crate) fn current(&self) -> Redactor {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let credentials = self.cluster.as_ref().map(Cluster::secrets).unwrap_or_default();

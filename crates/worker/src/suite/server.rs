@@ -142,7 +142,7 @@ impl Server {
         self.with_secrets(Secrets::new(redactor, None))
     }
 
-    /// The same for secrets that may change.
+    /// Takes secrets out of the reports, where the secrets may change meanwhile.
     pub(crate) fn with_secrets(self, redactor: Secrets) -> Self {
         Self { redactor: AssertUnwindSafe(redactor), ..self }
     }

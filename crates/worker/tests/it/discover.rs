@@ -93,7 +93,7 @@ async fn finds_the_shaped_suite_of_every_version_and_keeps_it() {
         options.options.args = vec!["--provider=local".into(), "--report-dir=/nowhere".into()];
         let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
         let catalog = &found.catalog;
-        assert!(catalog.suite_version.as_ref().is_some_and(|it| it.starts_with("v1.")));
+        assert!(catalog.suite_version.as_ref().is_some_and(|version| version.starts_with("v1.")));
         assert_eq!(catalog.suite_digest.len(), 64);
         assert_eq!(catalog.required_tests.len(), 402, "{version}");
         assert!(catalog.serial_groups.len() > 1, "{version}");

@@ -175,7 +175,9 @@ async fn output_and_reports_are_never_too_large() {
     }
     client.await.unwrap();
     assert_eq!(reports.len(), 2);
-    assert!(reports.iter().all(|it| it.header.state.is_failure() && it.raw.len() < 1 << 20));
+    assert!(
+        reports.iter().all(|report| report.header.state.is_failure() && report.raw.len() < 1 << 20)
+    );
 }
 
 #[tokio::test]

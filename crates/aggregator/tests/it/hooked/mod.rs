@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use multibeam_aggregator::StoreError;
-use multibeam_aggregator::store::{Disk, Identity, MemoryDisk, Room, SharedReader};
+use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk, SharedReader};
 use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, Recovered, Write};
 use multibeam_model::command::Command;
 
@@ -22,7 +22,7 @@ pub(crate) struct Hooked {
     inner: MemoryDisk,
     on_write: Hook,
     damaged: Arc<AtomicBool>,
-    room: Arc<Mutex<Option<Room>>>,
+    room: Arc<Mutex<Option<DiskSpace>>>,
 }
 
 impl Hooked {
@@ -39,7 +39,7 @@ impl Hooked {
     }
 
     /// The free space that the disk reports.
-    pub(crate) fn room(&self) -> Arc<Mutex<Option<Room>>> {
+    pub(crate) fn room(&self) -> Arc<Mutex<Option<DiskSpace>>> {
         Arc::clone(&self.room)
     }
 }
@@ -102,7 +102,7 @@ impl Disk for Hooked {
         damaged.then(|| StoreError::Damaged { dir: "disk".into(), what: "entry 7".to_owned() })
     }
 
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         *self.room.lock().unwrap()
     }
 

@@ -45,7 +45,8 @@ async fn a_worker_with_another_suite_is_refused_and_the_others_go_on() {
     // The first one goes before it has sent its catalog. Then the other one may decide.
     let mut asked = || {
         let sent = sent(&mut stream).into_iter();
-        sent.filter(|it| !matches!(it, CoordinatorMessage::Welcome { .. })).collect::<Vec<_>>()
+        sent.filter(|message| !matches!(message, CoordinatorMessage::Welcome { .. }))
+            .collect::<Vec<_>>()
     };
     let before = asked();
     assert!(matches!(before[..], [CoordinatorMessage::Prepare(_)]), "{before:?}");
@@ -151,7 +152,8 @@ async fn the_others_continue_without_a_worker_that_cannot_prepare() {
     let of_worker = "worker a-1 cannot serve target t: its disk is full";
     assert_eq!(stand(&mut hub), (false, vec![of_worker.to_owned()]));
     prepared(&mut hub, "a-2", 1, "suite");
-    let asked = |it: &CoordinatorMessage| matches!(it, CoordinatorMessage::SendCatalog { .. });
+    let asked =
+        |message: &CoordinatorMessage| matches!(message, CoordinatorMessage::SendCatalog { .. });
     assert!(sent(&mut stream).iter().any(asked), "it takes the place of the first one");
     // Only the one that cannot prepare the target is left.
     let now = hub.clock.now();

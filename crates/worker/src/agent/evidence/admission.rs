@@ -9,15 +9,15 @@ use multibeam_kubernetes::checkup::{dry_run, name_mutators};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-use super::{Running, Scene};
+use super::{Context, Running};
 use crate::agent::probe::warn_of;
 
 /// How long a spec runs before it gets its dry run. Most specs have passed by then.
 const DELAY: Duration = Duration::from_secs(15);
 
 /// Makes one dry run for each spec that takes a while, if this worker probes the cluster.
-pub(super) async fn try_dry_runs(scene: Arc<Scene>, mut running: Receiver<Running>) {
-    let Scene { watcher, target, owner, teller, .. } = &*scene;
+pub(super) async fn try_dry_runs(context: Arc<Context>, mut running: Receiver<Running>) {
+    let Context { watcher, target, owner, remarks, .. } = &*context;
     loop {
         match timeout(DELAY, running.changed()).await {
             Ok(Ok(())) => continue,
@@ -40,8 +40,8 @@ pub(super) async fn try_dry_runs(scene: Arc<Scene>, mut running: Receiver<Runnin
         let _ = admission.set(found.clone());
         name_mutators(&watcher.cluster, &mut found).await;
         for mut unmet in found {
-            unmet.proof = scene.masked(&unmet.proof);
-            warn_of(&unmet, target, watcher.cluster.name(), teller).await;
+            unmet.proof = context.masked(&unmet.proof);
+            warn_of(&unmet, target, watcher.cluster.name(), remarks).await;
         }
     }
 }

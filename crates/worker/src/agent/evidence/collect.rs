@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-use super::{Running, Scene, now};
+use super::{Context, Running, now};
 
 /// How many failures of a run on one cluster get logs and objects. Later ones get only their summary.
-const MOST_FAILURES: usize = 200;
+const MAX_FAILURES: usize = 200;
 
 /// The most namespaces of a spec whose objects are read.
 const MAX_NAMESPACES: usize = 3;
@@ -45,7 +45,7 @@ const LOG_BYTES: usize = 128 << 10;
 const LOG_TIME: Duration = Duration::from_secs(10);
 
 /// How often the logs of a spec that goes on are read, because it may delete its pods before it fails.
-const AHEAD: Duration = Duration::from_secs(30);
+const READ_AHEAD_INTERVAL: Duration = Duration::from_secs(30);
 
 const WHOLE: LogOptions =
     LogOptions { previous: false, since: None, lines: 1_000, bytes: LOG_BYTES };
@@ -55,22 +55,18 @@ const WHOLE: LogOptions =
 pub(super) struct Logs(Arc<Mutex<BTreeMap<LogSource, String>>>);
 
 /// Keeps the ends of the logs of a spec that takes long.
-pub(super) async fn read_ahead(scene: Arc<Scene>, mut running: Receiver<Running>) {
+pub(super) async fn read_ahead(context: Arc<Context>, mut running: Receiver<Running>) {
     loop {
-        match timeout(AHEAD, running.changed()).await {
+        match timeout(READ_AHEAD_INTERVAL, running.changed()).await {
             Ok(Ok(())) => continue,
             Ok(Err(_)) => return,
             Err(_) => {}
         }
         let Running { since, logs, .. } = running.borrow().clone();
-        let sources = {
-            let store = scene.watcher.store();
-            store.snapshot(store.namespaces_of(&scene.owner, since), now()).logs()
-        };
+        let sources = context.snapshot(since, now()).logs();
+        let options = LogOptions { lines: 100, bytes: 16 << 10, ..WHOLE };
         for source in sources.into_iter().take(OWN_LOGS / 2) {
-            if let Ok(text) =
-                read(&scene, &source, LogOptions { lines: 100, bytes: 16 << 10, ..WHOLE }).await
-            {
+            if let Ok(text) = read(&context, &source, options).await {
                 let mut logs = logs.0.lock().unwrap_or_else(PoisonError::into_inner);
                 if logs.len() < OWN_LOGS || logs.contains_key(&source) {
                     logs.insert(source, text);
@@ -82,14 +78,14 @@ pub(super) async fn read_ahead(scene: Arc<Scene>, mut running: Receiver<Running>
 
 /// Completes and sends the evidence of a failure.
 pub(super) async fn collect(
-    scene: &Scene,
+    context: &Context,
     folder: &str,
     mut spec: Spec,
     snapshot: Snapshot,
     ended: Running,
 ) {
-    let Record { mut evidence, mut needs } = scene.cluster();
-    evidence.incidents.retain(|it| it.is_during(spec.from, spec.to));
+    let Record { mut evidence, mut needs } = context.cluster();
+    evidence.incidents.retain(|incident| incident.is_during(spec.from, spec.to));
     if snapshot.namespaces.is_empty()
         && evidence.incidents.is_empty()
         && evidence.probes.is_empty()
@@ -99,23 +95,23 @@ pub(super) async fn collect(
     }
     (spec.pods, spec.services, spec.obstacles) =
         (snapshot.pods(), snapshot.services(), obstacles(&snapshot));
-    spec.obstacles.iter_mut().for_each(|it| it.detail = scene.masked(&it.detail));
+    for obstacle in &mut spec.obstacles {
+        obstacle.detail = context.masked(&obstacle.detail);
+    }
     spec.namespaces.clone_from(&snapshot.namespaces);
-    spec.gaps.extend(scene.watcher.gap());
+    spec.gaps.extend(context.watcher.gap());
     spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
     needs.unmet = unmet_in_pods(&snapshot);
     needs.unmet.extend(ended.admission.get().into_iter().flatten().cloned());
-    if scene.watcher.count_collected(&scene.run) > MOST_FAILURES {
-        spec.gaps.push(format!("only the first {MOST_FAILURES} failures on a cluster get files"));
+    if context.watcher.count_collected(&context.run) > MAX_FAILURES {
+        spec.gaps.push(format!("only the first {MAX_FAILURES} failures on a cluster get files"));
     } else {
         let (logs, objects) = tokio::join!(
-            logs(scene, &mut spec, &snapshot, &evidence, ended.logs),
-            timeout(LOG_TIME, objects(scene, &snapshot.namespaces, &mut needs.unmet)),
+            logs(context, &mut spec, &snapshot, &evidence, ended.logs),
+            timeout(LOG_TIME, objects(context, &snapshot.namespaces, &mut needs.unmet)),
         );
-        let objects = objects
-            .ok()
-            .map(|list| ("objects.json", list))
-            .filter(|_| !snapshot.namespaces.is_empty());
+        let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
+        let objects = objects.map(|list| ("objects.json", list));
         let lists = snapshot.lists().into_iter().chain(objects).map(|(file, mut list)| {
             mask_object(&mut list);
             (file.to_owned(), serde_json::to_string_pretty(&list).unwrap_or_default())
@@ -123,7 +119,7 @@ pub(super) async fn collect(
         let files =
             lists.chain([("events.txt".to_owned(), mask_text(&snapshot.events()))]).chain(logs);
         for (file, text) in files.filter(|(_, text)| !text.is_empty()) {
-            if !scene.send(folder, &file, &text).await {
+            if !context.send(folder, &file, &text).await {
                 spec.gaps.push(format!("{file} and the files after it could not be sent"));
                 break;
             }
@@ -134,21 +130,21 @@ pub(super) async fn collect(
     // One proof of each need is enough.
     let mut kinds = BTreeSet::new();
     needs.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
-    needs.unmet.iter_mut().for_each(|unmet| unmet.proof = scene.masked(&unmet.proof));
+    needs.unmet.iter_mut().for_each(|unmet| unmet.proof = context.masked(&unmet.proof));
     let json = serde_json::to_string_pretty(&Record { evidence, needs }).unwrap_or_default();
-    scene.send(folder, FILE, &json).await;
+    context.send(folder, FILE, &json).await;
 }
 
 /// Reads the objects in a spec's namespaces, and adds what they show to `unmet`. Returns a list of those that no other
 /// file has.
-async fn objects(scene: &Scene, namespaces: &[String], unmet: &mut Vec<Unmet>) -> Value {
-    let cluster = &scene.watcher.cluster;
+async fn objects(context: &Context, namespaces: &[String], unmet: &mut Vec<Unmet>) -> Value {
+    let cluster = &context.watcher.cluster;
     let reads = Vec::from_iter(
         namespaces.iter().take(MAX_NAMESPACES).map(|name| objects_in(cluster, name)),
     );
     let (objects, settled) = tokio::join!(join_all(reads), seconds_ago(cluster, SETTLED_SECONDS));
     let mut objects = objects.concat();
-    unmet.extend(objects.iter().filter_map(|object| unmet_in(object, &settled, &scene.owner)));
+    unmet.extend(objects.iter().filter_map(|object| unmet_in(object, &settled, &context.owner)));
     name_mutators(cluster, unmet).await;
     objects.retain(|object| object["kind"] != "Pod" && object["kind"] != "Service");
     json!({"apiVersion": "v1", "kind": "List", "items": objects})
@@ -156,7 +152,7 @@ async fn objects(scene: &Scene, namespaces: &[String], unmet: &mut Vec<Unmet>) -
 
 /// The logs of a spec's pods, of system pods that were in trouble, and of kubelets, by the names of their files.
 async fn logs(
-    scene: &Scene,
+    context: &Context,
     spec: &mut Spec,
     snapshot: &Snapshot,
     seen: &Evidence,
@@ -165,27 +161,24 @@ async fn logs(
     let took = Duration::from_nanos(spec.to.0.abs_diff(spec.from.0));
     let meanwhile = LogOptions { since: Some(took + Duration::from_secs(60)), ..WHOLE };
     let mut own = snapshot.logs();
-    spec.gaps.extend(
-        (own.len() > OWN_LOGS)
-            .then(|| format!("only {OWN_LOGS} of its {} logs are kept", own.len())),
-    );
+    if own.len() > OWN_LOGS {
+        spec.gaps.push(format!("only {OWN_LOGS} of its {} logs are kept", own.len()));
+    }
     own.truncate(OWN_LOGS);
-    let sources = own
-        .into_iter()
-        .map(|it| (it, WHOLE))
-        .chain(system_logs(scene, seen).into_iter().map(|it| (it, meanwhile)));
+    let system = system_logs(context, seen).into_iter().map(|log| (log, meanwhile));
+    let sources = own.into_iter().map(|log| (log, WHOLE)).chain(system);
     let of_pods = join_all(
-        sources.map(async |(source, options)| (read(scene, &source, options).await, source)),
+        sources.map(async |(source, options)| (read(context, &source, options).await, source)),
     );
-    let held = spec.obstacles.iter().map(|it| &it.node).filter(|node| !node.is_empty());
+    let held = spec.obstacles.iter().map(|obstacle| &obstacle.node).filter(|node| !node.is_empty());
     let mut nodes = Vec::new();
     for node in held.chain(snapshot.nodes.keys()) {
         nodes.extend((nodes.len() < NODE_LOGS && !nodes.contains(node)).then(|| node.clone()));
     }
-    let cluster = &scene.watcher.cluster;
+    let cluster = &context.watcher.cluster;
     let of_nodes = nodes
         .iter()
-        .map(|node| limited(scene, "kubelets", node_log(cluster, node, "kubelet", meanwhile)));
+        .map(|node| limited(context, "kubelets", node_log(cluster, node, "kubelet", meanwhile)));
     let (of_pods, of_nodes) = tokio::join!(of_pods, join_all(of_nodes));
 
     let mut ahead = std::mem::take(&mut *ahead.0.lock().unwrap_or_else(PoisonError::into_inner));
@@ -194,7 +187,7 @@ async fn logs(
         let within = if source.namespace == SYSTEM { "kube-system/" } else { "" };
         let previous = if source.previous { ".previous" } else { "" };
         let file = format!("logs/{within}{}.{}{previous}.log", source.pod, source.container);
-        let earlier = ahead.remove(&source).filter(|it| !it.is_empty());
+        let earlier = ahead.remove(&source).filter(|log| !log.is_empty());
         let earlier = earlier.map(|text| {
             text + "[this log was read before the spec failed, and may lack its end]\n"
         });
@@ -213,11 +206,12 @@ async fn logs(
 }
 
 /// The logs of the system pods that have restarted or were not ready, the latest first.
-fn system_logs(scene: &Scene, seen: &Evidence) -> Vec<LogSource> {
-    let (store, mut pods) = (scene.watcher.store(), BTreeSet::new());
-    let incidents = seen.incidents.iter().rev().filter(|it| it.kind != IncidentKind::NodeNotReady);
+fn system_logs(context: &Context, seen: &Evidence) -> Vec<LogSource> {
+    let (store, mut pods) = (context.watcher.store(), BTreeSet::new());
+    let incidents =
+        seen.incidents.iter().rev().filter(|incident| incident.kind != IncidentKind::NodeNotReady);
     let mut sources = Vec::new();
-    for pod in incidents.map(|it| &it.pod).filter(|pod| pods.insert(*pod)) {
+    for pod in incidents.map(|incident| &incident.pod).filter(|pod| pods.insert(*pod)) {
         for (container, has_restarted) in store.system_containers(pod) {
             let kinds = [false].into_iter().chain(has_restarted.then_some(true));
             sources.extend(kinds.map(|previous| LogSource {
@@ -232,32 +226,48 @@ fn system_logs(scene: &Scene, seen: &Evidence) -> Vec<LogSource> {
     sources
 }
 
-async fn read(scene: &Scene, source: &LogSource, options: LogOptions) -> Result<String, String> {
+/// Why a log could not be read.
+#[derive(Debug, thiserror::Error)]
+enum LogError {
+    #[error("the user may not read the logs of {0}")]
+    Forbidden(&'static str),
+    #[error("no answer within {} s", LOG_TIME.as_secs())]
+    Timeout,
+    #[error("it was gone by then")]
+    Gone,
+    #[error("{0}")]
+    Api(String),
+    #[error(transparent)]
+    Cluster(ClusterError),
+}
+
+async fn read(
+    context: &Context,
+    source: &LogSource,
+    options: LogOptions,
+) -> Result<String, LogError> {
     let LogSource { namespace, pod, container, previous } = source;
     let options = LogOptions { previous: *previous, ..options };
-    limited(scene, "pods", pod_log(&scene.watcher.cluster, namespace, pod, container, options))
+    limited(context, "pods", pod_log(&context.watcher.cluster, namespace, pod, container, options))
         .await
 }
 
 /// Limits the time for a log of `whom`, and says in short why there is none.
 async fn limited<T>(
-    scene: &Scene,
-    whom: &str,
+    context: &Context,
+    whom: &'static str,
     log: impl Future<Output = Result<T, ClusterError>>,
-) -> Result<T, String> {
+) -> Result<T, LogError> {
     match timeout(LOG_TIME, log).await {
         Ok(Ok(log)) => Ok(log),
         Ok(Err(ClusterError::Forbidden { cluster, .. })) => {
-            let why = format!("the user may not read the logs of {whom}");
-            scene
-                .teller
-                .warn(format!("cluster {cluster}: {why}; failures will have less evidence"))
-                .await;
+            let why = LogError::Forbidden(whom);
+            context.warn_of_gap(&cluster, &why.to_string()).await;
             Err(why)
         }
-        Ok(Err(ClusterError::Api { status: 404, .. })) => Err("it was gone by then".to_owned()),
-        Ok(Err(ClusterError::Api { message, .. })) => Err(scene.masked(&message)),
-        Ok(Err(other)) => Err(other.to_string()),
-        Err(_) => Err(format!("no answer within {} s", LOG_TIME.as_secs())),
+        Ok(Err(ClusterError::Api { status: 404, .. })) => Err(LogError::Gone),
+        Ok(Err(ClusterError::Api { message, .. })) => Err(LogError::Api(context.masked(&message))),
+        Ok(Err(other)) => Err(LogError::Cluster(other)),
+        Err(_) => Err(LogError::Timeout),
     }
 }

@@ -1,4 +1,5 @@
-//! Tells the watchers of a run what a spec waits for, and what the worker cannot see.
+//! Explains slow specs while they run. A note says what a spec waits for in the cluster, such as a pod whose image
+//! cannot be pulled. Notes go to the coordinator, which shows them to the people who follow the run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,76 +9,83 @@ use multibeam_evidence::cause::title;
 use multibeam_evidence::obstacle::obstacles;
 use multibeam_evidence::record::ObstacleKind;
 use multibeam_evidence::titles::Title;
-use multibeam_model::AttemptId;
 use multibeam_model::remark::{Remark, Waiting};
+use multibeam_model::{AttemptId, Timestamp};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-use super::{Running, Scene, now};
+use super::{Context, Running, now};
 
-/// How often a spec is looked at.
-const EVERY: Duration = Duration::from_secs(4);
+/// How often the worker checks what the running spec waits for.
+const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 
-/// No younger spec waits for anything.
-const YOUNG: i64 = 10 * SECOND;
+/// How long a spec has to run before it gets a note, in nanoseconds. Shorter waits are normal.
+const MIN_SPEC_AGE: i64 = 10 * SECOND;
 
-/// The coordinator shows a warning once, however many processes send it.
-pub(super) async fn tell_gaps(scene: Arc<Scene>) {
-    let (gap, cluster) = (scene.watcher.first_gap().await, scene.watcher.cluster.name());
-    scene.teller.warn(format!("cluster {cluster}: {gap}; failures will have less evidence")).await;
+/// Warns when the worker cannot watch some objects of the cluster. The coordinator shows the warning once, however
+/// many processes send it.
+pub(super) async fn warn_of_gaps(context: Arc<Context>) {
+    let gap = context.watcher.first_gap().await;
+    context.warn_of_gap(context.watcher.cluster.name(), &gap).await;
 }
 
-/// Repeats a note for as long as it holds: the spec may not be late yet, and another coordinator may take over.
-pub(super) async fn tell_waits(scene: Arc<Scene>, mut running: Receiver<Running>) {
-    let Scene { watcher, run, owner, process, teller, .. } = &*scene;
-    let mut is_told = false;
+/// Sends notes on what the running spec waits for, until the process ends. A note is repeated for as long as it holds:
+/// the coordinator may ignore it until the spec is late, and another coordinator may take over.
+pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Running>) {
+    let Context { watcher, run, owner, process, remarks, .. } = &*context;
+    let mut had_note = false;
     loop {
-        match timeout(EVERY, running.changed()).await {
-            Ok(Ok(())) => is_told = false,
-            Ok(Err(_)) => return,
-            Err(_) => {}
+        match timeout(CHECK_INTERVAL, running.changed()).await {
+            Ok(Ok(())) => had_note = false, // The next spec has begun.
+            Ok(Err(_process_ended)) => return,
+            Err(_elapsed) => {}
         }
         let Running { attempt, since, .. } = running.borrow().clone();
-        let Some(attempt) = attempt.filter(|_| now().0 - since.0 > YOUNG) else {
+        let Some(attempt) = attempt.filter(|_| now().0 - since.0 > MIN_SPEC_AGE) else {
             watcher.share_wait(run, owner, None);
             continue;
         };
-        let (note, cause) = note(&scene, attempt, since).unwrap_or_default();
-        if let (Some(specs), Some((what, _))) = (watcher.share_wait(run, owner, cause), cause) {
+        let (note, cluster_fault) = describe_wait(&context, attempt, since).unwrap_or_default();
+        if let Some(specs) = watcher.share_wait(run, owner, cluster_fault)
+            && let Some((what, _)) = cluster_fault
+        {
             let cluster = watcher.cluster.name();
-            teller.warn(format!("cluster {cluster}: {specs} specs wait for the same reason. {what}, such as {note}")).await;
+            let summary = format!("cluster {cluster}: {specs} specs wait for the same reason");
+            remarks.warn(format!("{summary}. {what}, such as {note}")).await;
         }
-        let is_over = note.is_empty();
+        let has_note = !note.is_empty();
         let waiting = Waiting { process: *process, attempt, note };
-        if std::mem::replace(&mut is_told, !is_over) || !is_over {
-            let remark =
-                if cause.is_some() || is_over { Remark::Waiting } else { Remark::WaitingIfLate };
-            teller.tell(&remark(waiting)).await;
+        if has_note && cluster_fault.is_none() {
+            // The spec may have caused this wait on purpose.
+            remarks.tell(&Remark::WaitingIfLate(waiting)).await;
+        } else if has_note || had_note {
+            // An empty note withdraws the one before it.
+            remarks.tell(&Remark::Waiting(waiting)).await;
         }
+        had_note = has_note;
     }
 }
 
-/// What a spec waits for, and its title if the cluster is to blame.
-fn note(
-    scene: &Scene,
+/// Describes what a spec waits for now, with the title of the fault if the cluster is to blame.
+fn describe_wait(
+    context: &Context,
     attempt: AttemptId,
-    since: multibeam_model::Timestamp,
+    since: Timestamp,
 ) -> Option<(String, Option<Title>)> {
-    let (spec, now) = (scene.target.first_spec(attempt.group), now());
-    let snapshot = {
-        let store = scene.watcher.store();
-        store.snapshot(store.namespaces_of(&scene.owner, since), now)
-    };
-    let mut found = obstacles(&snapshot);
-    found.retain(|it| it.until == now);
-    // A pull that is under way is worth a note, but it is no fault.
-    let titled =
-        found.iter().map(|it| (it, title(it, spec).filter(|_| it.kind != ObstacleKind::Pulling)));
-    let said = titled.min_by_key(|(_, title)| title.is_none());
-    let probed = || {
-        let probes = scene.target.probed.borrow();
-        let fault = probes.last()?.faults.iter().find(|it| it.breaks(spec) == Some(true))?;
-        Some((format!("the probe has found that {}", fault.what), None))
-    };
-    said.map(|(obstacle, title)| (scene.masked(&obstacle.text()), title)).or_else(probed)
+    let (spec, now) = (context.target.first_spec(attempt.group), now());
+    let mut current = obstacles(&context.snapshot(since, now));
+    current.retain(|obstacle| obstacle.until == now);
+    // Faults of the cluster come first. A pull that is under way is worth a note, but it is no fault.
+    for obstacle in current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling) {
+        if let Some(fault) = title(obstacle, spec) {
+            return Some((context.masked(&obstacle.text()), Some(fault)));
+        }
+    }
+    if let Some(obstacle) = current.first() {
+        return Some((context.masked(&obstacle.text()), None));
+    }
+    // The spec's own objects show nothing, but the last probe of the cluster may explain the wait.
+    let probes = context.target.probed.borrow();
+    let fault = probes.last()?.faults.iter().find(|fault| fault.breaks(spec) == Some(true))?;
+    Some((format!("the probe has found that {}", fault.what), None))
 }

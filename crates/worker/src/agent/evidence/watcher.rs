@@ -28,10 +28,10 @@ const KINDS: [(Resource, Kind); 6] = [
     ),
 ];
 
-/// Two failures within this time pile up.
+/// The time within which two failures count as piling up, in nanoseconds.
 const PILE: i64 = 600 * SECOND;
 
-/// With so many specs that wait for the same, the cluster is the likely reason.
+/// How many specs have to wait for the same reason before the cluster is suspected.
 const SEVERAL: usize = 3;
 
 /// The watchers of this program, by the name and the address of their clusters.
@@ -66,7 +66,7 @@ struct Tally {
 
 impl Watchers {
     /// The watcher of a cluster. It is started if there is none.
-    pub(super) fn of(&self, cluster: &Cluster) -> Arc<Watcher> {
+    pub(super) fn get_or_start(&self, cluster: &Cluster) -> Arc<Watcher> {
         let mut all = lock(&self.0);
         let known = all.entry([cluster.name(), cluster.server()].map(str::to_owned)).or_default();
         known.upgrade().unwrap_or_else(|| {
@@ -144,7 +144,7 @@ impl Watcher {
         tally.waits.remove(owner);
         let wait = wait?;
         tally.waits.insert(owner.to_owned(), wait);
-        let specs = tally.waits.values().filter(|it| **it == wait).count();
+        let specs = tally.waits.values().filter(|other| **other == wait).count();
         (specs >= SEVERAL && tally.warned.insert((run.clone(), wait))).then_some(specs)
     }
 
@@ -165,11 +165,11 @@ async fn follow(
     let take = |change| {
         let (mut store, now) = (lock(&store), Timestamp(wall_ns()));
         match change {
-            Change::Put(it) if resource == Resource::Namespaces => {
-                store.put_namespace(&it, mark(&it).as_ref().map(SuiteMark::as_str), now);
+            Change::Put(object) if resource == Resource::Namespaces => {
+                store.put_namespace(&object, mark(&object).as_ref().map(SuiteMark::as_str), now);
             }
-            Change::Put(it) => store.put(resource, it, now),
-            Change::Deleted(it) => store.delete(resource, &it, now),
+            Change::Put(object) => store.put(resource, object, now),
+            Change::Deleted(object) => store.delete(resource, &object, now),
             Change::Listing => store.listing(resource),
             Change::Listed => {
                 store.listed(resource, now);
@@ -189,7 +189,7 @@ async fn follow(
 /// The mark of the suite process that has made a namespace.
 fn mark(namespace: &Value) -> Option<SuiteMark> {
     let managers = namespace["metadata"]["managedFields"].as_array()?.iter();
-    managers.filter_map(|it| it["manager"].as_str()).find_map(SuiteMark::of_manager)
+    managers.filter_map(|entry| entry["manager"].as_str()).find_map(SuiteMark::of_manager)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -10,7 +10,7 @@ use crate::spool::Loss;
 
 impl Shell {
     pub(super) fn observe(&mut self, report: &SpecReport) {
-        if self.context.observer.as_mut().is_some_and(|it| it.on_report(report))
+        if self.context.observer.as_mut().is_some_and(|observer| observer.on_report(report))
             && !self.interrupted
         {
             self.context.probes.again();

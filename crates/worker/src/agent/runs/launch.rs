@@ -18,7 +18,7 @@ use crate::agent::probe::{Job, Probes};
 use crate::agent::process;
 use crate::agent::ship::Shipper;
 use crate::agent::start::Context;
-use crate::agent::tell::Teller;
+use crate::agent::tell::RemarkSender;
 
 /// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
 const ORDER_QUEUE: usize = 256;
@@ -58,7 +58,7 @@ impl Runs {
             cluster: link.cluster().clone(),
             guard: shared.config.guard.clone(),
             directory: directory.clone(),
-            teller: Teller::new(shared.coordinator.clone(), run.clone(), start.target),
+            remarks: RemarkSender::new(shared.coordinator.clone(), run.clone(), start.target),
             news: shared.news.clone(),
         });
         let context = Context {

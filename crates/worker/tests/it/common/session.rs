@@ -163,7 +163,8 @@ impl Session<'_> {
                 Answer::Ok
             }
             Request::HaveNonprimaryProcsFinished => {
-                let others = (2..=self.processes).all(|it| state.outcome.exits.contains_key(&it));
+                let others =
+                    (2..=self.processes).all(|number| state.outcome.exits.contains_key(&number));
                 if others { Answer::Ok } else { Answer::TooEarly }
             }
             Request::AggregatedNonprimaryProcsReport => Answer::no_report(),
