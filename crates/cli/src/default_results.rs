@@ -29,19 +29,10 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
         Command::Cancel(args) => settle_one(&mut args.location),
         Command::Runs(args) => settle_one(&mut args.location),
         Command::Run(args) if args.resume.is_some() || args.rerun_failed.is_some() => {
-            if let Some(file) = args
-                .file
-                .as_ref()
-                .filter(|_| args.rerun_failed.is_some() && args.location.endpoint.is_none())
+            if let (Some(file), None) = (&args.file, &args.location.endpoint)
+                && args.rerun_failed.is_some()
             {
-                // The run reports mistakes in the file.
-                let loaded = Source::read(file)
-                    .ok()
-                    .and_then(|source| examine(source, None, Extent::NOTHING).0);
-                if let Some(loaded) = loaded {
-                    args.location.results =
-                        Some(loaded.results_at(&(&args.location).into()).to_owned());
-                }
+                args.location.results = args.location.results.take().or(results_of(file));
             }
             settle_one(&mut args.location);
         }
@@ -72,6 +63,12 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
     Ok(())
 }
 
+/// The results directory of a run file. A file with mistakes is reported by the commands that run it.
+fn results_of(file: &Path) -> Option<PathBuf> {
+    let (loaded, _) = examine(Source::read(file).ok()?, None, Extent::NOTHING);
+    Some(loaded?.results_at(&Default::default()).to_owned())
+}
+
 fn settle_one(location: &mut RunLocation) {
     if location.endpoint.is_none() {
         location.results.get_or_insert_with(|| found(Path::new("")));
@@ -90,10 +87,7 @@ fn found(here: &Path) -> PathBuf {
     if usual.exists() {
         return usual;
     }
-    // A file with mistakes is reported by the commands that run it.
-    let loaded = Source::read(&here.join(RUN_FILE)).ok();
-    let loaded = loaded.and_then(|source| examine(source, None, Extent::NOTHING).0);
-    let wanted = loaded.map(|loaded| loaded.results_at(&Default::default()).to_owned());
+    let wanted = results_of(&here.join(RUN_FILE));
     let other = wanted.filter(|wanted| std::path::absolute(&usual).ok().as_ref() != Some(wanted));
     other.unwrap_or(usual)
 }

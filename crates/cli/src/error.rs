@@ -90,9 +90,9 @@ pub enum CliError {
 #[derive(Debug)]
 pub struct Failure {
     exit: Exit,
-    /// Where it happened, printed in a line before the error.
+    /// Where the error happened, printed in a line before the error.
     within: Option<String>,
-    /// With its causes.
+    /// The message, with its causes.
     what: String,
     /// What to do about it, each printed in a line after the error.
     hints: Vec<String>,
@@ -116,7 +116,7 @@ impl CliError {
     }
 
     /// An error and its causes.
-    pub(crate) fn of(exit: Exit, error: &dyn Error) -> Self {
+    pub(crate) fn from_error(exit: Exit, error: &dyn Error) -> Self {
         let what = with_causes(error);
         // Otherwise an empty line would follow.
         Self::new(exit, what.strip_suffix('\n').unwrap_or(&what))
@@ -262,7 +262,7 @@ pub(crate) trait OrFail<T> {
 
 impl<T, E: Error> OrFail<T> for Result<T, E> {
     fn or_fail(self, exit: Exit) -> Result<T, CliError> {
-        self.map_err(|error| CliError::of(exit, &error))
+        self.map_err(|error| CliError::from_error(exit, &error))
     }
 }
 
@@ -315,7 +315,7 @@ mod tests {
         let cause = || io::Error::other("no such host");
         for error in [Wrapped::Silent(cause()), Wrapped::Repeating(cause())] {
             assert_eq!(with_causes(&error), "cannot connect: no such host");
-            let printed = CliError::of(Exit::INPUT, &error).to_string();
+            let printed = CliError::from_error(Exit::INPUT, &error).to_string();
             assert_eq!(printed, "error: cannot connect: no such host\n");
         }
     }
@@ -332,7 +332,7 @@ mod tests {
         let said = "it printed:\n\u{1b}[2J\tx";
         let error = io::Error::other(format!("{said}\n"));
         for error in [
-            CliError::of(Exit::INPUT, &error),
+            CliError::from_error(Exit::INPUT, &error),
             CliError::input(said),
             CliError::from(Status::internal(said)),
         ] {

@@ -41,7 +41,7 @@ pub fn run(cli: Cli) -> Exit {
     run_with_triage(cli, Wanted::default())
 }
 
-/// The same with all that [`args::parse`] has read.
+/// Runs a command with all flags that [`args::parse`] has read.
 #[doc(hidden)]
 #[must_use]
 pub fn run_with_triage(cli: Cli, triage: Wanted) -> Exit {

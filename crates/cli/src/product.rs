@@ -30,9 +30,9 @@ pub(crate) fn product(named: Option<&Path>) -> Result<ProductFile, Error> {
             asked(path)
         }
         Err(error) => {
-            let what = format!("cannot read the product file {}: {error}", path.display());
+            let what = format!("cannot read the product file {}", path.display());
             let hint = format!("`multibeam init --example product > {DEFAULT}` writes one");
-            Err(Error::input(what).hint(hint))
+            Err(Error::input(what).caused_by(error).hint(hint))
         }
     }
 }
@@ -52,13 +52,13 @@ pub(crate) fn content(parsed: Result<Parsed, Diagnostics>) -> Result<ProductFile
 /// Asks at the terminal, and saves the answers as a product file for the next time.
 fn asked(path: &Path) -> Result<ProductFile, Error> {
     let answers = ask::ask(&mut io::stdin().lock(), &mut io::stderr())
-        .map_err(|error| Error::environment(format!("cannot ask about the product: {error}")))?;
+        .map_err(|error| Error::environment("cannot ask about the product").caused_by(error))?;
     let Some(file) = answers else {
         // The cursor is still in the line of the last question.
         say("");
-        return Err(Error::input(
-            "expected an answer to every question (hint: or use --product FILE)",
-        ));
+        return Err(
+            Error::input("expected an answer to every question").hint("or use --product FILE")
+        );
     };
     let kept = write_new(path, ask::file_text(&file).as_bytes());
     let path = path.display();

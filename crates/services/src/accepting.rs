@@ -7,7 +7,7 @@ use multibeam_kubernetes::pods::OwnPod;
 use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_rt::reverse::Accepted;
 use multibeam_rt::tasks::Spawner;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// Listens for connections.
 ///
@@ -15,9 +15,8 @@ use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 /// When the port cannot be used.
 pub(crate) async fn listen(port: u16, spawner: &Spawner) -> Result<Accepted, Error> {
     let accepted = Accepted::listen(port, spawner).await.map_err(|error| {
-        Error::environment(format!(
-            "cannot listen on port {port} of the loopback interface: {error}"
-        ))
+        Error::environment(format!("cannot listen on port {port} of the loopback interface"))
+            .caused_by(error)
     })?;
     tracing::info!(port = accepted.port(), "waiting for connections");
     Ok(accepted)

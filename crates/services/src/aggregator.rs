@@ -1,4 +1,4 @@
-//! The aggregator as a service.
+//! Starts and stops an aggregator: the service that stores results in the ledger, alone or in a Raft group.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _, both};
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _, both};
 use multibeam_runner::services::server::{host_name, listen, spawn_server};
 use multibeam_runner::services::{connect, roles};
 use multibeam_runner::{Notices, Tls};
@@ -30,17 +30,17 @@ use crate::lifecycle::{Addresses, Cause, DAY, admin, announce, end, keep_fresh, 
 /// How many events of other members may wait for the thread that owns the ledger.
 const EVENTS: usize = 1024;
 
-/// How often to check for probes whether there is a leader.
-const LEADER_LOOK: Duration = Duration::from_millis(500);
+/// How often `/ready` is brought up to date with whether the group has a leader.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How an aggregator runs.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Where it is reached.
+    /// Where the aggregator listens.
     pub addresses: Addresses,
     /// The directory of its ledger.
     pub data: PathBuf,
-    /// Its number in the group. Without one, it is one more than the number at the end of the host name.
+    /// The member's number in the group. Without one, it is one more than the number at the end of the host name.
     pub node: Option<u64>,
     /// The founding members, each with its URL. Without any, it is the only one.
     pub members: Vec<(u64, String)>,
@@ -52,7 +52,7 @@ pub struct Settings {
     pub group: String,
     /// For how many days runs are kept after their end. 0 is forever.
     pub keep_days: u32,
-    /// Its certificates.
+    /// The aggregator's certificates.
     pub tls: Tls,
 }
 
@@ -159,7 +159,7 @@ async fn watch_leader(ledger: Handle, led: Latch) {
             None => led.unready("no leader"),
         }
         tokio::select! {
-            () = tokio::time::sleep(LEADER_LOOK) => {}
+            () = tokio::time::sleep(LEADER_POLL_INTERVAL) => {}
             _ = ledger.stopped() => return,
         }
     }

@@ -1,4 +1,4 @@
-//! The coordinator as a service.
+//! Starts and stops a coordinator: the service that decides which spec runs on which worker.
 
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy};
@@ -21,11 +21,11 @@ use crate::lifecycle::{Addresses, Cause, admin, announce, end, keep_fresh, signa
 /// How a coordinator runs.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Where it is reached.
+    /// Where the coordinator listens.
     pub addresses: Addresses,
     /// The URLs of the aggregators.
     pub aggregator: Vec<String>,
-    /// Its name in the ledger and in messages. Default: its address and host name.
+    /// The coordinator's name in the ledger and in messages. Default: its address and host name.
     pub name: Option<String>,
     /// Whether it becomes active at once, even if another one is active and healthy.
     pub take_over: bool,

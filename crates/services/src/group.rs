@@ -19,7 +19,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often to check a new member.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After this many checks without a sign of the new member, the user is told what may be wrong.
 const UNHEARD: u32 = 20;
@@ -61,7 +61,7 @@ impl Group {
     /// # Errors
     /// When the group refuses it, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
-        patiently(|| {
+        call_leader(|| {
             let (mut client, address) = (self.0.clone(), address.to_owned());
             async move { client.add_member(AddMemberRequest { node, address }).await }
         })
@@ -74,7 +74,7 @@ impl Group {
     /// # Errors
     /// As for [`Group::add`].
     pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
-        patiently(|| {
+        call_leader(|| {
             let mut client = self.0.clone();
             async move { client.remove_member(RemoveMemberRequest { node, force }).await }
         })
@@ -89,7 +89,7 @@ impl Group {
     pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut seen, mut unheard) = (None, 0);
         loop {
-            let list = patiently(|| self.ask(false)).await?;
+            let list = call_leader(|| self.ask(false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {
                 let what = format!("member {node} was removed meanwhile");
                 return Err(Error::environment(what));
@@ -105,7 +105,7 @@ impl Group {
             // While a member receives a large state, it has no entries, but it is alive.
             unheard = if member.alive() { 0 } else { unheard + 1 };
             if unheard == UNHEARD {
-                let waited = (LOOK * UNHEARD).as_secs();
+                let waited = (POLL_INTERVAL * UNHEARD).as_secs();
                 notices.info(format_args!(
                     "no answer from member {node} for {waited} s; still waiting"
                 ));
@@ -116,7 +116,7 @@ impl Group {
                 ));
             }
             seen = Some(matched);
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -144,7 +144,7 @@ fn unanswered(who: &str, timeout: Duration) -> Error {
 }
 
 /// Calls until there is an answer. An election takes a second or two.
-async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
+async fn call_leader<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {

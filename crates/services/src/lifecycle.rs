@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use multibeam_files::AtomicFile;
 use multibeam_rt::admin::{Admin, Latch, Readiness};
 use multibeam_rt::drain::{Asked, Signals, drain};
 use multibeam_rt::limits;
@@ -11,8 +12,9 @@ use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_runner::Notices;
+use multibeam_runner::files::unwritten;
 
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// A day.
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -20,24 +22,19 @@ pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Where a service can be reached.
 #[derive(Clone, Debug)]
 pub struct Addresses {
-    /// For its calls. With port 0, the system picks a port.
+    /// The address for gRPC calls. With port 0, the system picks a port.
     pub listen: SocketAddr,
-    /// A file that gets that address once the service accepts connections.
+    /// A file that gets the address of `listen` once the service accepts connections.
     pub file: Option<PathBuf>,
-    /// For `/live`, `/ready`, and `/metrics`.
+    /// The address for `/live`, `/ready`, and `/metrics`.
     pub admin: Option<SocketAddr>,
 }
 
 /// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
-///
-/// # Errors
-/// When the file cannot be written.
 pub(crate) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
-    let unfinished = file.with_extension("part");
-    let written = std::fs::write(&unfinished, format!("{address}\n"))
-        .and_then(|()| std::fs::rename(&unfinished, file));
-    written.map_err(|error| Error::environment(format!("cannot write {}: {error}", file.display())))
+    let written = AtomicFile::new(file, file.with_extension("part")).write(format!("{address}\n"));
+    written.map_err(|error| unwritten(file, error))
 }
 
 /// Reloads certificates when they change, and at once on SIGHUP. (Without a handler, SIGHUP would end the
@@ -73,22 +70,22 @@ pub(crate) fn admin(
 /// # Errors
 /// When they cannot be caught.
 pub fn signals() -> Result<Signals, Error> {
-    Signals::new().map_err(|error| Error::environment(format!("cannot wait for signals: {error}")))
+    Signals::new().map_err(|error| Error::environment("cannot wait for signals").caused_by(error))
 }
 
 /// Why a service ends.
 #[derive(Debug)]
 pub(crate) enum Cause {
-    /// It was asked to.
+    /// A signal has asked the service to stop.
     Asked(Asked),
-    /// It has failed, or its work is done.
+    /// The service has failed, or its work is done.
     Over(Result<(), Error>),
 }
 
 // === impl Cause ===
 
 impl Cause {
-    /// It has failed. The error is announced now, before the log lines of the shutdown.
+    /// The service has failed. The error is announced now, before the log lines of the shutdown.
     pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {
         Self::Over(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
     }

@@ -1,4 +1,4 @@
-//! The worker as a service.
+//! Starts and stops a worker: the service that runs suite processes against one cluster.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -13,7 +13,7 @@ use multibeam_rt::drain::Signals;
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_runner::services::connect;
 use multibeam_runner::services::server::host_name;
 use multibeam_runner::suites::cache;
@@ -28,7 +28,7 @@ use crate::accepting::{abandoned, listen, own_pod};
 use crate::lifecycle::{DAY, admin, keep_fresh, signals};
 
 /// How often a worker checks that its suite is there.
-const SUITE_LOOK: Duration = Duration::from_secs(10);
+const SUITE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How a worker runs.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ pub struct Settings {
     pub cluster: String,
     /// The kubeconfig of the cluster, if the suite needs one.
     pub kubeconfig: Option<PathBuf>,
-    /// The context in it. Default: its current one.
+    /// The context in the kubeconfig. Default: its current one.
     pub context: Option<String>,
     /// The directory with the token of a service account, in place of a kubeconfig.
     pub service_account: Option<PathBuf>,
@@ -45,7 +45,7 @@ pub struct Settings {
     pub suite: Option<PathBuf>,
     /// How many suite processes can run at once.
     pub processes: u32,
-    /// The directory for their output. Default: `worker-` and the name of the cluster.
+    /// The directory for the output of suite processes. Default: `worker-` and the name of the cluster.
     pub data: Option<PathBuf>,
     /// For how many days the output of a run is kept. 0 is forever.
     pub keep_days: u32,
@@ -57,13 +57,13 @@ pub struct Settings {
     pub aggregator: Vec<String>,
     /// A loopback port where it waits for a run to connect, in place of those URLs.
     pub accept: Option<u16>,
-    /// How long it waits there.
+    /// How long the worker waits for a connection at `accept`.
     pub patience: Duration,
-    /// Its pod as `NAMESPACE/NAME`, if that namespace is to be deleted when no run connects any more.
+    /// The worker's pod as `NAMESPACE/NAME`, if that namespace is to be deleted when no run connects any more.
     pub pod: Option<String>,
     /// The address for `/live`, `/ready`, and `/metrics`.
     pub admin: Option<SocketAddr>,
-    /// Its certificates.
+    /// The worker's certificates.
     pub tls: Tls,
 }
 
@@ -154,8 +154,9 @@ pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
 /// Locks the directory for as long as the file is open. Two workers in one directory would mix up their
 /// kubeconfigs and processes.
 fn own_directory(data: &Path) -> Result<File, Error> {
-    let failed =
-        |error: io::Error| Error::environment(format!("cannot use {}: {error}", data.display()));
+    let failed = |error: io::Error| {
+        Error::environment(format!("cannot use {}", data.display())).caused_by(error)
+    };
     std::fs::create_dir_all(data).map_err(failed)?;
     let path = data.join("lock");
     let file = File::options().create(true).append(true).open(path).map_err(failed)?;
@@ -197,7 +198,7 @@ fn tell_readiness(
                 Ok(()) => latch.ready(),
                 Err(reason) => latch.unready(reason),
             }
-            tokio::time::sleep(SUITE_LOOK).await;
+            tokio::time::sleep(SUITE_POLL_INTERVAL).await;
         }
     });
 }

@@ -8,13 +8,13 @@ use multibeam_text::{fit, fit_middle, width};
 const BEFORE: usize = 4;
 
 /// Below this width, differences cannot be shown.
-const LEAST: usize = 16;
+const MIN_WIDTH: usize = 16;
 
 /// Cleaned texts in at most `room` columns each. Like [`fit_middle`], but different texts stay different: where
 /// they would look the same, the part that differs is shown instead of the end.
 pub fn fit_apart(texts: &[String], room: usize) -> Vec<String> {
     let mut out: Vec<String> = texts.iter().map(|text| fit_middle(text, room)).collect();
-    if room < LEAST {
+    if room < MIN_WIDTH {
         return out;
     }
     // Each round moves on to the next difference of those that still look the same.

@@ -28,7 +28,7 @@ const EACH_AGAIN: usize = 5;
 /// Lines of a failure's message. This is enough for an expectation with a few words before it.
 pub(super) const MESSAGE_LINES: usize = 14;
 
-/// Lines of the message of one more failure.
+/// Lines of the message of a failure that is not shown in full.
 const MORE_LINES: usize = 3;
 
 /// Most columns of a line of a message. What it was expected to be may follow a long value.
@@ -39,11 +39,11 @@ const MAX_COLUMNS: usize = 400;
 pub struct Reported {
     /// The causes that are known.
     pub causes: Vec<KnownCause>,
-    /// By the index of the target and the text of the spec.
+    /// Why each spec failed, by the index of the target and the text of the spec.
     pub reasons: BTreeMap<(usize, String), Reason>,
     /// The command that runs all failed specs again; empty if there is none.
     pub again: String,
-    /// The command that prints their logs; empty if there is none.
+    /// The command that prints the logs of the failed specs; empty if there is none.
     pub logs: String,
     /// The file that shows all of this with the details; empty if there is none.
     pub page: String,
@@ -64,7 +64,7 @@ pub struct Reason {
 
 impl Reported {
     /// Why a spec has failed in the first of its targets.
-    pub(super) fn of(&self, failing: &Failing<'_>) -> Option<&Reason> {
+    pub(super) fn reason(&self, failing: &Failing<'_>) -> Option<&Reason> {
         self.reasons.get(&(*failing.targets.first()?, failing.spec.to_owned()))
     }
 }
@@ -82,9 +82,7 @@ pub(super) fn describe(cause: &KnownCause) -> (String, Vec<String>) {
 pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
     let mut lines = Vec::new();
     for (title, more) in reported.causes.iter().take(MAX_CAUSES).map(describe) {
-        let mut line = Line::of(Role::Bad, "cause: ");
-        line.push(Role::Bold, &title);
-        lines.push(line);
+        lines.push(Line::of(Role::Bad, "cause: ").with(Role::Bold, &title));
         lines.extend(
             more.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
         );
@@ -113,9 +111,7 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
     lines.push(Line::new());
     lines.push(Line::of(Role::Bold, &title(status, &failing)));
     for (index, one) in failing.iter().enumerate().take(MAX_FAILURES) {
-        let mut line = Line::of(Role::Bad, &format!("  {} ", one.state));
-        line.push(Role::Plain, one.spec);
-        lines.push(line);
+        lines.push(Line::of(Role::Bad, &format!("  {} ", one.state)).with(Role::Plain, one.spec));
         where_it_fails(status, one, lines);
         let causes = reported
             .causes
@@ -125,7 +121,7 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
             causes.map(|cause| Line::of(Role::Accent, &format!("    cause: {}", cause.title))),
         );
         reason(one, reported, index < IN_FULL, lines);
-        let again = reported.of(one).map_or("", |reason| &reason.again);
+        let again = reported.reason(one).map_or("", |reason| &reason.again);
         // For a single failure, the command at the end does the same.
         if (2..=EACH_AGAIN).contains(&failing.len()) && !again.is_empty() {
             lines.push(labelled("    again: ", again));
@@ -150,9 +146,7 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
 
 /// A command, and what it is for.
 fn labelled(what: &str, command: &str) -> Line {
-    let mut line = Line::of(Role::Dim, what);
-    line.push(Role::Plain, command);
-    line
+    Line::of(Role::Dim, what).with(Role::Plain, command)
 }
 
 fn where_it_fails(status: &RunStatus, one: &Failing<'_>, lines: &mut Vec<Line>) {
@@ -174,7 +168,7 @@ fn where_it_fails(status: &RunStatus, one: &Failing<'_>, lines: &mut Vec<Line>) 
 
 /// The message, and the place in the source.
 fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec<Line>) {
-    let reason = reported.of(one);
+    let reason = reported.reason(one);
     let message = reason.map_or(one.message, |reason| &reason.message);
     for text in excerpt(message, if in_full { MESSAGE_LINES } else { MORE_LINES }) {
         let text = if is_plugin_test(one.spec) { text.replace(", see e2e.log", "") } else { text };
@@ -210,11 +204,7 @@ pub(super) fn title(status: &RunStatus, failing: &[Failing<'_>]) -> String {
     let parts = [
         (specs > 0).then(|| count(specs, "spec")),
         (nodes > 0).then(|| count(nodes, "suite node")),
-        match processes {
-            0 => None,
-            1 => Some("1 suite process".to_owned()),
-            number => Some(format!("{number} suite processes")),
-        },
+        (processes > 0).then(|| count(processes, "suite process")),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
     format!("{} failed", parts.join(", "))

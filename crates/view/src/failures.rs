@@ -28,17 +28,12 @@ pub(crate) fn by_spec(status: &RunStatus) -> Vec<Failing<'_>> {
     for (index, target) in status.targets.iter().enumerate() {
         for failure in target.failures.iter().filter(|failure| !cut_short(status, failure)) {
             let spec = failure.spec.as_str();
-            let place = *known
-                .entry((spec, FailedProcess::how(spec, &failure.message)))
-                .or_insert_with(|| {
-                    all.push(Failing {
-                        spec,
-                        state: failure.state,
-                        message: &failure.message,
-                        targets: Vec::new(),
-                    });
-                    all.len() - 1
-                });
+            let (state, message) = (failure.state, failure.message.as_str());
+            let key = (spec, FailedProcess::how(spec, message));
+            let place = *known.entry(key).or_insert_with(|| {
+                all.push(Failing { spec, state, message, targets: Vec::new() });
+                all.len() - 1
+            });
             // A target may have several failures of one name: copies of a spec, or a suite node on several
             // clusters.
             if !all[place].targets.contains(&index) {

@@ -32,11 +32,11 @@ const MAX_SUMMARY: usize = 900 << 10;
 /// A run, with what its reports say about failures.
 #[derive(Debug)]
 pub struct JobView<'a> {
-    /// Its summary.
+    /// The run's `run.json`.
     pub run: &'a RunJson,
-    /// Its last status.
+    /// The last status of the run.
     pub status: &'a RunStatus,
-    /// What its reports say.
+    /// What the run's reports say about its failures.
     pub reported: &'a Reported,
 }
 
@@ -46,7 +46,7 @@ impl JobView<'_> {
         self.summary_with_triage(&Triage::default())
     }
 
-    /// The same for a run whose failures were looked into.
+    /// The summary in Markdown, with sections on flakes and known failures.
     #[doc(hidden)]
     pub fn summary_with_triage(&self, triage: &Triage) -> String {
         let but =
@@ -64,12 +64,8 @@ impl JobView<'_> {
             parts.push(format!("### {}\n", title(self.status, &failing)));
         }
         for one in failing.iter().take(MAX_FAILURES) {
-            parts.push(format!(
-                "**{}** {}\n\n{}",
-                one.state,
-                code(&line(one.spec)),
-                block("text", &self.reason(one))
-            ));
+            let (name, reason) = (code(&line(one.spec)), block("text", &self.reason(one)));
+            parts.push(format!("**{}** {name}\n\n{reason}", one.state));
         }
         if failing.len() > MAX_FAILURES {
             parts.push(format!(
@@ -97,7 +93,7 @@ impl JobView<'_> {
         self.annotations_with_triage(&Triage::default())
     }
 
-    /// The same for a run whose failures were looked into. A job that passes gets warnings instead.
+    /// The annotations, with known failures last. A job that passes gets warnings instead.
     #[doc(hidden)]
     pub fn annotations_with_triage(&self, triage: &Triage) -> String {
         let level = if triage.has_only_known_failures() { "warning" } else { "error" };
@@ -150,14 +146,11 @@ impl JobView<'_> {
 
     /// The message of a failure, its place in the source, and its targets.
     fn reason(&self, one: &Failing<'_>) -> String {
-        let reason = self.reported.of(one);
+        let reason = self.reported.reason(one);
         let mut lines =
             excerpt(reason.map_or(one.message, |reason| &reason.message), MESSAGE_LINES);
-        lines.extend(
-            reason
-                .filter(|reason| !reason.place.is_empty())
-                .map(|reason| format!("at {}", reason.place)),
-        );
+        let place = reason.map(|reason| &reason.place).filter(|place| !place.is_empty());
+        lines.extend(place.map(|place| format!("at {place}")));
         if self.status.targets.len() > 1 {
             let names =
                 Vec::from_iter(one.targets.iter().map(|at| self.status.targets[*at].name.as_str()));

@@ -162,10 +162,11 @@ impl Narrator {
                 let cluster = cluster_name(status, *cluster);
                 let text = format!("{state}: {spec} ({cluster}, {})", exact(*run_time));
                 let subject = target_name(status, attempt.target);
-                match status.cancelling && *state == SpecState::Interrupted {
-                    // Interrupted specs are expected after a cancel.
-                    true => passing(&subject, text),
-                    false => lasting(Role::Bad, &subject, text).with(message),
+                // Interrupted specs are expected after a cancel.
+                if status.cancelling && *state == SpecState::Interrupted {
+                    passing(&subject, text)
+                } else {
+                    lasting(Role::Bad, &subject, text).with(message)
                 }
             }
             What::SpecWaiting(wait) if wait.note.is_empty() => return None,
@@ -179,19 +180,15 @@ impl Narrator {
             }
             What::AttemptLost { attempt, spec, cause, given_up } => {
                 let subject = target_name(status, attempt.target);
-                let next = match given_up {
-                    true => ", given up",
-                    false if status.cancelling => "",
-                    false => ", will be run again",
-                };
-                let (role, text) =
-                    (Role::Warn, format!("lost: {spec} (attempt {}{next})", attempt.number));
-                let role = if *given_up { Role::Bad } else { role };
+                let again = if status.cancelling { "" } else { ", will be run again" };
+                let (role, next) =
+                    if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, again) };
+                let text = format!("lost: {spec} (attempt {}{next})", attempt.number);
                 lasting(role, &subject, text).with(&cause.to_string())
             }
             What::ClusterReady { cluster, ready, detail } => {
                 let subject = cluster_name(status, *cluster);
-                let (role, text) = if ready {
+                let (role, text) = if *ready {
                     (Role::Good, "answers again")
                 } else {
                     (Role::Warn, "does not answer")

@@ -82,9 +82,15 @@ impl Line {
 
     /// A line of one piece.
     pub fn of(role: Role, text: &str) -> Self {
-        let mut line = Self::new();
-        line.push(role, text);
-        line
+        Self::new().with(role, text)
+    }
+
+    /// The line with one more piece.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(mut self, role: Role, text: &str) -> Self {
+        self.push(role, text);
+        self
     }
 
     /// Adds a piece.

@@ -27,7 +27,7 @@ pub fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> Strin
     full_summary(status, &Reported::default(), results, style)
 }
 
-/// The same with what the run's reports say about its failures.
+/// The [`summary`], with what the run's reports say about its failures.
 #[must_use]
 pub fn full_summary(
     status: &RunStatus,
@@ -38,7 +38,7 @@ pub fn full_summary(
     summary_with_triage(status, reported, &[], results, style)
 }
 
-/// The same for a run whose failures were looked into.
+/// The [`full_summary`], with sections on flakes and known failures.
 #[doc(hidden)]
 #[must_use]
 pub fn summary_with_triage(
@@ -58,21 +58,12 @@ pub fn summary_with_triage(
     lines.push(Line::new());
     lines.push(verdict(status));
     if let Some(results) = results {
-        let mut line = Line::of(Role::Plain, "results in ");
-        line.push(Role::Bold, results);
-        lines.push(line);
+        lines.push(Line::of(Role::Plain, "results in ").with(Role::Bold, results));
     }
     if !reported.page.is_empty() {
-        let mut line = Line::of(Role::Plain, "all details in ");
-        line.push(Role::Bold, &reported.page);
-        lines.push(line);
+        lines.push(Line::of(Role::Plain, "all details in ").with(Role::Bold, &reported.page));
     }
-    let mut out = String::new();
-    for line in lines {
-        out.push_str(&line.paint(style));
-        out.push('\n');
-    }
-    out
+    lines.iter().map(|line| line.paint(style) + "\n").collect()
 }
 
 /// The warnings of the run, and workers that were refused.
@@ -89,9 +80,7 @@ pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
         lines.push(Line::new());
     }
     for warning in &warnings {
-        let mut line = Line::of(Role::Warn, "warning: ");
-        line.push(Role::Plain, warning.trim());
-        lines.push(line);
+        lines.push(Line::of(Role::Warn, "warning: ").with(Role::Plain, warning.trim()));
     }
 }
 
@@ -100,16 +89,16 @@ pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
 type Column = (&'static str, bool, fn(&TargetStatus) -> u32);
 
 const COLUMNS: [Column; 10] = [
-    ("passed", true, |t| state(t, SpecState::Passed)),
-    ("failed", true, |t| state(t, SpecState::Failed)),
-    ("panicked", false, |t| state(t, SpecState::Panicked)),
-    ("timed out", false, |t| state(t, SpecState::TimedOut)),
-    ("interrupted", false, |t| state(t, SpecState::Interrupted)),
-    ("aborted", false, |t| state(t, SpecState::Aborted)),
-    ("skipped", false, |t| state(t, SpecState::Skipped)),
-    ("pending", false, |t| state(t, SpecState::Pending)),
-    ("not run", false, |t| t.selected.saturating_sub(t.done)),
-    ("lost attempts", false, |t| t.lost_attempts),
+    ("passed", true, |target| state(target, SpecState::Passed)),
+    ("failed", true, |target| state(target, SpecState::Failed)),
+    ("panicked", false, |target| state(target, SpecState::Panicked)),
+    ("timed out", false, |target| state(target, SpecState::TimedOut)),
+    ("interrupted", false, |target| state(target, SpecState::Interrupted)),
+    ("aborted", false, |target| state(target, SpecState::Aborted)),
+    ("skipped", false, |target| state(target, SpecState::Skipped)),
+    ("pending", false, |target| state(target, SpecState::Pending)),
+    ("not run", false, |target| target.selected.saturating_sub(target.done)),
+    ("lost attempts", false, |target| target.lost_attempts),
 ];
 
 fn state(target: &TargetStatus, state: SpecState) -> u32 {
@@ -119,7 +108,7 @@ fn state(target: &TargetStatus, state: SpecState) -> u32 {
 pub(super) fn table(status: &RunStatus) -> Vec<Line> {
     let shown = COLUMNS
         .iter()
-        .filter(|(_, always, of)| *always || status.targets.iter().any(|t| of(t) > 0));
+        .filter(|(_, always, of)| *always || status.targets.iter().any(|target| of(target) > 0));
     let shown: Vec<&Column> = shown.collect();
     let names: Vec<String> = status.targets.iter().map(|target| clean(&target.name)).collect();
     let names = fit_apart(&names, MAX_NAME);
@@ -147,9 +136,7 @@ pub(super) fn table(status: &RunStatus) -> Vec<Line> {
         roles.push(row.iter().map(|(role, _)| *role).collect());
     }
     let line = |(roles, cells): (Vec<Role>, Vec<String>)| {
-        let mut line = Line::new();
-        roles.into_iter().zip(cells).for_each(|(role, cell)| line.push(role, &cell));
-        line
+        roles.into_iter().zip(cells).fold(Line::new(), |line, (role, cell)| line.with(role, &cell))
     };
     roles.into_iter().zip(table.cells()).map(line).collect()
 }
@@ -179,13 +166,8 @@ fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
             _ => format!("{}: ", fit(&clean(&target.name), MAX_NAME)),
         };
         let Planned { expected, low, high } = planned;
-        let text = format!(
-            "{name}planned {} ({} to {}), took {}",
-            short(expected),
-            short(low),
-            short(high),
-            short(took)
-        );
+        let [expected, low, high, took] = [expected, low, high, took].map(short);
+        let text = format!("{name}planned {expected} ({low} to {high}), took {took}");
         lines.push(Line::of(Role::Dim, &text));
     }
 }
@@ -202,10 +184,10 @@ pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
         lines.push(Line::new());
     }
     for (cause, targets) in by_cause {
-        let mut line =
-            Line::of(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")));
-        line.push(Role::Plain, &cause);
-        lines.push(line);
+        lines.push(
+            Line::of(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
+                .with(Role::Plain, &cause),
+        );
     }
 }
 

@@ -1,4 +1,4 @@
-//! Times for people.
+//! Computes and formats elapsed times for the views of a run.
 
 use std::time::Duration;
 

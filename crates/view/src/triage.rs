@@ -29,9 +29,10 @@ fn body(section: &Section<'_>) -> Vec<Line> {
     let mut lines = Vec::new();
     for row in shown {
         let role = if row.failures.is_empty() { Role::Accent } else { Role::Bad };
-        let mut line = Line::of(role, &format!("  {}  ", pad(&row.finding, columns)));
-        line.push(Role::Plain, &short(&row.subject));
-        lines.push(line);
+        lines.push(
+            Line::of(role, &format!("  {}  ", pad(&row.finding, columns)))
+                .with(Role::Plain, &short(&row.subject)),
+        );
         if !row.reason.is_empty() {
             lines.push(Line::of(Role::Dim, &format!("  {:columns$}  {}", "", short(row.reason))));
         }

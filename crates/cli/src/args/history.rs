@@ -72,9 +72,9 @@ pub struct HistoryImportArgs {
     pub location: RunLocation,
 }
 
-pub(super) fn label(text: &str) -> Result<(String, String), String> {
+pub(super) fn label(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err("expected a label such as cni=cilium".to_owned()),
+        _ => Err("expected a label such as cni=cilium"),
     }
 }

@@ -4,7 +4,7 @@ use std::convert::identity;
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_runner::shards::MOST_SHARDS;
+use multibeam_runner::shards::MAX_SHARDS;
 
 use super::location::RunLocation;
 use super::merge::ShardArgs;
@@ -39,7 +39,7 @@ pub struct PlanArgs {
           value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
     pub process_memory: u64,
     /// Also show how long each of N jobs would take with `run --shard I/N`.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST_SHARDS)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SHARDS)))]
     pub shards: Option<u32>,
     /// Also use the durations in this file, and divide shards by them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]

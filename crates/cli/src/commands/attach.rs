@@ -45,9 +45,8 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
             RunStatus { run: directory.name(), ..RunStatus::default() }
         }
         Found::Left(_) => {
-            return Err(CliError::input(
-                "the run is not under way (hint: `multibeam results` shows its results)",
-            ));
+            return Err(CliError::input("the run is not under way")
+                .hint("`multibeam results` shows its results"));
         }
     };
     let status = with_plugins(results, status).await?;
@@ -57,14 +56,8 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         let end = end_status(&found.summary, &status);
         let place = RunAt::Here(results);
         let written = page::written(&found);
-        print_text(&end::text(
-            &end,
-            &found.summary,
-            &found.directory,
-            &written,
-            place,
-            style(color),
-        ))?;
+        let text = end::text(&end, &found.summary, &found.directory, &written, place, style(color));
+        print_text(&text)?;
     }
     Ok(Exit::from(verdict))
 }

@@ -11,7 +11,7 @@ use crate::args::{BundleArgs, ColorChoice};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::product::product;
-use crate::terminal::{note, print};
+use crate::terminal::{note, print, write_json};
 use crate::view::verdict::{exit_of, paint};
 
 /// Makes a submission from each target, and prints where they are.
@@ -40,8 +40,7 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
                 written: places(&written),
                 refused: places(&refused),
             };
-            serde_json::to_writer_pretty(&mut *out, &document)?;
-            writeln!(out)
+            write_json(out, &document)
         } else {
             report::write(out, Format::Text(paint(color)), &checked)?;
             writeln!(out)?;

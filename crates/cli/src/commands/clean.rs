@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_kubernetes::clean::{remove, survey};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
-use multibeam_runner::run_file::clusters::{accesses, without_cluster};
+use multibeam_runner::run_file::clusters::accesses;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::load;
 use multibeam_runner::services::server::host_name;
@@ -23,11 +23,8 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     let loaded =
         args.file.as_deref().map(|file| load(file, None, extent, &notices())).transpose()?;
     let clusters = accesses(loaded.as_ref(), &(&args.clusters).into())?;
-    let (clusters, mut all): (Vec<_>, Vec<_>) =
-        join_all(clusters.into_iter().map(|access| look(access, args.by_name)))
-            .await
-            .into_iter()
-            .unzip();
+    let surveys = join_all(clusters.into_iter().map(|access| look(access, args.by_name))).await;
+    let (clusters, mut all): (Vec<_>, Vec<_>) = surveys.into_iter().unzip();
     if !args.json {
         print(|out| found(out, &all, args.force, style(color)))?;
     }
@@ -43,8 +40,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
                     return;
                 }
                 let report = remove(cluster, &survey.leftovers, host, timeout, args.force).await;
-                cleaned.report =
-                    Some(report.map_err(|error| without_cluster(&error, &cleaned.name)));
+                cleaned.report = Some(report);
             }
         });
         join_all(work).await;
@@ -75,10 +71,7 @@ async fn look(access: Access, by_name: bool) -> (Option<Cluster>, Cleaned) {
         Ok((cluster, survey)) => {
             (Some(cluster), Cleaned { name, survey: Ok(survey), report: None })
         }
-        Err(error) => {
-            let survey = Err(without_cluster(&error, &name));
-            (None, Cleaned { name, survey, report: None })
-        }
+        Err(error) => (None, Cleaned { name, survey: Err(error), report: None }),
     }
 }
 

@@ -32,15 +32,10 @@ pub(super) fn run(args: &CompareArgs, color: ColorChoice) -> Result<Exit, CliErr
 }
 
 fn text(found: &Comparison, style: Style) -> String {
-    let mut text = String::new();
-    for pieces in show::text::lines(found) {
-        text.push_str(&painted(&pieces).paint(style));
-        text.push('\n');
-    }
-    text
+    show::text::lines(found).iter().map(|pieces| painted(pieces).paint(style) + "\n").collect()
 }
 
-/// Nothing has to be escaped here: a line does that with every piece.
+/// Converts a line of the comparison for the terminal. [`Line`] escapes each piece.
 fn painted(pieces: &Pieces) -> Line {
     let mut line = Line::new();
     for (tone, text) in pieces {

@@ -146,5 +146,6 @@ fn lists(args: &ListsArgs) -> Result<Vec<Catalog>, CliError> {
 
 fn wrong_number(expected: usize, given: usize, example: &str) -> CliError {
     let lists = count(expected, "list");
-    CliError::input(format!("expected {lists}, got {given} (hint: for example `{example}`)"))
+    CliError::input(format!("expected {lists}, got {given}"))
+        .hint(format!("for example `{example}`"))
 }

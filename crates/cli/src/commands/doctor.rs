@@ -60,7 +60,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     })
 }
 
-/// Gives whether all was tried: Ctrl-C stops this, and removes the pods.
+/// Tests the clusters with pods. Returns false if Ctrl-C has stopped that, and removed the pods.
 async fn try_all(examination: &mut Examination, pods: Pods) -> Result<bool, CliError> {
     let notices = notices();
     let tries = examination.plan(pods, &notices).await?;

@@ -20,7 +20,7 @@ async fn run_line(args: RawArgs) -> Result<u8, Error> {
     let args = args.args.into_iter().map(|arg| arg.into_string());
     let args = args.collect::<Result<Vec<_>, _>>();
     let args = args.map_err(|arg| Error::input(format!("expected UTF-8, got {arg:?}")))?;
-    let refused = |error| Error::environment(format!("cannot handle signals: {error}"));
+    let refused = |error| Error::environment("cannot handle signals").caused_by(error);
     let mut signals = Signals::new().map_err(refused)?;
     // People send it to all of Ginkgo's processes for progress reports. It must not end this one.
     let _progress = signal(SignalKind::user_defined1()).map_err(refused)?;

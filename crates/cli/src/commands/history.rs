@@ -10,7 +10,8 @@ use multibeam_runner::history::{ImportError, Imported, Memory, import};
 use multibeam_runner::runs::read::warn_of;
 
 use crate::args::{
-    ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs, HistoryListArgs,
+    ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs,
+    HistoryListArgs, RunLocation,
 };
 use crate::error::{CliError, Exit, OrFail as _, both, with_causes};
 use crate::notices::notices;
@@ -26,11 +27,13 @@ pub(super) async fn run(args: HistoryArgs, color: ColorChoice) -> Result<Exit, C
     }
 }
 
+/// Opens the stored durations: those in the results directory, or those of a coordinator.
+async fn open(location: &RunLocation) -> Result<Memory, CliError> {
+    Ok(Memory::at(&location.into(), location.results(), &notices()).await?)
+}
+
 async fn list(args: HistoryListArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let history = Memory::at(&(&args.location).into(), args.location.results(), &notices())
-        .await?
-        .recall(&notices())
-        .await?;
+    let history = open(&args.location).await?.recall(&notices()).await?;
     let wanted = Wanted { spec: args.spec, labels: args.label.into_iter().collect() };
     print(|out| {
         if args.json {
@@ -43,10 +46,7 @@ async fn list(args: HistoryListArgs, color: ColorChoice) -> Result<Exit, CliErro
 }
 
 async fn export(args: HistoryExportArgs) -> Result<Exit, CliError> {
-    let history = Memory::at(&(&args.location).into(), args.location.results(), &notices())
-        .await?
-        .recall(&notices())
-        .await?;
+    let history = open(&args.location).await?.recall(&notices()).await?;
     match &args.output {
         Some(path) => {
             let mut csv = Vec::new();
@@ -81,10 +81,7 @@ async fn add(args: HistoryImportArgs) -> Result<Exit, CliError> {
     }
     let stored = async {
         if !new.is_empty() {
-            Memory::at(&(&args.location).into(), args.location.results(), &notices())
-                .await?
-                .learn(&new)
-                .await?;
+            open(&args.location).await?.learn(&new).await?;
         }
         say(summary(&found, &new));
         Ok(Exit::SUCCESS)

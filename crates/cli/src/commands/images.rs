@@ -31,9 +31,9 @@ pub(super) async fn run(args: ImagesArgs) -> Result<Exit, CliError> {
 
 async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
     let Some((suite, _)) = suite(&args.of).await? else {
-        return Err(CliError::input(
-            "expected a suite (hint: `--release v1.36.2` or `--suite ./e2e.test`)",
-        ));
+        return Err(
+            CliError::input("expected a suite").hint("`--release v1.36.2` or `--suite ./e2e.test`")
+        );
     };
     let Needed { images, untouched } = selected(&suite, &args.of).await?;
     if !args.json {
@@ -106,8 +106,8 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
     } else if let Some(from) = &args.from {
         images_in(from, &cache)?
     } else {
-        return Err(CliError::input(
-            "expected images to copy (hint: `--release v1.36.2`, `--suite ./e2e.test`, `--from images.tar`, or their names)",
+        return Err(CliError::input("expected images to copy").hint(
+            "`--release v1.36.2`, `--suite ./e2e.test`, `--from images.tar`, or their names",
         ));
     };
     let copies = match &to {

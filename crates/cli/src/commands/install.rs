@@ -12,11 +12,11 @@ use crate::terminal::print_line;
 pub(super) fn run(args: &InstallArgs) -> Result<Exit, CliError> {
     let place = |path: &std::path::Path| format!("{}", path.display());
     fs::create_dir_all(&args.dir).map_err(|error| {
-        CliError::of(Exit::of_directory(&error), &error).within(place(&args.dir))
+        CliError::from_error(Exit::of_directory(&error), &error).within(place(&args.dir))
     })?;
     let program = args.dir.join("multibeam");
     let installed = Executable::running().install(&args.dir).or_fail(Exit::ENVIRONMENT);
     installed.map_err(|error| error.within(place(&program)))?;
-    print_line(format_args!("{}", program.display()))?;
+    print_line(program.display())?;
     Ok(Exit::SUCCESS)
 }

@@ -62,11 +62,9 @@ fn chosen(run: &RunSpec, only: Option<&str>) -> Result<Vec<usize>, CliError> {
     };
     let found: Vec<usize> = all.filter(|index| run.targets[*index].name == only).collect();
     if found.is_empty() {
-        let known: Vec<String> = run.targets.iter().map(|t| format!("{:?}", t.name)).collect();
-        return Err(CliError::input(format!(
-            "expected one of the run file's targets, got {only:?} (hint: the targets are {})",
-            known.join(", ")
-        )));
+        let known = Vec::from_iter(run.targets.iter().map(|target| format!("{:?}", target.name)));
+        let what = format!("expected one of the run file's targets, got {only:?}");
+        return Err(CliError::input(what).hint(format!("the targets are {}", known.join(", "))));
     }
     Ok(found)
 }

@@ -29,7 +29,8 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
         })
     });
     written.map_err(|error| {
-        CliError::of(Exit::of_directory(&error), &error).within(format!("{}", directory.display()))
+        CliError::from_error(Exit::of_directory(&error), &error)
+            .within(format!("{}", directory.display()))
     })?;
     Ok(Exit::SUCCESS)
 }

@@ -51,9 +51,6 @@ use crate::runtime::{self, Log};
 use crate::terminal::color_errors;
 
 /// Runs a command.
-///
-/// # Errors
-/// When the command fails.
 pub(crate) fn dispatch(cli: Cli, triage: Wanted) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     color_errors(color);

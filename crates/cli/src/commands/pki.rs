@@ -20,7 +20,7 @@ pub(super) fn run(args: &PkiArgs) -> Result<Exit, CliError> {
     match &args.command {
         PkiCommand::Ca { dir } => {
             pki::make_ca(dir, CA_VALID).or_fail(Exit::INPUT)?;
-            print_line(format_args!("{}", dir.join(pki::AUTHORITY_CERTIFICATE).display()))?;
+            print_line(dir.join(pki::AUTHORITY_CERTIFICATE).display())?;
         }
         PkiCommand::Issue { role, name, host, dir } => {
             let role = match role {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_coordinator::plan::{scene, target_hints, target_plan, target_spread};
-use multibeam_forecast::{Conditions, Scene};
+use multibeam_forecast::{Conditions, Scenario};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
@@ -54,7 +54,7 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         .keys()
         .map(|target| (*target, Durations::of(&history, &run.targets[*target].labels)))
         .collect();
-    let scene_of = |catalogs: &BTreeMap<usize, &Catalog>| {
+    let scenario_of = |catalogs: &BTreeMap<usize, &Catalog>| {
         scene(run, |target| {
             let index = target.0 as usize;
             let (catalog, durations) = (catalogs[&index], &durations[&index]);
@@ -62,20 +62,20 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
             (plan, target_spread(catalog, durations))
         })
     };
-    let scene = scene_of(&catalogs);
+    let scenario = scenario_of(&catalogs);
     let loads =
         block_on(look_at_auto(run, Load::ASSUMED.room, &notices)).or_fail(Exit::ENVIRONMENT)?;
     let hints = catalogs.iter().map(|(index, catalog)| {
         (TargetId(*index as u32), target_hints(catalog, &durations[index]))
     });
     let conditions = Conditions { loads, hints: hints.collect() };
-    let forecast = conditions.forecast(&scene).or_fail(Exit::INPUT)?;
+    let forecast = conditions.forecast(&scenario).or_fail(Exit::INPUT)?;
     let shards =
-        args.shards.map(|count| each_shard(count, &shared, &catalogs, &conditions, scene_of));
+        args.shards.map(|count| each_shard(count, &shared, &catalogs, &conditions, scenario_of));
     let shards = shards.transpose()?.unwrap_or_default();
     let planned = PlanView {
         run,
-        scene: &scene,
+        scenario: &scenario,
         forecast: &forecast,
         catalogs: &catalogs,
         bases: bases(&catalogs, &durations),
@@ -101,7 +101,7 @@ fn each_shard(
     shared: &Settings,
     catalogs: &BTreeMap<usize, &Catalog>,
     conditions: &Conditions,
-    scene_of: impl Fn(&BTreeMap<usize, &Catalog>) -> Scene,
+    scenario_of: impl Fn(&BTreeMap<usize, &Catalog>) -> Scenario,
 ) -> Result<Vec<PlannedShard>, CliError> {
     let divisions = Vec::from_iter(catalogs.values().map(|whole| shared.divide(whole, count)));
     let planned = Shard::all(count).map(|shard| {
@@ -110,14 +110,10 @@ fn each_shard(
             .zip(&divisions)
             .map(|(whole, division)| division.catalog(whole, shard));
         let parts = Vec::from_iter(parts);
-        let scene = scene_of(&catalogs.keys().copied().zip(&parts).collect());
-        let expected = conditions.planned_course(&scene).or_fail(Exit::INPUT)?.end();
-        Ok(PlannedShard::new(
-            shard,
-            parts.iter().map(Catalog::selected_specs).sum(),
-            &scene,
-            expected,
-        ))
+        let scenario = scenario_of(&catalogs.keys().copied().zip(&parts).collect());
+        let expected = conditions.planned_course(&scenario).or_fail(Exit::INPUT)?.end();
+        let specs = parts.iter().map(Catalog::selected_specs).sum();
+        Ok(PlannedShard::new(shard, specs, &scenario, expected))
     });
     planned.collect()
 }

@@ -34,7 +34,7 @@ pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {
             continue;
         }
         let path = write(&args.results, run, args.output.as_deref(), &notices())?;
-        print_line(format_args!("{}", path.display()))?;
+        print_line(path.display())?;
     }
     Ok(Exit::SUCCESS)
 }

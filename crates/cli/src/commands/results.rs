@@ -18,58 +18,59 @@ use crate::terminal::{now, print_text, style};
 
 /// Writes the files of a run and shows its summary. The run may still be under way.
 pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let directory_of =
-        |run: &str| args.to.clone().unwrap_or_else(|| args.location.results().join(run));
-    let (written, directory, served) =
-        match look(&(&args.location).into(), args.run.as_deref(), &notices()).await? {
-            Found::Served(served) => {
-                let directory = directory_of(&served.run);
-                timeline::fetch(&served, &directory).await;
-                let written = fetch_all(&served.results, &served.run, &directory).await;
-                if let Ok(summary) = &written {
-                    files::fetch(&served, summary, &directory, &notices()).await;
-                }
-                (written, directory, true)
-            }
-            // The run was done by services, which have its ledger. Only the files that were written are here.
-            Found::Left(left) if !left.ledger().is_dir() && args.to.is_none() => {
-                let found = RunResults::open(left.results(), Some(&left.name()))?;
-                (Ok(found.summary), found.directory, false)
-            }
-            Found::Left(left) if args.to.is_none() && !is_writable(left.path()) => {
-                let stored = Stored::open(&left).await?;
-                let summary = stored.summary().await;
-                stored.close().await;
-                (summary, left.path().to_owned(), false)
-            }
-            Found::Left(left) => {
-                let stored = Stored::open(&left).await?;
-                let directory = directory_of(&stored.record.run.0);
-                let written = stored.write_to(&directory).await;
-                stored.close().await;
-                (written, directory, false)
-            }
-        };
-    let found = written?;
-    // A request is counted once, so not while the spec that sent it may still be running.
-    if found.ended.is_some() || !served {
-        collect(&directory, &notices());
-    }
     let location = (&args.location).into();
+    let run = look(&location, args.run.as_deref(), &notices()).await?;
+    let has_coordinator = matches!(run, Found::Served(_));
+    let found = write_files(run, &args).await?;
+    let is_under_way = has_coordinator && found.summary.ended.is_none();
+    // API coverage counts a request once, so not while the spec that sent it may still be running.
+    if !is_under_way {
+        collect(&found.directory, &notices());
+    }
     let place = RunAt::of(&location);
-    let written = page::add(&directory, args.location.results(), place, &notices());
+    let page = page::add(&found.directory, args.location.results(), place, &notices());
     let text = if args.json {
-        written.with_causes(&serde_json::to_string_pretty(&found).or_fail(Exit::ENVIRONMENT)?)
-            + "\n"
+        let json = serde_json::to_string_pretty(&found.summary).or_fail(Exit::ENVIRONMENT)?;
+        page.with_causes(&json) + "\n"
     } else {
-        let found =
-            RunResults { directory: directory.clone(), summary: found }.with_plugins().summary;
-        let mut status = status_of(&found);
-        if served && found.ended.is_none() {
+        let RunResults { directory, summary } = found.with_plugins();
+        let mut status = status_of(&summary);
+        if has_coordinator && summary.ended.is_none() {
             status.updated = now();
         }
-        end::text(&status, &found, &directory, &written, place, style(color))
+        end::text(&status, &summary, &directory, &page, place, style(color))
     };
     print_text(&text)?;
     Ok(Exit::SUCCESS)
+}
+
+/// Writes the result files of a run from its ledger (the store of its results), to `--to` or to its own directory.
+async fn write_files(run: Found, args: &ResultsArgs) -> Result<RunResults, CliError> {
+    let destination = |id| args.to.clone().unwrap_or_else(|| args.location.results().join(id));
+    match run {
+        // A coordinator has the ledger open, so the files come from there.
+        Found::Served(served) => {
+            let directory = destination(served.run.clone());
+            timeline::fetch(&served, &directory).await;
+            let summary = fetch_all(&served.results, &served.run, &directory).await?;
+            files::fetch(&served, &summary, &directory, &notices()).await;
+            Ok(RunResults { directory, summary })
+        }
+        // The run was done by services, which have its ledger. Only the files that were written are here.
+        Found::Left(run) if !run.ledger().is_dir() && args.to.is_none() => {
+            Ok(RunResults::open(run.results(), Some(&run.name()))?)
+        }
+        // No program works on the run, so this one opens the ledger. A read-only run is only summed up.
+        Found::Left(run) => {
+            let stored = Stored::open(&run).await?;
+            let (summary, directory) = if args.to.is_none() && !is_writable(run.path()) {
+                (stored.summary().await, run.path().to_owned())
+            } else {
+                let directory = destination(run.name());
+                (stored.write_to(&directory).await, directory)
+            };
+            stored.close().await;
+            Ok(RunResults { directory, summary: summary? })
+        }
+    }
 }

@@ -19,8 +19,7 @@ pub(super) async fn run(args: RunsArgs) -> Result<Exit, CliError> {
 
 fn write(out: &mut impl Write, rows: &[Row], json: bool) -> io::Result<()> {
     if json {
-        let text = serde_json::to_string_pretty(rows)?;
-        return writeln!(out, "{text}");
+        return crate::terminal::write_json(out, &rows);
     }
     if rows.is_empty() {
         return writeln!(out, "no runs");

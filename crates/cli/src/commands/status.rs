@@ -28,7 +28,8 @@ struct Printed<'a> {
 
 /// Shows the state of a run.
 pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let status = match look(&(&args.location).into(), args.run.as_deref(), &notices()).await? {
+    let mut is_abandoned = false;
+    let found = match look(&(&args.location).into(), args.run.as_deref(), &notices()).await? {
         Found::Served(served) if args.watch => {
             let look = Look { json: args.json, plain: false, color };
             let mut status = watch(&served, look).await?;
@@ -38,7 +39,7 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
             if status.verdict.is_some() && !args.json {
                 print_status(&status, color)?;
             }
-            return Ok(exit_of(&status));
+            return Ok(status.verdict.map_or(Exit::SUCCESS, Exit::from));
         }
         Found::Served(served) => {
             show(&current(&served).await?, args.json, color)?;
@@ -49,45 +50,32 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
             if args.watch && with_plugins(directory.results(), waits).await?.verdict.is_none() {
                 return Ok(Exit::SUCCESS);
             }
-            let status = status_of(
-                &RunResults::in_directory(directory.path().to_owned())?.with_plugins().summary,
-            );
-            show(&status, args.json, color)?;
-            status
+            RunResults::in_directory(directory.path().to_owned())?
         }
         // The run was done by services, which have its ledger. Only the summary that was written is here.
         Found::Left(directory) if !directory.ledger().is_dir() => {
-            let found = RunResults::open(directory.results(), Some(&directory.name()))?;
-            let status = status_of(&found.with_plugins().summary);
-            show(&status, args.json, color)?;
-            status
+            RunResults::open(directory.results(), Some(&directory.name()))?
         }
         Found::Left(directory) => {
             let stored = Stored::open(&directory).await?;
             let summary = stored.summary().await;
             stored.close().await;
             let summary = summary.or_fail(Exit::ENVIRONMENT)?;
-            let ended = summary.ended.is_some();
-            let found = RunResults { directory: directory.path().to_owned(), summary };
-            let status = status_of(&found.with_plugins().summary);
-            show(&status, args.json, color)?;
-            if !ended {
-                say(format_args!(
-                    "the run has not ended, but its program is gone (hint: `multibeam run --resume {}` resumes it)",
-                    status.run
-                ));
-            }
-            status
+            is_abandoned = summary.ended.is_none();
+            RunResults { directory: directory.path().to_owned(), summary }
         }
     };
+    let status = status_of(&found.with_plugins().summary);
+    show(&status, args.json, color)?;
+    if is_abandoned {
+        say(format_args!(
+            "the run has not ended, but its program is gone (hint: `multibeam run --resume {}` resumes it)",
+            status.run
+        ));
+    }
     // Nobody works on this run any more. So without a verdict it is incomplete.
     let verdict = status.verdict.unwrap_or(Verdict::Incomplete);
     Ok(if args.watch { verdict.into() } else { Exit::SUCCESS })
-}
-
-/// The exit status of a run; success while it has not ended.
-fn exit_of(status: &RunStatus) -> Exit {
-    status.verdict.map_or(Exit::SUCCESS, Exit::from)
 }
 
 fn show(status: &RunStatus, json: bool, color: ColorChoice) -> Result<(), CliError> {

@@ -9,7 +9,7 @@ use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
 
-/// Both tools have the exit status 1 for whatever goes wrong.
+/// Carries out a command line of Sonobuoy or Hydrophone. Both have the exit status 1 for whatever goes wrong.
 pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let has_succeeded = carry_out(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
     Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })

@@ -9,11 +9,11 @@ use multibeam_runner::{Control, Error};
 use tokio::time::{Instant, sleep_until};
 
 /// After this time, a cancel has probably not reached the ledger.
-const SOON: Duration = Duration::from_secs(2);
+const LATE_AFTER: Duration = Duration::from_secs(2);
 
 /// After this time, nobody will answer a kill: the coordinator gives up earlier when its ledger does not
 /// answer.
-const LAST: Duration = Duration::from_secs(15);
+const KILL_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Call = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
 
@@ -55,12 +55,13 @@ impl Cancels {
         if self.presses < 3 || self.under_way.is_none() {
             self.under_way = Some((self.call)(force));
         }
-        self.late = (!force).then(|| Instant::now() + SOON);
-        self.end = self.end.or_else(|| force.then(|| Instant::now() + LAST));
-        match force {
-            // The view explains more when the run is cancelled.
-            false => "cancelling; press Ctrl-C again to kill running specs",
-            true => "killing running specs",
+        self.late = (!force).then(|| Instant::now() + LATE_AFTER);
+        self.end = self.end.or_else(|| force.then(|| Instant::now() + KILL_TIMEOUT));
+        // The view explains more when the run is cancelled.
+        if force {
+            "killing running specs"
+        } else {
+            "cancelling; press Ctrl-C again to kill running specs"
         }
     }
 
@@ -161,7 +162,7 @@ mod tests {
         assert!(matches!(heard(&mut cancels).await, Some(Heard::Note(_))));
         cancels.press();
         // Pressing again does not extend the time.
-        tokio::time::advance(LAST - Duration::from_secs(1)).await;
+        tokio::time::advance(KILL_TIMEOUT - Duration::from_secs(1)).await;
         cancels.press();
         let end = tokio::time::timeout(Duration::from_secs(2), cancels.next()).await;
         assert!(matches!(end, Ok(Heard::End(_))));

@@ -26,9 +26,6 @@ const MIN_SELECTOR: usize = 12;
 const MAX_COMPARED: usize = 200;
 
 /// Prints the summary of a run, and gives its exit status. `place` is where commands find the run.
-///
-/// # Errors
-/// When it cannot be printed.
 pub(crate) fn show(
     outcome: &Outcome,
     place: RunAt<'_>,

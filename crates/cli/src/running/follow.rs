@@ -29,7 +29,7 @@ enum CtrlC {
 /// Shows a run that this program has started, and gives what comes of it.
 ///
 /// # Errors
-/// Those of the run, and when the output cannot be written.
+/// When the run fails, or the output cannot be written.
 pub(crate) async fn follow<T>(mut handle: Handle<T>, look: Look) -> Result<T, CliError> {
     if let Err(error) = show(&mut handle, look, CtrlC::Cancels).await {
         let error = error.print_now();

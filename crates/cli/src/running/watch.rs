@@ -53,9 +53,6 @@ async fn final_status(served: &Served) -> Option<RunStatus> {
 }
 
 /// Prints a status for people, with the causes and warnings that it has.
-///
-/// # Errors
-/// When the output cannot be written.
 pub(crate) fn print_status(status: &RunStatus, color: ColorChoice) -> Result<(), CliError> {
     let at = if status.verdict.is_some() { status.updated } else { now() };
     Ok(print_text(&status_text(status, at, columns(), style(color)))?)

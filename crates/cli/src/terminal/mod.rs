@@ -12,4 +12,6 @@ pub(crate) use multibeam_text::{clean, clean_lines, count, pad, size, width, wit
 pub use multibeam_view::Style;
 pub(crate) use multibeam_view::{Line, Role, between, fit_apart, offset, paint_table};
 pub(crate) use notice::{color_errors, error_style, finding_styles, note, print_error, say, warn};
-pub(crate) use output::{OutputError, columns, print, print_data, print_line, print_text, style};
+pub(crate) use output::{
+    OutputError, columns, print, print_data, print_line, print_text, style, write_json,
+};

@@ -23,7 +23,7 @@ pub(crate) fn error_style() -> Style {
     Style { color: HAS_COLOR.load(Ordering::Relaxed) }
 }
 
-/// The same for findings about files.
+/// The style of findings about files on standard error.
 pub(crate) fn finding_styles() -> Styles {
     if error_style().color { Styles::ANSI } else { Styles::PLAIN }
 }

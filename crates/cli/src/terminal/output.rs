@@ -20,9 +20,6 @@ pub(crate) struct OutputError(#[from] pub(crate) io::Error);
 type Out = BufWriter<StdoutLock<'static>>;
 
 /// Prints the text or JSON that `fill` writes, so that a CI runner finds no command in it.
-///
-/// # Errors
-/// As [`print_data`].
 pub(crate) fn print(
     fill: impl FnOnce(&mut AsText<&mut Out>) -> io::Result<()>,
 ) -> Result<(), OutputError> {
@@ -34,9 +31,6 @@ pub(crate) fn print(
 
 /// Prints exactly what `fill` writes: a file for other programs, or commands that are meant for a CI runner. If the
 /// reader is gone (`| head`), this is not an error, and the exit status stays the same.
-///
-/// # Errors
-/// When it cannot be written.
 pub(crate) fn print_data(fill: impl FnOnce(&mut Out) -> io::Result<()>) -> Result<(), OutputError> {
     let mut out = BufWriter::new(io::stdout().lock());
     match fill(&mut out).and_then(|()| out.flush()) {
@@ -46,19 +40,22 @@ pub(crate) fn print_data(fill: impl FnOnce(&mut Out) -> io::Result<()>) -> Resul
 }
 
 /// Prints a text.
-///
-/// # Errors
-/// As [`print`].
 pub(crate) fn print_text(text: &str) -> Result<(), OutputError> {
     print(|out| out.write_all(text.as_bytes()))
 }
 
 /// Prints a line, as in `print_line(format_args!("{count} specs"))`.
-///
-/// # Errors
-/// As [`print`].
-pub(crate) fn print_line(line: fmt::Arguments<'_>) -> Result<(), OutputError> {
+pub(crate) fn print_line(line: impl fmt::Display) -> Result<(), OutputError> {
     print(|out| writeln!(out, "{line}"))
+}
+
+/// Writes indented JSON and a line break.
+pub(crate) fn write_json(
+    out: &mut impl io::Write,
+    value: &impl serde::Serialize,
+) -> io::Result<()> {
+    serde_json::to_writer_pretty(&mut *out, value)?;
+    writeln!(out)
 }
 
 /// The style of standard output, as the user wants it.

@@ -6,9 +6,11 @@ use jiff::Timestamp;
 use multibeam_kubernetes::CleanupReport;
 use multibeam_kubernetes::clean::{Leftover, Survey};
 use multibeam_kubernetes::cleanup::{Entry, Kind};
+use multibeam_kubernetes::{ClusterError, LockError};
+use multibeam_runner::run_file::clusters::without_cluster;
 use serde::Serialize;
 
-use crate::terminal::{Line, Role, Style, count, short};
+use crate::terminal::{Line, Role, Style, count, short, write_json};
 
 /// Version of the JSON. New keys do not change it.
 const FORMAT: u32 = 1;
@@ -16,12 +18,12 @@ const FORMAT: u32 = 1;
 /// A cluster, and what became of its leftovers.
 #[derive(Debug)]
 pub(crate) struct Cleaned {
-    /// Its name.
+    /// The name of the cluster.
     pub(crate) name: String,
     /// What was found, or why nothing was seen.
-    pub(crate) survey: Result<Survey, String>,
+    pub(crate) survey: Result<Survey, ClusterError>,
     /// What was removed, or why nothing could be. `None` if it was not tried.
-    pub(crate) report: Option<Result<CleanupReport, String>>,
+    pub(crate) report: Option<Result<CleanupReport, LockError>>,
 }
 
 #[derive(Serialize)]
@@ -33,7 +35,7 @@ struct Document<'a> {
 #[derive(Serialize)]
 struct Cluster<'a> {
     name: &'a str,
-    error: Option<&'a str>,
+    error: Option<String>,
     busy: &'a [String],
     leftovers: Vec<Found>,
     kept: &'a [Entry],
@@ -56,6 +58,11 @@ impl Cleaned {
         survey.map_or(0, |survey| survey.leftovers.len())
     }
 
+    /// The text of an error without the cluster's name, which is shown beside it.
+    fn explain(&self, error: &dyn std::error::Error) -> String {
+        without_cluster(error, &self.name)
+    }
+
     /// Whether nothing is left that should go.
     pub(crate) fn is_clean(&self) -> bool {
         match (&self.survey, &self.report) {
@@ -67,9 +74,6 @@ impl Cleaned {
 }
 
 /// Writes everything as JSON.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn json(out: &mut impl Write, all: &[Cleaned]) -> io::Result<()> {
     let found = |object: &Leftover| Found {
         kind: object.kind(),
@@ -80,10 +84,11 @@ pub(crate) fn json(out: &mut impl Write, all: &[Cleaned]) -> io::Result<()> {
     let clusters = all.iter().map(|cluster| {
         let survey = cluster.survey.as_ref().ok();
         let report = cluster.report.as_ref().and_then(|report| report.as_ref().ok());
+        let unseen = cluster.survey.as_ref().err().map(|error| cluster.explain(error));
         let refused = cluster.report.as_ref().and_then(|report| report.as_ref().err());
         Cluster {
             name: &cluster.name,
-            error: cluster.survey.as_ref().err().or(refused).map(String::as_str),
+            error: unseen.or(refused.map(|error| cluster.explain(error))),
             busy: survey.map(|survey| &*survey.busy).unwrap_or_default(),
             leftovers: survey.into_iter().flat_map(|survey| &survey.leftovers).map(found).collect(),
             kept: survey.map(|survey| &*survey.kept).unwrap_or_default(),
@@ -91,15 +96,10 @@ pub(crate) fn json(out: &mut impl Write, all: &[Cleaned]) -> io::Result<()> {
             failed: report.map(|report| &*report.failed).unwrap_or_default(),
         }
     });
-    let document = Document { format: FORMAT, clusters: clusters.collect() };
-    serde_json::to_writer_pretty(&mut *out, &document)?;
-    writeln!(out)
+    write_json(out, &Document { format: FORMAT, clusters: clusters.collect() })
 }
 
 /// Writes what was found: age, kind, name, and what shows that a run has left it.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn found(
     out: &mut impl Write,
     all: &[Cleaned],
@@ -111,7 +111,7 @@ pub(crate) fn found(
         let survey = match &cluster.survey {
             Ok(survey) => survey,
             Err(error) => {
-                print(headed(&cluster.name, Role::Bad, error))?;
+                print(headed(&cluster.name, Role::Bad, &cluster.explain(error)))?;
                 continue;
             }
         };
@@ -119,11 +119,8 @@ pub(crate) fn found(
         if number == 0 {
             print(headed(&cluster.name, Role::Good, "nothing is left of earlier runs"))?;
         } else {
-            print(headed(
-                &cluster.name,
-                Role::Plain,
-                &format!("{} left", count(number, "object")),
-            ))?;
+            let text = format!("{} left", count(number, "object"));
+            print(headed(&cluster.name, Role::Plain, &text))?;
         }
         for leftover in &survey.leftovers {
             let age = leftover.made.map(|made| survey.now.duration_since(made));
@@ -150,9 +147,6 @@ pub(crate) fn found(
 }
 
 /// Writes what was removed, and what is still there.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn removed(out: &mut impl Write, all: &[Cleaned], style: Style) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
     for cluster in all {
@@ -164,7 +158,7 @@ pub(crate) fn removed(out: &mut impl Write, all: &[Cleaned], style: Style) -> io
                     print(entry_line("not removed", Role::Bad, entry))?;
                 }
             }
-            Some(Err(error)) => print(headed(&cluster.name, Role::Bad, error))?,
+            Some(Err(error)) => print(headed(&cluster.name, Role::Bad, &cluster.explain(error)))?,
             None => {}
         }
     }
@@ -172,13 +166,10 @@ pub(crate) fn removed(out: &mut impl Write, all: &[Cleaned], style: Style) -> io
 }
 
 fn headed(name: &str, role: Role, text: &str) -> Line {
-    let mut line = Line::of(Role::Bold, &format!("{name}: "));
-    line.push(role, text);
-    line
+    Line::of(Role::Bold, &format!("{name}: ")).with(role, text)
 }
 
 fn entry_line(word: &str, role: Role, entry: &Entry) -> Line {
-    let mut line = Line::of(role, &format!("  {word}: "));
-    line.push(Role::Plain, &format!("{} {}: {}", entry.kind, entry.name, entry.why));
-    line
+    Line::of(role, &format!("  {word}: "))
+        .with(Role::Plain, &format!("{} {}: {}", entry.kind, entry.name, entry.why))
 }

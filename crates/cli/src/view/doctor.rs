@@ -8,7 +8,7 @@ use multibeam_probe::{Fault, Observations, diagnose};
 use multibeam_runner::doctor::Examined;
 use serde::Serialize;
 
-use crate::terminal::{Line, Role, Style, count, width};
+use crate::terminal::{Line, Role, Style, count, width, write_json};
 
 /// Version of the JSON. New keys do not change it.
 const FORMAT: u32 = 1;
@@ -47,9 +47,6 @@ struct Probe<'a> {
 }
 
 /// Writes everything as JSON.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
     let clusters = all.iter().map(|cluster| {
         let (diagnosis, error) = match &cluster.outcome {
@@ -72,15 +69,10 @@ pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
             probe: cluster.probed.as_ref().map(|seen| Probe { faults: diagnose(seen), seen }),
         }
     });
-    let document = Document { format: FORMAT, clusters: clusters.collect() };
-    serde_json::to_writer_pretty(&mut *out, &document)?;
-    writeln!(out)
+    write_json(out, &Document { format: FORMAT, clusters: clusters.collect() })
 }
 
 /// Writes a short list for each cluster, the worst first, in lines of at most `columns`.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn text(
     out: &mut impl Write,
     all: &[Examined],

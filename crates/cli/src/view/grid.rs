@@ -24,9 +24,6 @@ const MESSAGE_LINES: usize = 3;
 const SAID: usize = 11;
 
 /// Writes all targets with the tests that do not just pass, and what is new.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
     grid: &Grid<'_>,
@@ -149,9 +146,7 @@ fn one_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
     let shown = &cause.tests[..cause.tests.len().min(MAX_TESTS)];
     let names: Vec<String> = shown.iter().map(|test| clean(test)).collect();
     for name in fit_apart(&names, columns.saturating_sub(4)) {
-        let mut line = Line::of(Role::Bad, "  ✗ ");
-        line.push(Role::Plain, &name);
-        lines.push(line);
+        lines.push(Line::of(Role::Bad, "  ✗ ").with(Role::Plain, &name));
     }
     if cause.tests.len() > shown.len() {
         let more = count(cause.tests.len() - shown.len(), "more test");

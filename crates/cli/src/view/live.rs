@@ -157,7 +157,8 @@ impl<W: Write> LiveView<W> {
         }
         frame.push_str("\x1b[J");
         frame.push_str(FRAME.1);
-        self.widths = lines.iter().map(|line| visible_width(line)).collect();
+        self.widths =
+            lines.iter().map(|line| width_of(&multibeam_text::without_colours(line))).collect();
         self.drawn = lines;
         self.out.write_all(as_text(&frame).as_bytes())?;
         self.out.flush()
@@ -257,17 +258,6 @@ impl<W: Write> fmt::Debug for LiveView<W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LiveView").field("drawn", &self.drawn).finish_non_exhaustive()
     }
-}
-
-/// The width of a drawn line. Its only escape sequences are colours.
-fn visible_width(line: &str) -> usize {
-    let mut width = 0;
-    for (index, piece) in line.split('\x1b').enumerate() {
-        let shown =
-            if index == 0 { piece } else { piece.split_once('m').map_or("", |(_, rest)| rest) };
-        width += width_of(shown);
-    }
-    width
 }
 
 /// Whether there is a block on standard output. This is global, as the panic hook needs it.

@@ -1,4 +1,4 @@
-//! Choosing a view.
+//! Chooses how a run is shown: live on a terminal, as plain lines, or as JSON.
 
 use std::io::{self, IsTerminal as _};
 

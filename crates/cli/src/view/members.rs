@@ -33,27 +33,23 @@ pub(crate) fn table(list: &ListMembersResponse) -> String {
 
 /// The members as JSON.
 pub(crate) fn to_json(list: &ListMembersResponse) -> String {
-    let members: Vec<_> = list
-        .members
-        .iter()
-        .map(|member| {
-            json!({
-                "node": member.node,
-                "address": member.address,
-                "leads": member.leads,
-                "votes": member.votes,
-                "alive": member.alive,
-                "matched": member.matched,
-            })
+    let members = list.members.iter().map(|member| {
+        json!({
+            "node": member.node,
+            "address": member.address,
+            "leads": member.leads,
+            "votes": member.votes,
+            "alive": member.alive,
+            "matched": member.matched,
         })
-        .collect();
+    });
     let list = json!({
         "format": FORMAT,
         "stale": list.stale,
         "by": list.by,
         "term": list.term,
         "commit": list.commit,
-        "members": members,
+        "members": Vec::from_iter(members),
     });
     format!("{list:#}\n")
 }

@@ -1,4 +1,4 @@
-//! The exit status and the colours of a verdict.
+//! The exit status and the colours for the verdict of `verify` and `bundle` on conformance results.
 
 use multibeam_conformance::Verdict;
 use multibeam_conformance::report::Paint;

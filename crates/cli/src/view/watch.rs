@@ -1,4 +1,4 @@
-//! What shows a run.
+//! The trait that the live view, the plain view, and the JSON view of a run implement.
 
 use std::io;
 

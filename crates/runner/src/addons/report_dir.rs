@@ -16,18 +16,18 @@ use multibeam_results::layout::{JUNIT, REPORT, RunDirectory};
 use multibeam_rt::walk::files_below;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MAX_TEXT, read, unwritten, write_beside, write_file};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{MAX_TEXT, read, unwritten, write_beside, write_json, write_with};
 use crate::runs::report_file::ReportFile;
 use crate::suites::questions::has_flag;
 
 /// The suite's flag. Each process gets a directory of its own in place of its value.
 const FLAG: &str = "report-dir";
 
-/// Where it is saved, in the hidden directory of a run.
+/// The file that stores a [`ReportDir`], in the hidden directory of a run.
 const SAVED: &str = "report-dir.json";
 
-/// The format of that file.
+/// The format version of [`SAVED`].
 const FORMAT: u32 = 1;
 
 /// Where reports are copied at the end of a run. With several targets, each has a folder there.
@@ -47,7 +47,7 @@ struct Saved {
 }
 
 impl ReportDir {
-    /// The one that the arguments of a suite name.
+    /// The report directory that the arguments of a suite name.
     #[must_use]
     pub fn in_arguments(args: &[String]) -> Option<Self> {
         let path = value_of(args, FLAG).filter(|path| !path.is_empty())?.into();
@@ -82,12 +82,12 @@ impl ReportDir {
         }
         self.path = std::path::absolute(&self.path).or_fail(ErrorKind::Input)?;
         fs::create_dir_all(&self.path).map_err(|error| {
-            let what = format!("cannot make the report directory {}: {error}", self.path.display());
-            Error::new(ErrorKind::of_directory(&error), what)
+            let what = format!("cannot make the report directory {}", self.path.display());
+            Error::new(ErrorKind::of_directory(&error), what).caused_by(error)
         })
     }
 
-    /// Gives the flag to each suite that has it.
+    /// Passes `--report-dir` to each suite that knows this flag.
     pub(crate) async fn pass_to_suites(spec: &mut RunSpec) {
         let usual = PodSpec::default().suite;
         let mut asked = std::collections::BTreeMap::new();
@@ -106,20 +106,19 @@ impl ReportDir {
         }
     }
 
-    /// Saves it for the program that resumes a run.
+    /// Saves these settings for the program that resumes a run.
     pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        let saved = serde_json::to_vec(&Saved { format: FORMAT, wanted: self.clone() });
-        write_file(&run.hidden().join(SAVED), &saved.or_fail(ErrorKind::Input)?)
+        write_json(&run.hidden().join(SAVED), &Saved { format: FORMAT, wanted: self.clone() })
     }
 
-    /// The one that was saved with a run.
-    pub(crate) fn of(run: &RunDirectory) -> Option<Self> {
+    /// Reads the settings that were saved with a run.
+    pub(crate) fn load(run: &RunDirectory) -> Option<Self> {
         let saved: Saved =
             serde_json::from_slice(&read(&run.hidden().join(SAVED), MAX_TEXT).ok()?).ok()?;
         (saved.format == FORMAT).then_some(saved.wanted)
     }
 
-    /// Copies the files of a run there.
+    /// Copies the files of a run into the report directory.
     pub(crate) fn fill(&self, run: &RunDirectory, summary: &RunJson) -> Result<(), Error> {
         let run = run.path();
         for target in &summary.targets {
@@ -133,10 +132,9 @@ impl ReportDir {
             if wants_complete_reports(&suite.arguments) {
                 copy(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
                 let (report, path) = (ReportFile::of(run, target)?, to.join(COMPLETE_JUNIT));
-                write_beside(&path, |out| {
+                write_with(&path, |out| {
                     junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
-                })
-                .map_err(|error| unwritten(&path, error))?;
+                })?;
             }
             let files = from.join(SUITE_FILES);
             files_below(&files).try_for_each(|name| copy(&files.join(&name), &to.join(&name)))?;

@@ -1,4 +1,4 @@
-//! Snapshots of clusters: at the end of a run, or without one.
+//! Saves the objects, logs, and node journals of clusters: at the end of a run, or without one.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,32 +7,33 @@ use std::path::{Path, PathBuf};
 use futures::FutureExt as _;
 use futures::future::join_all;
 use jiff::Timestamp;
+use multibeam_kubernetes::Cluster;
 use multibeam_kubernetes::snapshot::{INDEX, JOURNAL, Settings};
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::Redactor;
 use multibeam_results::layout::{RunDirectory, is_plain_name};
 use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MAX_TEXT, read, unwritten, write_file};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{MAX_TEXT, read, unwritten, write_json};
 use crate::notice::Notices;
 use crate::plugins::plan::Plan;
+use crate::run_file::clusters::open_cluster;
 use crate::services::secrets::{decrypted_text, encrypted_text};
 use crate::suites::repo_list::busybox;
 
-/// In the directory of a run, with a directory for each cluster. No target can have this name.
+/// The folder of snapshots in a run, with a directory for each cluster. No target can have this name.
 #[doc(hidden)]
 pub const SNAPSHOTS: &str = "_snapshot";
 
-/// In the hidden directory of a run: what to take at its end.
+/// The file in a run's hidden directory that says which snapshots to take at its end.
 const SAVED: &str = "snapshot.json";
 
-/// The version of that file.
+/// The format version of [`SAVED`].
 const FORMAT: u32 = 1;
 
-/// How many of the things that a snapshot lacks are printed.
+/// How many of the things that a snapshot lacks are named in notes.
 const MAX_SHOWN: usize = 5;
 
 /// What a snapshot may do to get the journals of nodes whose kubelets do not offer them.
@@ -55,7 +56,7 @@ pub(crate) struct Planned {
     journals: Journals,
     /// The suite's list of registries, which says where its busybox is.
     repo_list: Option<String>,
-    /// Those of its suites and plugins, each encrypted. They may have put them anywhere in a cluster.
+    /// The encrypted secrets of suites and plugins. They may be anywhere in a cluster, and must be hidden.
     #[serde(default)]
     secrets: Vec<String>,
 }
@@ -80,7 +81,7 @@ impl Journals {
 }
 
 impl Planned {
-    /// Those of a new run.
+    /// Plans the snapshots of a new run.
     ///
     /// # Errors
     /// When this host cannot reach its clusters.
@@ -107,10 +108,9 @@ impl Planned {
         Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }
 
-    /// Saves them, for whichever program sees the end of the run.
+    /// Saves the plan, for whichever program sees the end of the run.
     pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        let bytes = serde_json::to_vec(self).or_fail(ErrorKind::Environment)?;
-        write_file(&run.hidden().join(SAVED), &bytes)
+        write_json(&run.hidden().join(SAVED), self)
     }
 }
 
@@ -144,8 +144,7 @@ pub(crate) async fn after_run(
     let _ = fs::remove_dir_all(&folder);
     let stop = stop.shared();
     let all = clusters.iter().map(|spec| async {
-        let opened = Cluster::open(&Access::from(&*spec), Timeouts::default()).await;
-        let cluster = opened.or_fail(ErrorKind::Environment)?;
+        let cluster = open_cluster(&*spec).await.or_fail(ErrorKind::Environment)?;
         let settings = journals.settings(&cluster, since, repo_list.as_deref()).await;
         let settings = Settings { redactor: redactor.clone(), ..settings };
         take_one(&cluster, &folder.join(&spec.name), &settings, stop.clone(), notices).await

@@ -6,14 +6,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_coordinator::plan::Bounds;
 use multibeam_kubernetes::doctor::load::Requested;
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::ClusterId;
-use multibeam_model::load::{AUTO, Load, Room};
+use multibeam_model::load::{AUTO, Capacity, Load};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_text::size;
 use multibeam_worker::host_load::processes_on_this_host;
 
 use crate::notice::Notices;
+use crate::run_file::clusters::open_cluster;
 
 const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 
@@ -24,7 +24,7 @@ const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// cannot be asked, it is taken to have `assumed`. The workers of a run measure all this again.
 pub async fn look_at_auto(
     run: &RunSpec,
-    assumed: Option<Room>,
+    assumed: Option<Capacity>,
     notices: &Notices,
 ) -> BTreeMap<ClusterId, Load> {
     let auto =
@@ -40,19 +40,22 @@ pub async fn look_at_auto(
     loads.collect()
 }
 
-async fn free_capacity(cluster: &ClusterSpec) -> Option<Room> {
+async fn free_capacity(cluster: &ClusterSpec) -> Option<Capacity> {
     cluster.kubeconfig.as_ref()?;
-    // A login may ask the user, so it gets its usual time.
-    let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
+    let cluster = open_cluster(cluster).await.ok()?;
     let read = async { Requested::read(&cluster).await.unwrap_or_default().room(&cluster).await };
     tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?.ok()?
 }
 
-fn first_limit_text(cluster: &str, measured: Option<Room>, assumed: Option<Room>) -> String {
+fn first_limit_text(
+    cluster: &str,
+    measured: Option<Capacity>,
+    assumed: Option<Capacity>,
+) -> String {
     let free = measured.or(assumed);
     let why = free.map_or(
         "no nodes are known".to_owned(),
-        |Room { millicores, memory, pods, .. }| {
+        |Capacity { millicores, memory, pods, .. }| {
             let how = if measured.is_some() { "free" } else { "assumed" };
             let processors = f64::from(millicores) / 1000.0;
             format!("{how}: {processors:.1} processors, {}, {pods} pods", size(memory))

@@ -7,23 +7,22 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::doctor::suite_flags;
-use multibeam_kubernetes::{
-    Access, Cluster, ClusterError, Diagnosis, Severity, Timeouts, Wanted, diagnose,
-};
+use multibeam_kubernetes::{Access, Diagnosis, Severity, Wanted};
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
 use super::auto::look_at_auto;
 use super::certifiable::{note_gaps, note_uncertified};
+use crate::doctor::open_and_diagnose;
 use crate::error::Error;
 use crate::notice::{Notice, Notices};
+use crate::run_file::clusters::open_cluster;
 use crate::run_file::kubeconfigs;
 use crate::run_file::origin::Origin;
 use crate::shards::names::ChangingNames;
 use crate::suites::discovery::catalogs;
 use crate::suites::releases::{of_cluster, of_suites};
-use crate::suites::required::too_old;
 
 /// How long a run that is not certified waits for the nodes of a cluster.
 const NODES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -113,8 +112,7 @@ fn warn_of_host(spec: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Noti
 async fn needed_flags(cluster: &ClusterSpec) -> Vec<String> {
     let flags = async {
         cluster.kubeconfig.as_ref()?;
-        // A login may ask the user, so it gets its usual time.
-        let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
+        let cluster = open_cluster(cluster).await.ok()?;
         tokio::time::timeout(NODES_TIMEOUT, suite_flags(&cluster)).await.ok()?.ok()
     };
     flags.await.unwrap_or_default()
@@ -141,17 +139,9 @@ async fn examine(
 /// The state of a cluster. One that does not answer is reported by its worker, which waits for it.
 async fn look(cluster: &ClusterSpec, wanted: Wanted) -> Option<Diagnosis> {
     cluster.kubeconfig.as_ref()?;
-    let access = Access::from(cluster);
-    let looked = async {
-        let cluster = Cluster::open(&access, Timeouts::default()).await?;
-        let mut diagnosis = diagnose(&cluster, &wanted).await?;
-        diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
-        Ok(diagnosis)
-    };
-    looked
-        .await
-        .inspect_err(|error: &ClusterError| tracing::warn!(%error, "cannot check a cluster"))
-        .ok()
+    let found = open_and_diagnose(&Access::from(cluster), &wanted).await;
+    let found = found.inspect_err(|error| tracing::warn!(%error, "cannot check a cluster"));
+    found.ok().map(|(_, diagnosis)| diagnosis)
 }
 
 fn worth_showing(

@@ -1,4 +1,4 @@
-//! What a front end wants to run.
+//! [`Run`], the builder with which a caller describes a run before starting it.
 
 use std::path::PathBuf;
 
@@ -66,17 +66,17 @@ pub(super) enum Source {
 impl Run {
     /// The run that a run file describes. `-` is standard input.
     pub fn from_file(path: impl Into<PathBuf>) -> Self {
-        Self::of(Source::Described(Some(path.into()), Box::default()))
+        Self::new(Source::Described(Some(path.into()), Box::default()))
     }
 
     /// A run of a suite on some clusters, with defaults for everything else.
     pub fn from_selection(selection: Selection) -> Self {
-        Self::of(Source::Described(None, Box::new(selection)))
+        Self::new(Source::Described(None, Box::new(selection)))
     }
 
     /// A run with every setting spelled out. Its paths have to be absolute.
     pub fn from_spec(spec: RunSpec) -> Self {
-        Self::of(Source::Spec(Box::new(spec)))
+        Self::new(Source::Spec(Box::new(spec)))
     }
 
     /// A new run of the specs that failed in an earlier one. With `only`, just of those with this text in their names.
@@ -84,7 +84,7 @@ impl Run {
         Self::from_failures(run.into(), only, None, Selection::default())
     }
 
-    /// The same with the settings of a run file or of flags. `run` may also be the path of any results.
+    /// A run of earlier failures with the settings of a run file or of flags. `run` may also be the path of any results.
     #[doc(hidden)]
     pub fn from_failures(
         run: String,
@@ -92,19 +92,19 @@ impl Run {
         file: Option<PathBuf>,
         flags: Selection,
     ) -> Self {
-        Self::of(Source::FailuresOf { run, only, file, flags: Box::new(flags) })
+        Self::new(Source::FailuresOf { run, only, file, flags: Box::new(flags) })
     }
 
     pub(super) fn from_tries(spec: RunSpec) -> Self {
-        Self::of(Source::Tries(Box::new(spec)))
+        Self::new(Source::Tries(Box::new(spec)))
     }
 
     /// The rest of a run that has not ended; without an id, of the newest one. A cancelled run needs `force`.
     pub fn resume(run: Option<String>, force: bool) -> Self {
-        Self::of(Source::Resume { run, force })
+        Self::new(Source::Resume { run, force })
     }
 
-    fn of(source: Source) -> Self {
+    fn new(source: Source) -> Self {
         let (location, mode, seed, in_cluster, is_detached, notices) = Default::default();
         Self {
             source,
@@ -124,7 +124,7 @@ impl Run {
         }
     }
 
-    /// Where it runs and where its results go.
+    /// Sets where the run takes place and where its results go.
     pub fn at(self, location: Location) -> Self {
         Self { location, ..self }
     }
@@ -185,7 +185,7 @@ impl Run {
         Self { is_detached, ..self }
     }
 
-    /// Looks into the failures of the run.
+    /// Sets `--confirm-failures`, `--repeat`, and `--notes`.
     #[doc(hidden)]
     pub fn triage(self, triage: Wanted) -> Self {
         Self { triage, ..self }

@@ -17,14 +17,15 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_results::layout::{JUNIT, LOG, REPORT, RunDirectory};
-use multibeam_results::run_json::{RUN_JSON_FORMAT, SpecsJson, SuiteJson};
+use multibeam_results::run_json::{SpecsJson, SuiteJson};
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 
 use super::describe::{Run, Source};
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{unwritten, write_beside, write_whole};
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{write_whole, write_with};
 use crate::notice::Notices;
 use crate::plugins::records::concluded;
 use crate::runs::report_file::ReportFile;
@@ -42,7 +43,7 @@ pub fn dry_runs(notices: &Notices) -> PathBuf {
     cache::directory(notices).join("dry-runs")
 }
 
-/// Whether a run is to be a dry one. If so, it loses the switch, and gets its place.
+/// Whether a run is to be a dry one. If so, removes the switch, and sends the results to the cache.
 pub(super) fn take_request(run: &mut Run) -> bool {
     // In any other run the switch stays, and is refused.
     let is_plain = run.is_detached && run.location.endpoint.is_none() && run.in_cluster.is_none();
@@ -62,33 +63,25 @@ pub(super) async fn write(
     directory: &RunDirectory,
     notices: &Notices,
 ) -> Result<RunJson, Error> {
-    let (started, seed) = (now(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
+    let (started, seed) = (go_now(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
     let mut targets = Vec::new();
     for target in &spec.targets {
         targets.push(write_target(spec, target, seed, directory).await?);
     }
     let summary = RunJson {
-        format: RUN_JSON_FORMAT,
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
-        run: directory.name(),
         name: spec.name.clone(),
-        rerun_of: None,
         mode: spec.mode.clone(),
         not_certifiable: vec![NO_SPEC_RAN.to_owned()],
         notes: vec![NO_SPEC_RAN.to_owned()],
-        started,
-        ended: Some(now()),
-        cancelled_by: None,
-        resumed: Vec::new(),
+        ended: Some(go_now()),
         verdict: Some(Verdict::Passed),
-        resumable: false,
         seed,
-        matrix_junit: false,
         targets,
-        cleaned: Vec::new(),
+        ..RunJson::new(directory.name(), started)
     };
     let (summary, path) = (concluded(summary, directory.path()), directory.summary());
-    write_beside(&path, |out| summary.write(out)).map_err(|error| unwritten(&path, error))?;
+    write_with(&path, |out| summary.write(out))?;
     notices.warn(format_args!(
         "this is a dry run: no spec runs, and {} shows the selected ones as passed",
         directory.path().display()
@@ -105,7 +98,7 @@ async fn write_target(
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
     // No process of a run would correct a list from the usual cache.
     let empty_cache = tempfile::tempdir_in(directory.hidden()).or_fail(ErrorKind::Environment)?;
-    let started = now();
+    let started = go_now();
     let found =
         discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified).await;
     let found = found.map_err(Error::input)?;
@@ -116,14 +109,12 @@ async fn write_target(
         Ok(())
     })?;
     let report = ReportFile::of(directory.path(), &summary)?;
-    write_beside(&path(JUNIT), |out| {
+    write_with(&path(JUNIT), |out| {
         junit::write(&report, report.dialect, out).map_err(io::Error::other)
-    })
-    .map_err(|error| unwritten(&path(JUNIT), error))?;
-    write_beside(&path(LOG), |out| {
+    })?;
+    write_with(&path(LOG), |out| {
         console::write(&report, report.dialect, out).map_err(io::Error::other)
-    })
-    .map_err(|error| unwritten(&path(LOG), error))?;
+    })?;
     Ok(summary)
 }
 
@@ -144,10 +135,8 @@ fn summary_of_target(
         labels: target.labels.clone(),
         clusters: target.clusters.iter().map(cluster_name).collect(),
         verdict: Some(Verdict::Passed),
-        cause: None,
         started: Some(started),
-        ended: Some(now()),
-        planned: None,
+        ended: Some(go_now()),
         suite: Some(SuiteJson {
             digest: catalog.suite_digest.clone(),
             catalog_digest: String::new(),
@@ -158,15 +147,6 @@ fn summary_of_target(
             environment: target.suite.env.keys().cloned().collect(),
         }),
         specs: Some(SpecsJson { total, selected, states, ..SpecsJson::default() }),
-        failures: Vec::new(),
-        sessions: Vec::new(),
-        lost_attempts: Vec::new(),
-        failed_processes: Vec::new(),
-        refused_workers: Vec::new(),
-        cut_output: Vec::new(),
+        ..TargetJson::default()
     }
-}
-
-fn now() -> GoTime {
-    GoTime::from_unix_nanos(crate::clock::now().0)
 }

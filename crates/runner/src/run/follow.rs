@@ -16,7 +16,7 @@ use crate::services::own_workers::Workers;
 use crate::services::served::Served;
 
 /// How long to look for a coordinator after the last one is gone.
-const TAKEOVER: Duration = Duration::from_secs(120);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Follows a run that another program runs. The handle gives its last status, and may be dropped at any time.
 pub fn watch(served: Served) -> Handle<RunStatus> {
@@ -102,7 +102,7 @@ async fn open(served: &Served) -> Result<Streaming<WatchResponse>, Status> {
 async fn open_after_takeover(served: &Served) -> Result<Streaming<WatchResponse>, Status> {
     served.endpoints.next();
     let mut last = None;
-    let end = tokio::time::Instant::now() + TAKEOVER;
+    let end = tokio::time::Instant::now() + TAKEOVER_TIMEOUT;
     while tokio::time::Instant::now() < end {
         // Watch the run in any case: its error says more. The front end knows already that it has to wait.
         let _ = connect::find_active(&served.endpoints, 1, &Notices::default()).await;

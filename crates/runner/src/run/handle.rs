@@ -1,4 +1,4 @@
-//! A run that is under way, as its front end has it.
+//! A run that is under way, as its caller sees it: a stream of events, and then the result.
 
 use std::fmt;
 use std::pin::Pin;
@@ -57,7 +57,7 @@ enum Work<T> {
     Done(Box<Result<T, Error>>),
 }
 
-/// The other side of a handle.
+/// The run's side of a [`Handle`]: it sends events to the caller, and takes the caller's requests.
 #[derive(Debug)]
 pub(super) struct FrontEnd {
     events: mpsc::Sender<Event>,

@@ -1,4 +1,4 @@
-//! What a front end gets back.
+//! What the caller gets back when a run has ended, or was left to another program.
 
 use multibeam_model::status::RunStatus;
 use multibeam_results::RunJson;
@@ -11,19 +11,19 @@ use crate::page::Written;
 pub enum Detached {
     /// A coordinator service runs it under this id.
     Submitted(String),
-    /// It is checked and saved in this directory. [`Run::resume`](super::Run::resume) begins or continues it.
+    /// The run is checked and saved in this directory. [`Run::resume`](super::Run::resume) begins or continues it.
     Saved(RunDirectory),
 }
 
 /// A run that has ended or was stopped.
 #[derive(Debug)]
 pub struct Outcome {
-    /// Its last status. It has no verdict if the run was stopped.
+    /// The last status of the run. It has no verdict if the run was stopped.
     pub status: RunStatus,
-    /// Its summary, as in `run.json`.
+    /// The summary of the run, as in `run.json`.
     pub summary: RunJson,
-    /// Where its files are.
+    /// Where the run's files are.
     pub directory: RunDirectory,
-    /// Its page, and why specs failed.
+    /// The run's HTML page, and why specs failed.
     pub page: Written,
 }

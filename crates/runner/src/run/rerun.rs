@@ -20,7 +20,7 @@ use multibeam_reader::{End, Role, RunResults};
 use multibeam_results::RunJson;
 use multibeam_text::{clean, count};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::run_file::origin::Origin;
@@ -36,7 +36,7 @@ const MAX_NAMED: usize = 5;
 pub(super) struct Failed {
     /// The id of the run, or the name of its file.
     run: String,
-    /// By the name of their target.
+    /// The names of the specs, by the name of their target.
     specs: BTreeMap<String, BTreeSet<String>>,
     /// The user's `--focus`, if a filter on the command line may leave out failed specs.
     pub(super) filtered: Option<Vec<String>>,

@@ -26,7 +26,7 @@ const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Started {
     pub(super) served: Served,
     pub(super) directory: RunDirectory,
-    /// Its own parts, unless services run it.
+    /// The coordinator, ledger, and workers in this process; `None` if services run the run.
     pub(super) embedded: Option<(Embedded, Claim)>,
     pub(super) spool: Spool,
 }
@@ -70,14 +70,14 @@ pub(super) async fn collect(
     if let Some((embedded, _)) = &started.embedded
         && !written.as_ref().is_ok_and(RunJson::is_repeated)
     {
-        LocalHistory::of(started.directory.results()).keep(&embedded.durations().await, notices);
+        LocalHistory::new(started.directory.results()).keep(&embedded.durations().await, notices);
     }
     let marked = written.and_then(|summary| match status.verdict {
         None => mark_stopped(&summary, &path).map(|_| summary),
         Some(_) => Ok(summary),
     });
     let summary = marked.map_err(|error| {
-        Error::of(ErrorKind::Environment, &error).hint(format!(
+        Error::from_source(ErrorKind::Environment, error).hint(format!(
             "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
         ))
     })?;
@@ -91,7 +91,7 @@ pub(super) async fn collect(
     // A run with plugins has not ended yet, and takes its snapshots after them.
     snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
     let directory = started.directory.clone();
-    let reports = run.report_dir.clone().or_else(|| ReportDir::of(&directory));
+    let reports = run.report_dir.clone().or_else(|| ReportDir::load(&directory));
     let report_dir_filled = reports.map_or(Ok(()), |to| to.fill(&directory, &summary));
     Ok(Ended { directory, status, summary, report_dir_filled })
 }

@@ -36,7 +36,7 @@ use super::triage::triage;
 use super::{checks, dry, follow};
 use crate::coverage::sources::Sources;
 use crate::coverage::spool::Spool;
-use crate::error::{Error, ErrorKind, OrFail as _, both};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _, both};
 use crate::history::LocalHistory;
 use crate::location::Location;
 use crate::plugins::plan::Plan;
@@ -64,7 +64,7 @@ impl Prepared {
     /// The plugins of the run: those of a `new` one, or those that were saved with it.
     fn plugins(&self, new: Option<Plan>) -> Result<Option<Stage>, Error> {
         match self {
-            Self::InThisProcess(_, directory, claim) => Stage::of(new, directory, claim),
+            Self::InThisProcess(_, directory, claim) => Stage::new(new, directory, claim),
             Self::OnService(..) => Ok(None),
         }
     }
@@ -251,7 +251,7 @@ async fn start(run: &Resolved, prepared: Prepared, front: &FrontEnd) -> Result<S
             let is_new = matches!(start, Start::New(_));
             let parts = async {
                 let spool = Spool::start(directory.path(), notices).await?;
-                let durations = LocalHistory::of(directory.results()).recall(notices);
+                let durations = LocalHistory::new(directory.results()).recall(notices);
                 let interrupted = front.control.left(true);
                 Ok((
                     spool,
@@ -324,12 +324,7 @@ async fn run_plugins(
     let (status, summary) =
         plugins.run((ended.status, ended.summary), control.end_requested(), notices).await?;
     snapshot::after_run(&ended.directory, &summary, control.next_request(), notices).await;
-    Ok(Ended {
-        status,
-        summary,
-        directory: ended.directory,
-        report_dir_filled: ended.report_dir_filled,
-    })
+    Ok(Ended { status, summary, ..ended })
 }
 
 fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {

@@ -46,7 +46,7 @@ impl Triage {
     }
 }
 
-/// The results are whole before this begins, so a job that is killed meanwhile loses none of them.
+/// Applies `--notes` and `--confirm-failures`. The results are written before, so a job that is killed loses none.
 pub(super) async fn triage(
     run: &Resolved,
     outcome: &Outcome,

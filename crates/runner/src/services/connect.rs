@@ -10,7 +10,7 @@ use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::Status;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::location::Tls;
 use crate::notice::Notices;
 
@@ -43,7 +43,7 @@ pub fn endpoints(urls: &[String], tls: &Tls) -> Result<Endpoints, Error> {
     endpoints_by(urls, &security(tls)?)
 }
 
-/// The same with certificates that are already read.
+/// A client for several equal servers, with certificates that are already read.
 ///
 /// # Errors
 /// When a URL cannot be used.
@@ -53,10 +53,10 @@ pub fn endpoints_by(urls: &[String], security: &Security) -> Result<Endpoints, E
 }
 
 /// How long to wait until a standby coordinator becomes active. The active one may hang.
-const ACTIVATION: Duration = Duration::from_secs(60);
+const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause between two attempts.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Connects to the active one of several coordinators. If none becomes active, the next call fails and says
 /// why.
@@ -103,7 +103,7 @@ pub(crate) async fn find_active(
     notices: &Notices,
 ) -> Result<(), Status> {
     let client = CoordinatorClient::new(endpoints.clone());
-    let end = tokio::time::Instant::now() + ACTIVATION;
+    let end = tokio::time::Instant::now() + ACTIVATION_TIMEOUT;
     let mut failures = 0;
     let (mut waits, mut has_warned) = (false, false);
     loop {
@@ -126,7 +126,7 @@ pub(crate) async fn find_active(
                     innermost(&status)
                 ));
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
 }

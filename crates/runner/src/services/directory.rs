@@ -38,8 +38,8 @@ pub(crate) fn create(results: &Path, name: &str) -> Result<(RunDirectory, Claim)
         Ok(claim) => Ok((directory, claim)),
         Err::<_, io::Error>(error) => {
             remove(&directory);
-            let what = format!("cannot make a directory in {}: {error}", results.display());
-            Err(Error::new(ErrorKind::of_directory(&error), what))
+            let what = format!("cannot make a directory in {}", results.display());
+            Err(Error::new(ErrorKind::of_directory(&error), what).caused_by(error))
         }
     }
 }

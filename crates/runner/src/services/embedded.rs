@@ -26,7 +26,7 @@ use super::roles;
 use super::secrets::{decrypted, encrypted};
 use super::served::Served;
 use super::server::{host_name, spawn_server};
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
 use crate::run_file::kubeconfigs;
 use crate::shards::{Job, shared_durations};
@@ -41,7 +41,7 @@ pub(crate) struct Embedded {
     ledger: Handle,
     /// Clients of the run.
     pub(crate) served: Served,
-    /// Its workers.
+    /// The workers of the run.
     pub(crate) workers: Workers,
     /// The control socket. It is removed when this is dropped.
     _socket: uds::SocketFile,
@@ -52,9 +52,9 @@ pub(crate) struct Embedded {
 pub(crate) enum Start {
     /// A new run.
     New(Box<RunSpec>),
-    /// One that did not end.
+    /// An earlier run that did not end.
     Resume {
-        /// Also when it was cancelled.
+        /// Whether to resume a cancelled run, too.
         force: bool,
     },
 }
@@ -116,7 +116,7 @@ impl Embedded {
                 Ok(()) => Error::environment("the ledger has stopped"),
                 Err(error) => Error::of(ErrorKind::Environment, &*error),
             },
-            panicked = self.tasks.panicked() => Error::of(ErrorKind::Environment, &panicked),
+            panicked = self.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
         }
     }
 
@@ -183,7 +183,7 @@ async fn begin(
         }
     };
     let shared = shared_durations(directory, notices)?;
-    let (known, shard) = (shared.add_to(known), Job::of(&spec, directory, shared)?);
+    let (known, shard) = (shared.add_to(known), Job::load(&spec, directory, shared)?);
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
 
@@ -287,20 +287,17 @@ async fn end(tasks: TaskGroup, ledger: Handle) -> Result<(), Error> {
     match tasks.shutdown(GRACE).await {
         Ok(late) if late.is_empty() => {}
         Ok(late) => tracing::warn!(?late, "parts did not end in time"),
-        Err(panicked) => return Err(Error::of(ErrorKind::Environment, &panicked)),
+        Err(panicked) => return Err(Error::from_source(ErrorKind::Environment, panicked)),
     }
     match tokio::time::timeout(GRACE, ledger.shutdown()).await {
         Ok(closed) => closed.map_err(|error| Error::of(ErrorKind::Environment, &*error)),
         Err(_) => {
-            Err(Error::environment("the ledger does not close (hint: does its disk respond?)"))
+            Err(Error::environment("the ledger does not close").hint("does its disk respond?"))
         }
     }
 }
 
 /// Saves a run that another process is to begin.
-///
-/// # Errors
-/// When it cannot be written.
 pub(crate) fn save(
     directory: &RunDirectory,
     spec: &RunSpec,

@@ -45,7 +45,7 @@ pub(super) fn read_all(spec: &RunSpec) -> Result<Inputs, Error> {
         let root = value_of(&suite.args, "repo-root").unwrap_or_else(|| ".".to_owned());
         while let Some((path, is_driver)) = named.pop() {
             let mut bytes = read(Path::new(&path), INPUT_BYTES).map_err(|error| {
-                Error::input(format!("cannot copy {path} into the worker pods: {error}"))
+                Error::input(format!("cannot copy {path} into the worker pods")).caused_by(error)
             })?;
             if let (true, Ok(text)) = (is_driver, std::str::from_utf8(&bytes)) {
                 let bases = [Path::new(&root), Path::new(&path).parent().unwrap_or(Path::new("/"))];

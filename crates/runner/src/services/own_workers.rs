@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::pods::Pods;
 use super::server::host_name;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
 use crate::suites::cache;
 
@@ -26,9 +26,9 @@ use crate::suites::cache;
 pub(crate) enum Workers {
     /// In this process.
     Here {
-        /// Asks them to stop.
+        /// Asks the workers to stop.
         asked: watch::Sender<bool>,
-        /// Each of them.
+        /// The task of each worker.
         tasks: Vec<Task>,
     },
     /// In pods of the clusters.
@@ -138,7 +138,7 @@ fn absolute(path: PathBuf) -> PathBuf {
 /// ones. The lock belongs to the open file, which every guard inherits.
 pub(super) async fn alive_file(path: &Path, notices: &Notices) -> Result<Arc<File>, Error> {
     let failed = |error: std::io::Error| {
-        Error::environment(format!("cannot lock {}: {error}", path.display()))
+        Error::environment(format!("cannot lock {}", path.display())).caused_by(error)
     };
     let open = || File::options().create(true).append(true).open(path).map_err(failed);
     let probe = open()?;

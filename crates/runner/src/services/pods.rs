@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use multibeam_images::release_of;
+use multibeam_kubernetes::PullSecret;
 use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN};
 use multibeam_kubernetes::pods::state::{Progress, newest};
 use multibeam_kubernetes::pods::{PodError, Program, RunPods, Site, WorkerPod};
-use multibeam_kubernetes::{Access, Cluster, PullSecret, Timeouts};
 use multibeam_model::ClusterId;
 use multibeam_model::event::Phase;
 use multibeam_model::load::AUTO;
@@ -26,12 +26,13 @@ use tokio::task::JoinSet;
 
 use super::inputs::{self, Inputs};
 use super::served::Served;
-use crate::error::{Error, ErrorKind, OrFail as _, both};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _, both};
 use crate::notice::Notices;
+use crate::run_file::clusters::open_cluster;
 use crate::suites::pulls;
 
 /// How often to check whether serial specs begin while a pod starts.
-const PHASE_LOOK: Duration = Duration::from_secs(1);
+const PHASE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The worker pods of a run.
 #[derive(Debug)]
@@ -156,7 +157,7 @@ impl Pods {
         while let Some(removed) = removals.join_next().await {
             let Ok((Err(error), place)) = removed else { continue };
             let Site { run, namespace, own } = place.site();
-            let what = if own {
+            let what = if *own {
                 format!("namespace {namespace}")
             } else {
                 format!("pods -n {namespace} -l {RUN}={run}")
@@ -216,9 +217,7 @@ async fn begin(
         return Err(Error::input(format!("cluster {name} has no kubeconfig"))
             .hint("worker pods are created with it: set `kubeconfig` in the run file"));
     }
-    let server = Cluster::open(&Access::from(cluster), Timeouts::default())
-        .await
-        .or_fail(ErrorKind::Environment)?;
+    let server = open_cluster(cluster).await.or_fail(ErrorKind::Environment)?;
     let version = server.identify().await.or_fail(ErrorKind::Environment)?;
     let release = release_of(&version.git_version).unwrap_or(version.git_version);
     let image = common.settings.image_for(common.settings.releases.get(name).unwrap_or(&release));
@@ -270,11 +269,7 @@ async fn begin(
 }
 
 fn refused(error: PodError) -> Error {
-    let exit = match error {
-        PodError::NotPrepared { .. } => ErrorKind::Input,
-        _ => ErrorKind::Environment,
-    };
-    Error::of(exit, &error)
+    Error::from_source(ErrorKind::input_if(matches!(error, PodError::NotPrepared { .. })), error)
 }
 
 /// The arguments of the program in a pod.
@@ -308,7 +303,7 @@ impl Member {
     async fn start_or_withdraw(&self) -> Result<(), Unconnected> {
         let too_late = async {
             loop {
-                tokio::time::sleep(PHASE_LOOK).await;
+                tokio::time::sleep(PHASE_POLL_INTERVAL).await;
                 if matches!(self.may_start().await, Ok(false)) {
                     return;
                 }

@@ -83,7 +83,7 @@ fn encrypted_with(spec: &RunSpec, key: impl Fn() -> Key) -> RunSpec {
     spec
 }
 
-/// The error has the names of the secrets that are missing.
+/// Decrypts secrets with `key`, or takes them from `variable`. The error has the names of the secrets that are missing.
 fn decrypted_with(
     spec: &RunSpec,
     key: Option<&Key>,

@@ -14,10 +14,10 @@ use crate::error::Error;
 use crate::location::Tls;
 use crate::notice::Notices;
 
-/// A run that is served.
+/// The id of a run, with gRPC clients of the coordinator that has it.
 #[derive(Clone, Debug)]
 pub struct Served {
-    /// The run.
+    /// The id of the run.
     pub run: String,
     /// The coordinator.
     pub coordinator: CoordinatorClient<Endpoints>,
@@ -30,7 +30,7 @@ pub struct Served {
 // === impl Served ===
 
 impl Served {
-    /// Clients over connections to a program that serves both.
+    /// Clients over connections to a program that serves both the coordinator and the results.
     pub fn over(channel: Endpoints, run: String) -> Self {
         Self {
             run,
@@ -88,7 +88,7 @@ impl Served {
         self.cancel_as(by, force).await
     }
 
-    /// The same for somebody else, whom the results name.
+    /// Cancels the run in the name of `by`, whom the results then name.
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.

@@ -1,4 +1,4 @@
-//! What all servers have in common.
+//! Listening and serving, for the gRPC servers of the coordinator and the aggregator.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use multibeam_rt::tasks::Spawner;
 use multibeam_rt::tls::{Incoming, Security};
 use tokio::net::TcpListener;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The host's name, for people.
 pub fn host_name() -> String {
@@ -18,10 +18,10 @@ pub fn host_name() -> String {
 /// The URL of a server of this program, for people.
 pub fn url(address: SocketAddr, security: &Security) -> String {
     let scheme = if security.credentials().is_some() { "https" } else { "http" };
-    match address.ip().is_unspecified() {
-        true => format!("{scheme}://{}:{}", host_name(), address.port()),
-        false => format!("{scheme}://{address}"),
+    if address.ip().is_unspecified() {
+        return format!("{scheme}://{}:{}", host_name(), address.port());
     }
+    format!("{scheme}://{address}")
 }
 
 /// Listens on an address, and gives the real one: the system picks a port for 0.
@@ -33,8 +33,9 @@ pub async fn listen(
     security: &Security,
 ) -> Result<(Incoming, SocketAddr), Error> {
     security.check_listen(address).or_fail(ErrorKind::Input)?;
-    let failed =
-        |error: io::Error| Error::environment(format!("cannot listen on {address}: {error}"));
+    let failed = |error: io::Error| {
+        Error::environment(format!("cannot listen on {address}")).caused_by(error)
+    };
     let listener = TcpListener::bind(address).await.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
     Ok((security.incoming(listener), bound))

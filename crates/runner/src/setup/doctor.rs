@@ -17,7 +17,7 @@ use multibeam_text::count;
 use multibeam_worker::agent::host;
 use tokio::sync::watch;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
 use crate::run_file::clusters::without_cluster;
 use crate::run_file::load::Loaded;
@@ -28,24 +28,24 @@ use crate::suites::required::too_old;
 /// A probe waits for its namespace to go until this long after its beginning, and no longer than [`REMOVAL`].
 const WHOLE_PROBE: Duration = Duration::from_secs(53);
 
-/// The controller of namespaces begins to remove one after 5 s.
+/// How long to wait until a probe's namespace is gone. Kubernetes begins to remove it after 5 s.
 const REMOVAL: Duration = Duration::from_secs(12);
 
-/// Clusters that were looked at, and that pods can try next.
+/// The state of `multibeam doctor`: clusters that were diagnosed, and can next be tested with pods.
 #[derive(Debug)]
 pub struct Examination {
     run_file: Option<Loaded>,
     release: Option<String>,
-    /// Each with its connection, if it has answered.
+    /// Each cluster with its connection, if it has answered.
     looked: Vec<(Option<Cluster>, Examined)>,
 }
 
-/// A cluster that was looked at.
+/// The findings about one cluster.
 #[derive(Debug)]
 pub struct Examined {
-    /// Its name.
+    /// The name of the cluster.
     pub name: String,
-    /// Its API server.
+    /// The URL of the cluster's API server.
     pub server: Option<String>,
     /// What was found, or why nothing was seen.
     pub outcome: Result<Diagnosis, Error>,
@@ -151,17 +151,10 @@ impl Examination {
         stopped: watch::Receiver<bool>,
         notices: &Notices,
     ) -> Result<bool, Error> {
-        let tries =
-            self.looked.iter_mut().zip(clusters).filter_map(|((cluster, examined), tries)| {
-                Some(try_one(
-                    cluster.as_ref()?,
-                    examined,
-                    tries,
-                    settings,
-                    stopped.clone(),
-                    notices,
-                ))
-            });
+        let planned = self.looked.iter_mut().zip(clusters);
+        let tries = planned.filter_map(|((cluster, examined), tries)| {
+            Some(try_one(cluster.as_ref()?, examined, tries, settings, stopped.clone(), notices))
+        });
         let what =
             match clusters.iter().map(|cluster| cluster.images.len()).max().unwrap_or_default() {
                 0 => "probing with a few pods".to_owned(),
@@ -221,15 +214,20 @@ fn of_host(loaded: Option<&Loaded>, cluster: u32, wanted: &Wanted) -> Vec<Findin
     }
 }
 
+/// Connects to a cluster, and finds what would keep a suite from passing there.
+pub(crate) async fn open_and_diagnose(
+    access: &Access,
+    wanted: &Wanted,
+) -> Result<(Cluster, Diagnosis), ClusterError> {
+    let cluster = Cluster::open(access, Timeouts::default()).await?;
+    let mut diagnosis = diagnose(&cluster, wanted).await?;
+    diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
+    Ok((cluster, diagnosis))
+}
+
 async fn look(access: Access, wanted: &Wanted) -> (Option<Cluster>, Examined) {
     let name = access.cluster.clone();
-    let looked = async {
-        let cluster = Cluster::open(&access, Timeouts::default()).await?;
-        let mut diagnosis = diagnose(&cluster, wanted).await?;
-        diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
-        Ok::<_, ClusterError>((cluster, diagnosis))
-    };
-    let (cluster, outcome) = match looked.await {
+    let (cluster, outcome) = match open_and_diagnose(&access, wanted).await {
         Ok((cluster, diagnosis)) => (Some(cluster), Ok(diagnosis)),
         Err(error) => (None, Err(Error::environment(without_cluster(&error, &name)))),
     };

@@ -1,6 +1,7 @@
 //! Why something failed, in words for the user.
 
 use std::error::Error as StdError;
+use std::panic::AssertUnwindSafe;
 use std::{fmt, io};
 
 use multibeam_conformance::input::InputError;
@@ -15,10 +16,11 @@ use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
 
 /// Something failed. It is shown as one line with its causes; [`Error::hints`] say what to do.
+/// [`source`](StdError::source) gives the underlying error, for callers that need its type.
 #[derive(Debug)]
 pub struct Error(Box<Inner>);
 
-/// Whose fault it is.
+/// Whose fault an error is: the input's, the environment's, or nobody's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// The input is wrong, and nothing was started.
@@ -32,9 +34,9 @@ pub enum ErrorKind {
 /// Mistakes in what the user wrote, or warnings about it.
 #[derive(Debug)]
 pub struct Findings {
-    /// Those that have no place in a file.
+    /// The findings that have no place in a file.
     pub unplaced: Vec<(Severity, String)>,
-    /// Those in a file, each with its line.
+    /// The findings in a file, each with its line.
     pub in_file: Option<Diagnostics>,
 }
 
@@ -42,6 +44,8 @@ pub struct Findings {
 struct Inner {
     kind: ErrorKind,
     message: String,
+    /// Nothing changes the source, so it does not keep an `Error` from being unwind safe.
+    source: Option<AssertUnwindSafe<Box<dyn StdError + Send + Sync>>>,
     place: Option<String>,
     hints: Vec<String>,
     findings: Option<Findings>,
@@ -54,7 +58,14 @@ pub trait OrFail<T> {
     /// Fails with this kind, and with the error and its causes as the message.
     ///
     /// # Errors
-    /// When this is one.
+    /// When `self` is an error.
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
+}
+
+/// Like [`OrFail`], but keeps the error as the source. `OrFail` cannot, because it also takes borrowed errors.
+#[doc(hidden)]
+pub trait OrFailWithSource<T> {
+    /// Turns an error into an [`Error`] of this kind.
     fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
 }
 
@@ -63,9 +74,9 @@ pub trait OrFail<T> {
 impl Error {
     /// An error of this kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let (place, hints, findings, later, is_announced) = Default::default();
+        let (source, place, hints, findings, later, is_announced) = Default::default();
         let message = message.into();
-        Self(Box::new(Inner { kind, message, place, hints, findings, later, is_announced }))
+        Self(Box::new(Inner { kind, message, source, place, hints, findings, later, is_announced }))
     }
 
     /// The input is wrong.
@@ -78,21 +89,38 @@ impl Error {
         Self::new(ErrorKind::Environment, message)
     }
 
-    /// Another error and its causes.
+    /// An error with the text of a borrowed error and of its causes. It has no source.
     #[must_use]
     pub fn of(kind: ErrorKind, error: &dyn StdError) -> Self {
         let message = with_causes(error);
         Self::new(kind, message.strip_suffix('\n').unwrap_or(&message))
     }
 
-    /// Adds what to do about it, after the hints that it has.
+    /// An error that has the text of `source` and of its causes, and keeps `source`.
+    #[doc(hidden)]
+    pub fn from_source(kind: ErrorKind, source: impl StdError + Send + Sync + 'static) -> Self {
+        let mut error = Self::of(kind, &source);
+        error.0.source = Some(AssertUnwindSafe(Box::new(source)));
+        error
+    }
+
+    /// Keeps `source`, and adds its text to the message after a colon.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caused_by(mut self, source: impl StdError + Send + Sync + 'static) -> Self {
+        self.0.message += &format!(": {source}");
+        self.0.source = Some(AssertUnwindSafe(Box::new(source)));
+        self
+    }
+
+    /// Adds advice for the user, after the earlier hints.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.0.hints.push(hint.into());
         self
     }
 
-    /// Adds where it happened, such as `in results/junit_01.xml`.
+    /// Adds where the error happened, such as `in results/junit_01.xml`.
     #[must_use]
     pub fn within(mut self, place: impl Into<String>) -> Self {
         self.0.place = Some(place.into());
@@ -106,7 +134,7 @@ impl Error {
         self
     }
 
-    /// Whose fault it is.
+    /// Whose fault an error is: the input's, the environment's, or nobody's.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
@@ -118,13 +146,13 @@ impl Error {
         &self.0.message
     }
 
-    /// Where it happened.
+    /// Where the error happened.
     #[must_use]
     pub fn place(&self) -> Option<&str> {
         self.0.place.as_deref()
     }
 
-    /// What to do about it, the most specific first.
+    /// Advice for the user, the most specific first.
     #[must_use]
     pub fn hints(&self) -> &[String] {
         &self.0.hints
@@ -142,7 +170,7 @@ impl Error {
         &self.0.later
     }
 
-    /// Whether it came as a [`Notice::Failure`](crate::Notice::Failure) before, so that it need not be shown again.
+    /// Whether the error came as a [`Notice::Failure`](crate::Notice::Failure) before, so that it need not be shown again.
     #[must_use]
     pub fn is_announced(&self) -> bool {
         self.0.is_announced
@@ -165,7 +193,11 @@ impl fmt::Display for Error {
     }
 }
 
-impl StdError for Error {}
+impl StdError for Error {
+    fn source(&self) -> Option<&(dyn StdError + 'static)> {
+        Some(&*self.0.source.as_ref()?.0)
+    }
+}
 
 impl From<Findings> for Error {
     fn from(findings: Findings) -> Self {
@@ -191,14 +223,14 @@ impl From<InputError> for Error {
             }
             _ => true,
         };
-        Self::of(ErrorKind::input_if(is_input), &error)
+        Self::from_source(ErrorKind::input_if(is_input), error)
     }
 }
 
 /// Results that cannot be exported are wrong input, unless the disk failed.
 impl From<ExportError> for Error {
     fn from(error: ExportError) -> Self {
-        Self::of(ErrorKind::input_if(!matches!(error, ExportError::Io(_))), &error)
+        Self::from_source(ErrorKind::input_if(!matches!(error, ExportError::Io(_))), error)
     }
 }
 
@@ -208,8 +240,8 @@ impl From<ReadError> for Error {
             (_, ReadError::Archive(error)) => error.into(),
             (_, ReadError::Target { run, target, source }) => Self::from(*source)
                 .within(format!("in the results of target {target} of run {run}")),
-            (Some(hint), error) => Self::of(ErrorKind::Input, &error).hint(hint),
-            (None, error) => Self::of(ErrorKind::Input, &error),
+            (Some(hint), error) => Self::from_source(ErrorKind::Input, error).hint(hint),
+            (None, error) => Self::from_source(ErrorKind::Input, error),
         }
     }
 }
@@ -217,22 +249,22 @@ impl From<ReadError> for Error {
 impl From<WebhookError> for Error {
     fn from(error: WebhookError) -> Self {
         match error {
-            WebhookError::NeedsTls { .. } => Self::of(ErrorKind::Input, &error)
+            WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
                 .hint("`multibeam coverage policy --for webhook` says how to make them"),
-            WebhookError::Bind { .. } => Self::of(ErrorKind::Environment, &error),
+            WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
         }
     }
 }
 
 impl From<ImageError> for Error {
     fn from(error: ImageError) -> Self {
-        Self::of(ErrorKind::input_if(error.is_input()), &error)
+        Self::from_source(ErrorKind::input_if(error.is_input()), error)
     }
 }
 
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
-        Self::of(ErrorKind::input_if(error.is_input()), &error)
+        Self::from_source(ErrorKind::input_if(error.is_input()), error)
     }
 }
 
@@ -245,14 +277,14 @@ impl ErrorKind {
         if is_input { Self::Input } else { Self::Environment }
     }
 
-    /// For an error while a directory is made. If there is a file in its place, the user gave the wrong path.
+    /// Classifies a failure to make a directory. If there is a file in its place, the user gave the wrong path.
     #[must_use]
     pub fn of_directory(error: &io::Error) -> Self {
         use io::ErrorKind::{AlreadyExists, NotADirectory};
         Self::input_if(matches!(error.kind(), NotADirectory | AlreadyExists))
     }
 
-    /// For an error from a service. `PermissionDenied` means that the certificate is for another role.
+    /// Classifies an error from a service. `PermissionDenied` means that the certificate is for another role.
     #[must_use]
     pub fn of_answer(code: Code) -> Self {
         use Code::{
@@ -268,7 +300,7 @@ impl ErrorKind {
 // === impl Findings ===
 
 impl Findings {
-    /// All of them as text, with line breaks. Nothing in it is obeyed by a terminal, except the styles.
+    /// All findings as lines of text. Control characters are escaped, except for those of the styles.
     #[must_use]
     pub fn render(&self, styles: &Styles) -> String {
         let unplaced = self.unplaced.iter().map(|(severity, text)| {
@@ -292,10 +324,16 @@ impl<T, E: StdError> OrFail<T> for Result<T, E> {
     }
 }
 
+impl<T, E: StdError + Send + Sync + 'static> OrFailWithSource<T> for Result<T, E> {
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error> {
+        self.map_err(|error| Error::from_source(kind, error))
+    }
+}
+
 /// The result of some work and of what had to follow it in any case. No error is dropped.
 ///
 /// # Errors
-/// Those of both.
+/// When either has failed. If both have, the second error follows the first.
 pub fn both<T>(work: Result<T, Error>, after: Result<(), Error>) -> Result<T, Error> {
     match (work, after) {
         (Err(first), Err(later)) => Err(first.and(later)),
@@ -306,6 +344,13 @@ pub fn both<T>(work: Result<T, Error>, after: Result<(), Error>) -> Result<T, Er
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_source_keeps_its_type_and_is_told_once() {
+        let error = Error::input("cannot read x").caused_by(io::Error::other("gone")).hint("look");
+        assert!(error.source().unwrap().is::<io::Error>());
+        assert_eq!(with_causes(&error), "cannot read x: gone (hint: look)");
+    }
 
     #[test]
     fn a_hint_does_not_replace_another() {

@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::archive_files;
 use multibeam_conformance::text::decode;
+use multibeam_files::{read_at_most, read_head};
 use multibeam_results::ExportError;
 
 use crate::error::{Error, ErrorKind, with_causes};
 
-/// The largest list or other text of a person that is read.
+/// The most bytes that are read of a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;
 
 /// The former name of [`MAX_TEXT`].
@@ -19,13 +20,13 @@ pub const MAX_TEXT: usize = 4 << 20;
 pub const MOST_TEXT: usize = MAX_TEXT;
 
 /// How many links may lead to a file, as in Linux.
-const HOPS: usize = 40;
+const MAX_LINKS: usize = 40;
 
 /// A file cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {}", path.display())]
 pub struct WriteError {
-    /// Where to.
+    /// The file.
     pub path: PathBuf,
     /// What the system says.
     #[source]
@@ -34,7 +35,7 @@ pub struct WriteError {
 
 impl From<WriteError> for Error {
     fn from(error: WriteError) -> Self {
-        Self::of(ErrorKind::Environment, &error)
+        Self::from_source(ErrorKind::Environment, error)
     }
 }
 
@@ -43,9 +44,7 @@ impl From<WriteError> for Error {
 /// # Errors
 /// When it cannot be read.
 pub fn read_start(input: impl Read, most: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    input.take(most as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    read_head(input, most as u64 + 1)
 }
 
 /// Reads a file, a pipe, or a device with at most `most` bytes.
@@ -53,12 +52,10 @@ pub fn read_start(input: impl Read, most: usize) -> io::Result<Vec<u8>> {
 /// # Errors
 /// When it cannot be read, or has more.
 pub fn read(path: &Path, most: usize) -> io::Result<Vec<u8>> {
-    let bytes = read_start(File::open(path)?, most)?;
-    if bytes.len() > most {
+    read_at_most(File::open(path)?, most as u64)?.ok_or_else(|| {
         let why = format!("expected at most {} MiB, found more", most.div_ceil(1 << 20));
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
-    }
-    Ok(bytes)
+        io::Error::new(io::ErrorKind::FileTooLarge, why)
+    })
 }
 
 /// Reads a text that a person has saved, in UTF-8 or UTF-16, with or without a byte order mark.
@@ -66,15 +63,14 @@ pub fn read(path: &Path, most: usize) -> io::Result<Vec<u8>> {
 /// # Errors
 /// When it cannot be read, is too large, or has another encoding.
 pub fn read_text(path: &Path) -> Result<String, Error> {
+    let bytes = read(path, MAX_TEXT).map_err(|error| unread(ErrorKind::Input, path, error))?;
     let name = path.display();
-    let bytes = read(path, MAX_TEXT)
-        .map_err(|error| Error::input(format!("cannot read {name}: {error}")))?;
     decode(&bytes).map(String::from).ok_or_else(|| {
         Error::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
     })
 }
 
-/// Shows each file of a tar archive to `take`, until that fails. No name leads out of the archive. Gives whether it
+/// Passes each file of a tar archive to `take`, until that fails. No name leads out of the archive. Returns whether it
 /// is an archive; `shown` is its name in messages.
 ///
 /// # Errors
@@ -107,7 +103,20 @@ pub fn create_with_parents(path: &Path) -> io::Result<File> {
 /// # Errors
 /// When it cannot be written.
 pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    write_beside(path, |out| out.write_all(bytes)).map_err(|source| unwritten(path, source))
+    write_with(path, |out| out.write_all(bytes))
+}
+
+/// Lets `write` fill a file [beside its place](write_beside). An error names the file.
+pub(crate) fn write_with(
+    path: &Path,
+    write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
+) -> Result<(), Error> {
+    write_beside(path, write).map_err(|source| unwritten(path, source))
+}
+
+/// Writes a value as compact JSON.
+pub(crate) fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<(), Error> {
+    write_with(path, |out| Ok(serde_json::to_writer(out, value)?))
 }
 
 /// Writes a large file [beside its place](write_beside), and creates the directories above it.
@@ -184,7 +193,7 @@ fn in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Resul
 /// The directory and the path of the file that a path leads to, unless it is no ordinary file.
 fn replaceable(path: &Path) -> Option<(PathBuf, PathBuf)> {
     let mut path = std::path::absolute(path).ok()?;
-    for _ in 0..HOPS {
+    for _ in 0..MAX_LINKS {
         // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
         let directory =
             fs::canonicalize(path.parent()?).ok().filter(|dir| !dir.starts_with("/proc"))?;
@@ -194,6 +203,11 @@ fn replaceable(path: &Path) -> Option<(PathBuf, PathBuf)> {
         }
     }
     None
+}
+
+/// The error for a file or directory that cannot be read.
+pub(crate) fn unread(kind: ErrorKind, path: &Path, source: io::Error) -> Error {
+    Error::new(kind, format!("cannot read {}", path.display())).caused_by(source)
 }
 
 /// The error for a file that cannot be written or removed.

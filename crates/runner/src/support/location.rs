@@ -11,7 +11,7 @@ pub struct Location {
     pub results: Option<PathBuf>,
     /// The URLs of a coordinator service and its standbys.
     pub endpoint: Option<Vec<String>>,
-    /// How connections to them are secured.
+    /// How connections to the coordinators are secured.
     pub tls: Tls,
 }
 
@@ -22,7 +22,7 @@ pub struct Tls {
     pub ca: Option<PathBuf>,
     /// The certificate of this user or service.
     pub cert: Option<PathBuf>,
-    /// Its private key.
+    /// The private key of `cert`.
     pub key: Option<PathBuf>,
     /// Whether to do without TLS, which works on loopback addresses only.
     pub plaintext: bool,

@@ -50,7 +50,7 @@ impl Notices {
         Self(Arc::new(take))
     }
 
-    /// Passes one on.
+    /// Passes a notice to the front end.
     pub fn send(&self, notice: Notice<'_>) {
         self.0(notice);
     }

@@ -33,7 +33,7 @@ pub fn render(
     fitting.map(|line| line.paint(style)).take(height).collect()
 }
 
-/// The same for `multibeam status`, with any number of lines. It also has the causes and warnings that the
+/// The state of the run for `multibeam status`, with any number of lines. It also has the causes and warnings that the
 /// live view prints as they happen.
 pub fn status_text(status: &RunStatus, now: Timestamp, width: usize, style: Style) -> String {
     let mut notes = Vec::new();
@@ -147,9 +147,7 @@ pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
                 None => continue,
             },
         };
-        let mut line = Line::of(Role::Warn, &format!("! {} ", cluster.name));
-        line.push(Role::Plain, &text);
-        lines.push(line);
+        lines.push(Line::of(Role::Warn, &format!("! {} ", cluster.name)).with(Role::Plain, &text));
     }
     lines
 }

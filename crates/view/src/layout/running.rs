@@ -1,4 +1,4 @@
-//! The specs that run now, those that have run longest first.
+//! The part of the live view that lists the running specs, those that have run longest first.
 
 use multibeam_model::event::Phase;
 use multibeam_model::ids::{ClusterId, TargetId};
@@ -24,12 +24,12 @@ pub fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
     let has_serial = |target: TargetId| {
         // Other clusters may have run them all. An old coordinator does not say what is left.
-        let are_done =
-            |target: &TargetStatus| target.left.serial.is_zero() && !target.left.parallel.is_zero();
-        status
-            .targets
-            .get(target.0 as usize)
-            .is_some_and(|target| target.serial > 0 && !are_done(target))
+        status.targets.get(target.0 as usize).is_some_and(
+            |TargetStatus { serial, left, .. }| {
+                let are_done = left.serial.is_zero() && !left.parallel.is_zero();
+                *serial > 0 && !are_done
+            },
+        )
     };
     let holding =
         draining.filter(|session| !session.running.is_empty() && has_serial(session.target));

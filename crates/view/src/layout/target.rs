@@ -1,4 +1,4 @@
-//! The targets, one line each, and their clusters where there is room.
+//! The table in the live view: a line of progress for each target, and their clusters where there is room.
 
 use multibeam_model::event::Phase;
 use multibeam_model::ids::ClusterId;
@@ -40,6 +40,7 @@ struct Row {
 }
 
 /// Widths of the columns; 0 leaves a column out.
+#[derive(Default)]
 struct Columns {
     name: usize,
     state: usize,
@@ -187,15 +188,7 @@ impl Columns {
         let widest = |of| widest(of).unwrap_or(0);
         let name = widest(|row| &row.name);
         let count = widest(|row| &row.count);
-        let mut columns = Self {
-            name: name.min((width / 4).max(8)),
-            state: 0,
-            bar: 0,
-            count,
-            failed: 0,
-            lost: 0,
-            time: 0,
-        };
+        let mut columns = Self { name: name.min((width / 4).max(8)), count, ..Self::default() };
         let used = INDENT.len() + columns.name + if count > 0 { count + 2 } else { 0 };
         let mut left = width.saturating_sub(used);
         columns.failed = grant(&mut left, widest(|row| &row.failed));
@@ -229,12 +222,11 @@ fn grant(left: &mut usize, wish: usize) -> usize {
 pub fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
     let target = &status.targets[index];
     match target.ended {
-        Some(_) if !target.prepared => String::new(),
+        _ if !target.prepared => String::new(),
         Some(ended) => {
             let took = short(between(target.prepared_at, ended));
             if words { format!("in {took}") } else { took }
         }
-        None if !target.prepared => String::new(),
         None => {
             let left = eta::remaining(status, index, now);
             let left = left.map_or_else(|| "–".to_owned(), short);
@@ -264,24 +256,17 @@ pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
     if !target.prepared {
         return (Role::Dim, "preparing".to_owned());
     }
-    let mut phases: Vec<Phase> = sessions(status, index).map(|s| s.phase).collect();
-    phases.sort_unstable();
-    phases.dedup();
+    let phases = || sessions(status, index).map(|session| session.phase);
+    let Some(earliest) = phases().min() else { return (Role::Dim, "waiting".to_owned()) };
+    let has = |wanted| phases().any(|phase| phase == wanted);
     // Clusters reach their serial phases at different times.
-    match phases.as_slice() {
-        [] => (Role::Dim, "waiting".to_owned()),
-        [one] => (Role::Accent, phase(*one).to_owned()),
-        several if several.contains(&Phase::Serial) && several.contains(&Phase::Parallel) => {
-            (Role::Accent, "parallel+serial".to_owned())
-        }
-        several if several.contains(&Phase::Serial) => {
-            (Role::Accent, phase(Phase::Serial).to_owned())
-        }
-        several if several.contains(&Phase::Parallel) => {
-            (Role::Accent, phase(Phase::Parallel).to_owned())
-        }
-        [first, ..] => (Role::Accent, phase(*first).to_owned()),
-    }
+    let text = match (has(Phase::Parallel), has(Phase::Serial)) {
+        (true, true) => "parallel+serial",
+        (true, false) => phase(Phase::Parallel),
+        (false, true) => phase(Phase::Serial),
+        (false, false) => phase(earliest),
+    };
+    (Role::Accent, text.to_owned())
 }
 
 fn phase(phase: Phase) -> &'static str {

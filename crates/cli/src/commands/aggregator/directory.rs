@@ -102,7 +102,7 @@ fn unusable(error: StoreError) -> CliError {
         StoreError::NoLedger { .. } => Exit::INPUT,
         _ => Exit::ENVIRONMENT,
     };
-    CliError::of(exit, &error)
+    CliError::from_error(exit, &error)
 }
 
 fn describe(summary: &Summary) -> Result<(), OutputError> {

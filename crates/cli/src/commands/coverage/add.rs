@@ -66,19 +66,16 @@ pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
         note(format_args!("{run} has earlier logs too (hint: --run NAME keeps logs apart)"));
     }
     if args.json {
-        print_line(format_args!(
-            "{}",
-            json!({
-                "format": FORMAT,
-                "run": log.run,
-                "release": added.release,
-                "files": added.files,
-                "events": added.events,
-                "newRequests": added.requests,
-                "otherLines": added.problems,
-                "cutFiles": added.cut.iter().map(|file| file.path.display().to_string()).collect::<Vec<_>>(),
-            })
-        ))?;
+        print_line(json!({
+            "format": FORMAT,
+            "run": log.run,
+            "release": added.release,
+            "files": added.files,
+            "events": added.events,
+            "newRequests": added.requests,
+            "otherLines": added.problems,
+            "cutFiles": added.cut.iter().map(|file| file.path.display().to_string()).collect::<Vec<_>>(),
+        }))?;
         return Ok(Exit::SUCCESS);
     }
     let mut from = count_of(added.events, "event");
@@ -147,7 +144,7 @@ fn describe(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliErr
     let found = description::read(readable(file))?;
     let within = |error: CliError| error.within(format!("in {}", file.display()));
     let release = args.release.or(found.release).ok_or_else(|| {
-        within(CliError::input("the description does not name its release (hint: --release v1.36)"))
+        within(CliError::input("the description does not name its release").hint("--release v1.36"))
     })?;
     store.describe(release, &found.operations)?;
     let custom = found.operations.iter().filter(|operation| operation.custom).count();
@@ -158,10 +155,9 @@ fn describe(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliErr
             count(own, "operation")
         ))?;
     } else if args.paths.is_empty() && args.webhook.listen.is_none() {
-        print_line(format_args!(
-            "{}",
-            json!({"format": FORMAT, "release": release, "operations": own, "custom": custom})
-        ))?;
+        print_line(
+            json!({"format": FORMAT, "release": release, "operations": own, "custom": custom}),
+        )?;
     }
     Ok(())
 }

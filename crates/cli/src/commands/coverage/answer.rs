@@ -1,4 +1,4 @@
-//! What the answers of `multibeam coverage` have in common.
+//! What the subcommands of `multibeam coverage` share: JSON output, and notes on missing or outdated data.
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::Scope;
@@ -38,17 +38,17 @@ pub(super) fn note_age(release: Minor, store: &Store) -> Result<(), StoreError> 
     Ok(())
 }
 
-/// An object for scripts.
+/// A JSON object with the key `format`.
 pub(super) fn json(found: &impl Serialize) -> Result<String, CliError> {
     pretty(&Numbered { format: FORMAT, found })
 }
 
-/// An array for scripts. Each of its objects has the number.
+/// A JSON array. Each of its objects has the key `format`.
 pub(super) fn json_list(all: &[impl Serialize]) -> Result<String, CliError> {
     pretty(&all.iter().map(|found| Numbered { format: FORMAT, found }).collect::<Vec<_>>())
 }
 
-/// JSON as it is.
+/// Indented JSON, without the key `format`.
 pub(super) fn pretty(found: &impl Serialize) -> Result<String, CliError> {
     let text = serde_json::to_string_pretty(found);
     text.map(|text| text + "\n").map_err(|error| CliError::environment(error.to_string()))

@@ -1,4 +1,4 @@
-//! `--listen` of `coverage add` and `coverage watch`
+//! `--listen` of `coverage add` and `coverage watch`: receives audit events from an API server as its webhook.
 
 use std::net::SocketAddr;
 

@@ -115,12 +115,8 @@ fn untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, 
         coverage: &'a Coverage,
         todo: String,
     }
-    json_list(
-        &untested
-            .iter()
-            .map(|coverage| Untested { coverage, todo: todo(coverage) })
-            .collect::<Vec<_>>(),
-    )
+    let with_todo = untested.iter().map(|coverage| Untested { coverage, todo: todo(coverage) });
+    json_list(&Vec::from_iter(with_todo))
 }
 
 fn touches(
@@ -132,10 +128,8 @@ fn touches(
     let scope = scope(args, store)?;
     let touches = store.touches(&scope, used)?;
     if touches.is_empty() && matches!(used, Used::Test(_)) {
-        return Err(CliError::input(format!(
-            "no such test has sent a request in {} (hint: `multibeam coverage operations` lists all tests)",
-            scope.release
-        )));
+        let what = format!("no such test has sent a request in {}", scope.release);
+        return Err(CliError::input(what).hint("`multibeam coverage operations` lists all tests"));
     }
     shown(args, &touches, |touches| view::touches(touches, style))
 }

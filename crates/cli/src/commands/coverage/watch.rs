@@ -35,7 +35,7 @@ pub(super) fn run(args: &WatchArgs, path: &Path) -> Result<Exit, CliError> {
     let mut show = |line: &[u8]| {
         // Other lines do not matter to somebody who waits for a test.
         for news in live.read(line).unwrap_or_default() {
-            print_line(format_args!("{}", describe(&news, &live)))?;
+            print_line(describe(&news, &live))?;
         }
         Ok(())
     };

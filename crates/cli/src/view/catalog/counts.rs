@@ -8,16 +8,17 @@ use multibeam_model::spec_text;
 
 use super::selected;
 
-/// Counts of the selected specs.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// Counts of the selected specs. The fields are keys of `multibeam list --json`.
+#[derive(Debug, Default, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Counts {
     pub(super) total: usize,
     pub(super) selected: usize,
     pub(super) pending: usize,
-    /// Groups that run in the parallel phase.
-    pub(super) parallel_groups: usize,
     /// Specs that run alone on their cluster.
     pub(super) serial: usize,
+    /// Groups that run in the parallel phase.
+    pub(super) parallel_groups: usize,
     /// By `[sig-...]`.
     pub(super) sigs: BTreeMap<String, usize>,
     /// By other words in brackets.
@@ -27,7 +28,7 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    pub(super) fn of(catalog: &Catalog) -> Self {
+    pub(super) fn new(catalog: &Catalog) -> Self {
         let pending = catalog.specs.iter().filter(|spec| spec.selection == Selection::Pending);
         let mut counts = Self {
             total: catalog.specs.len(),

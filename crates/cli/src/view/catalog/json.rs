@@ -53,14 +53,8 @@ struct Suite<'a> {
     digest: &'a str,
     version: Option<&'a str>,
     ginkgo: String,
-    total: usize,
-    selected: usize,
-    pending: usize,
-    serial: usize,
-    parallel_groups: usize,
-    sigs: BTreeMap<String, usize>,
-    tags: BTreeMap<String, usize>,
-    labels: BTreeMap<String, usize>,
+    #[serde(flatten)]
+    counts: Counts,
     #[serde(skip_serializing_if = "Option::is_none")]
     specs: Option<Vec<Spec<'a>>>,
 }
@@ -84,9 +78,6 @@ struct Target<'a> {
 }
 
 /// Writes the listing as one line.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
     run: &RunSpec,
@@ -111,16 +102,15 @@ pub(crate) fn write(
         certified: run.certified,
         seed,
         targets: targets.collect(),
-        suites: suites.iter().map(|suite| Suite::of(suite, only_counts)).collect(),
+        suites: suites.iter().map(|suite| Suite::new(suite, only_counts)).collect(),
     };
     serde_json::to_writer(&mut *out, &listing)?;
     writeln!(out)
 }
 
 impl<'a> Suite<'a> {
-    fn of(listed: &'a Listed<'_>, only_counts: bool) -> Self {
+    fn new(listed: &'a Listed<'_>, only_counts: bool) -> Self {
         let catalog = &listed.catalog;
-        let counts = Counts::of(catalog);
         let specs = || {
             selected(catalog).map(|index| {
                 let spec = catalog.spec(index);
@@ -142,14 +132,7 @@ impl<'a> Suite<'a> {
             digest: &catalog.suite_digest,
             version: catalog.suite_version.as_deref(),
             ginkgo: catalog.ginkgo.to_string(),
-            total: counts.total,
-            selected: counts.selected,
-            pending: counts.pending,
-            serial: counts.serial,
-            parallel_groups: counts.parallel_groups,
-            sigs: counts.sigs,
-            tags: counts.tags,
-            labels: counts.labels,
+            counts: Counts::new(catalog),
             specs: (!only_counts).then(|| specs().collect()),
         }
     }

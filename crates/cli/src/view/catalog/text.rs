@@ -12,9 +12,6 @@ use crate::terminal::{Line, Role, Style, count, shown_path};
 const DIGEST: usize = 12;
 
 /// Writes every suite with its targets, counts, and specs.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
     suites: &[Listed<'_>],
@@ -25,7 +22,7 @@ pub(crate) fn write(
         if index > 0 {
             writeln!(out)?;
         }
-        let counts = Counts::of(&listed.catalog);
+        let counts = Counts::new(&listed.catalog);
         for line in head(listed, &counts) {
             writeln!(out, "{}", line.paint(style))?;
         }
@@ -46,9 +43,9 @@ fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
         line.push(Role::Dim, &format!("  {}", labels.join(" ")));
         lines.push(line);
     }
-    let mut line = Line::of(Role::Plain, "  suite    ");
-    line.push(Role::Plain, &shown_path(&listed.suite.binary));
-    lines.push(line);
+    lines.push(
+        Line::of(Role::Plain, "  suite    ").with(Role::Plain, &shown_path(&listed.suite.binary)),
+    );
     let digest = catalog.suite_digest.get(..DIGEST).unwrap_or(&catalog.suite_digest);
     let version = catalog.suite_version.as_deref().map(|v| format!("{v}, ")).unwrap_or_default();
     let text = format!("  version  {version}Ginkgo {}, sha256 {digest}", catalog.ginkgo);
@@ -77,9 +74,10 @@ fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
     {
         for (index, (name, number)) in list.iter().enumerate() {
             let title = if index == 0 { title } else { "" };
-            let mut line = Line::of(Role::Plain, &format!("  {title:<7}{number:>6}  "));
-            line.push(Role::Plain, name);
-            lines.push(line);
+            lines.push(
+                Line::of(Role::Plain, &format!("  {title:<7}{number:>6}  "))
+                    .with(Role::Plain, name),
+            );
         }
     }
     lines

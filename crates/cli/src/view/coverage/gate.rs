@@ -1,4 +1,4 @@
-//! Whether new operations have conformance tests.
+//! The output of `multibeam coverage gate`: whether the new API operations of a release have conformance tests.
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::Coverage;
@@ -14,15 +14,15 @@ use crate::terminal::{Style, count};
 pub(crate) struct Gate<'a> {
     /// The release.
     pub(crate) release: Minor,
-    /// Whether each has one, or needs it later.
+    /// Whether each new operation has a conformance test, or needs it later.
     pub(crate) passed: bool,
-    /// Those without one.
+    /// The new operations without a conformance test.
     pub(crate) missing: Vec<&'a Coverage>,
-    /// All of them.
+    /// All new operations.
     pub(crate) new: Vec<&'a Coverage>,
 }
 
-/// For people.
+/// The result of the gate as text.
 pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
     let new = count(gate.new.len(), "new operation");
     if gate.passed {
@@ -36,7 +36,7 @@ pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
     )
 }
 
-/// For CI systems.
+/// The result of the gate as JUnit, with a case for each new operation.
 pub(crate) fn junit(gate: &Gate<'_>) -> String {
     let case = |entry: &&Coverage| {
         let (outcome, message, text) = if gate.missing.contains(entry) {

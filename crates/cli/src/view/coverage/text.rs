@@ -1,4 +1,4 @@
-//! The answers as tables.
+//! The tables that `multibeam coverage` prints: which operations of the Kubernetes API tests use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,7 @@ pub(crate) fn by_sig(touches: &[Touch]) -> Vec<OfSig> {
     sigs.into_iter().map(of).collect()
 }
 
-/// The same as a table.
+/// The counts of [`by_sig`] as a table.
 pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
     let mut table = Table::new(["SIG", "tests", "operations", "only here"]);
     for sig in sigs {
@@ -153,7 +153,7 @@ pub(crate) fn new(coverage: &[&Coverage], scope: &Scope, style: Style) -> String
     paint_table(&table, style)
 }
 
-/// What each release did.
+/// For each release, how many operations it added, and how many got conformance tests.
 pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
     let mut table = Table::new([
         "release",

@@ -17,6 +17,7 @@ use multibeam_history::{History, Labels};
 use serde::Serialize;
 
 use super::{Wanted, shown};
+use crate::terminal::write_json;
 
 /// Version of the format.
 const FORMAT: u32 = 1;
@@ -38,9 +39,6 @@ struct Spec<'a> {
 }
 
 /// Writes what is wanted.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(out: &mut impl Write, history: &History, wanted: &Wanted) -> io::Result<()> {
     let specs = shown(history, wanted).into_iter().map(|entry| Spec {
         spec: entry.spec,
@@ -49,7 +47,5 @@ pub(crate) fn write(out: &mut impl Write, history: &History, wanted: &Wanted) ->
         spread_seconds: entry.robust.spread.as_secs_f64(),
         seconds: entry.took.iter().map(Duration::as_secs_f64).collect(),
     });
-    let listing = Listing { format: FORMAT, specs: specs.collect() };
-    serde_json::to_writer_pretty(&mut *out, &listing)?;
-    writeln!(out)
+    write_json(out, &Listing { format: FORMAT, specs: specs.collect() })
 }

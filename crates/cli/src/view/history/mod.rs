@@ -22,7 +22,7 @@ pub(crate) struct Wanted {
 struct Shown<'a> {
     spec: &'a str,
     labels: &'a Labels,
-    /// The newest first.
+    /// The measured durations, the newest first.
     took: Vec<Duration>,
     robust: Robust,
 }

@@ -8,9 +8,6 @@ use super::{Wanted, shown};
 use crate::terminal::{Line, Role, Style, count, exact};
 
 /// Writes a line for each spec and set of labels.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
     history: &History,

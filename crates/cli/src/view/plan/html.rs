@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use maud::{Markup, html};
-use multibeam_forecast::{Bar as Execution, ClusterScene, MORE_PROCESSES, TargetForecast};
+use multibeam_forecast::{Bar as Execution, ClusterScenario, MORE_PROCESSES, TargetForecast};
 use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visible};
 
 use super::PlanView;
@@ -11,8 +11,9 @@ use crate::terminal::{count, short};
 
 /// The whole page.
 pub(crate) fn page(planned: &PlanView<'_>) -> String {
-    let targets = planned.scene.targets.iter().zip(&planned.forecast.targets);
-    let targets: Vec<_> = targets.map(|(scene, target)| (scene.name.as_str(), target)).collect();
+    let targets = planned.scenario.targets.iter().zip(&planned.forecast.targets);
+    let targets: Vec<_> =
+        targets.map(|(scenario, target)| (scenario.name.as_str(), target)).collect();
     Page::new(&format!("Plan of {}", planned.run.name))
         .introduction(html! { p { (planned.assumptions()) } })
         .section("targets", "How long it takes", figures(&targets))
@@ -53,7 +54,7 @@ fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
         text: Cow::Owned(planned.name(bar)),
         link: None,
     };
-    let lane = |(id, cluster): (_, &'a ClusterScene)| {
+    let lane = |(id, cluster): (_, &'a ClusterScenario)| {
         let processes = planned.processes(id);
         let memory = (processes * planned.process_memory) >> 20;
         let processes = count(usize::try_from(processes).unwrap_or(usize::MAX), "process");
@@ -75,14 +76,14 @@ fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
         id: "plan",
         label: "What each process of each cluster runs",
         end: planned.forecast.course.end(),
-        lanes: planned.scene.clusters().map(lane).collect(),
+        lanes: planned.scenario.clusters().map(lane).collect(),
     }
 }
 
 /// The specs that decide when a target ends.
 fn critical(planned: &PlanView<'_>, targets: &[(&str, &TargetForecast)]) -> Markup {
     let cluster = |bar: &Execution| {
-        planned.scene.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
+        planned.scenario.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
     };
     let rows = html! {
         @for (name, target) in targets {

@@ -31,6 +31,7 @@ use serde::Serialize;
 
 use super::PlanView;
 use super::shards::PlannedShard;
+use crate::terminal::write_json;
 
 /// Version of the format.
 pub(crate) const FORMAT: u32 = 1;
@@ -85,20 +86,21 @@ struct Execution<'a> {
 }
 
 /// Writes a plan as JSON.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<()> {
     let forecast = planned.forecast;
-    let targets = planned.scene.targets.iter().zip(&forecast.targets);
+    let targets = planned.scenario.targets.iter().zip(&forecast.targets);
+    let clusters = planned.scenario.clusters().map(|(id, cluster)| {
+        let processes = planned.processes(id);
+        Cluster { name: &cluster.name, processes, memory_bytes: processes * planned.process_memory }
+    });
     let plan = Plan {
         format: FORMAT,
         expected_seconds: secs(forecast.course.end()),
         assumptions: planned.assumptions(),
         durations: &planned.bases,
         targets: targets
-            .map(|(scene, target)| Target {
-                name: &scene.name,
+            .map(|(scenario, target)| Target {
+                name: &scenario.name,
                 expected_seconds: secs(target.expected),
                 low_seconds: secs(target.range.0),
                 high_seconds: secs(target.range.1),
@@ -109,24 +111,15 @@ pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<
                 critical_path: target.critical.iter().map(|bar| execution(planned, bar)).collect(),
             })
             .collect(),
-        clusters: planned
-            .scene
-            .clusters()
-            .map(|(id, cluster)| {
-                let processes = planned.processes(id);
-                let memory_bytes = processes * planned.process_memory;
-                Cluster { name: &cluster.name, processes, memory_bytes }
-            })
-            .collect(),
+        clusters: clusters.collect(),
         shards: planned.shards,
         bars: forecast.course.bars.iter().map(|bar| execution(planned, bar)).collect(),
     };
-    serde_json::to_writer_pretty(&mut *out, &plan)?;
-    writeln!(out)
+    write_json(out, &plan)
 }
 
 fn execution<'a>(planned: &'a PlanView<'_>, bar: &Bar) -> Execution<'a> {
-    let cluster = planned.scene.clusters.get(bar.cluster.0 as usize);
+    let cluster = planned.scenario.clusters.get(bar.cluster.0 as usize);
     Execution {
         target: bar.target.0,
         spec: planned.name(bar),

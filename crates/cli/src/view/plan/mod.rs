@@ -7,7 +7,7 @@ pub(crate) mod text;
 
 use std::collections::BTreeMap;
 
-use multibeam_forecast::{Bar, Costs, Forecast, Scene};
+use multibeam_forecast::{Bar, Costs, Forecast, Scenario};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::{Basis, Durations};
 use multibeam_model::run::RunSpec;
@@ -22,7 +22,7 @@ pub(crate) struct PlanView<'a> {
     /// The run.
     pub(crate) run: &'a RunSpec,
     /// The run as the forecast sees it.
-    pub(crate) scene: &'a Scene,
+    pub(crate) scenario: &'a Scenario,
     /// The forecast.
     pub(crate) forecast: &'a Forecast,
     /// The suites of the targets, by the targets' indices.
@@ -46,7 +46,7 @@ pub(crate) struct Row<'a> {
 impl<'a> PlanView<'a> {
     /// The assumptions of the forecast, printed below every plan.
     pub(crate) fn assumptions(&self) -> String {
-        let Costs { boot, before_suite, after_suite, .. } = self.scene.costs;
+        let Costs { boot, before_suite, after_suite, .. } = self.scenario.costs;
         let said = |basis: &Basis| {
             let specs = self.bases.get(basis)?;
             Some(format!("{} from {}", count(*specs, "spec"), basis.describe()))

@@ -1,9 +1,9 @@
-//! What it would bring to divide a run among several jobs.
+//! The output of `multibeam plan --shards`: how long each CI job would take if the run were divided.
 
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_forecast::Scene;
+use multibeam_forecast::Scenario;
 use multibeam_runner::shards::Shard;
 use multibeam_text::{Column, Table};
 use serde::Serialize;
@@ -15,16 +15,16 @@ use crate::terminal::{count, short};
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PlannedShard {
     shard: Shard,
-    /// Of all targets.
+    /// The number of specs, over all targets.
     specs: usize,
     serial_seconds: f64,
     expected_seconds: f64,
 }
 
 impl PlannedShard {
-    /// A shard with this many specs, which runs `scene` in the expected time.
-    pub(crate) fn new(shard: Shard, specs: usize, scene: &Scene, expected: Duration) -> Self {
-        let groups = scene.targets.iter().flat_map(|target| &target.plan.groups);
+    /// A shard with this many specs, which runs `scenario` in the expected time.
+    pub(crate) fn new(shard: Shard, specs: usize, scenario: &Scenario, expected: Duration) -> Self {
+        let groups = scenario.targets.iter().flat_map(|target| &target.plan.groups);
         let serial: Duration =
             groups.filter(|group| group.serial).map(|group| group.expected).sum();
         Self {

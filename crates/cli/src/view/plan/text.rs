@@ -16,24 +16,21 @@ const NAMED: usize = 5;
 const MARGIN: usize = 6;
 
 /// Writes the figures of every target and a chart of every cluster.
-///
-/// # Errors
-/// When `out` cannot be written.
 pub(crate) fn write(
     out: &mut impl Write,
     planned: &PlanView<'_>,
     style: Style,
     width: usize,
 ) -> io::Result<()> {
-    for (scene, target) in planned.scene.targets.iter().zip(&planned.forecast.targets) {
-        let name = Line::of(Role::Bold, &scene.name);
+    for (scenario, target) in planned.scenario.targets.iter().zip(&planned.forecast.targets) {
+        let name = Line::of(Role::Bold, &scenario.name);
         writeln!(out, "{}", name.paint(style))?;
         for line in figures(planned, target, width) {
             writeln!(out, "{}", line.paint(style))?;
         }
         writeln!(out)?;
     }
-    for (id, cluster) in planned.scene.clusters() {
+    for (id, cluster) in planned.scenario.clusters() {
         let processes = planned.processes(id);
         let text = format!(
             "{}  {}, {} MiB",
@@ -66,9 +63,7 @@ fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec
     let (low, high) = target.range;
     let mut lines = Vec::new();
     let mut say = |label: &str, text: String| {
-        let mut line = Line::of(Role::Plain, &format!("  {label:<12}"));
-        line.push(Role::Plain, &text);
-        lines.push(line);
+        lines.push(Line::of(Role::Plain, &format!("  {label:<12}")).with(Role::Plain, &text));
     };
     say("expected", format!("{} ({} to {})", short(target.expected), short(low), short(high)));
     let ratio = target.ratio();
@@ -86,7 +81,7 @@ fn figures(planned: &PlanView<'_>, target: &TargetForecast, width: usize) -> Vec
     let path = &target.critical;
     let serial: Duration = path.iter().filter(|bar| bar.serial).map(Bar::length).sum();
     let parallel: Duration = path.iter().filter(|bar| !bar.serial).map(Bar::length).sum();
-    let on = path.first().and_then(|bar| planned.scene.clusters.get(bar.cluster.0 as usize));
+    let on = path.first().and_then(|bar| planned.scenario.clusters.get(bar.cluster.0 as usize));
     let on = on.map_or(String::new(), |cluster| format!(" on {}", clean(&cluster.name)));
     let parts = [(parallel, "parallel"), (serial, "serial")];
     let parts = parts.iter().filter(|(time, _)| !time.is_zero());
@@ -136,14 +131,9 @@ fn cell(row: &Row<'_>, from: f64, step: f64) -> char {
         inside.sum::<f64>() / step.max(f64::MIN_POSITIVE)
     };
     let over = row.bars.iter().all(|bar| bar.to.as_secs_f64() <= from);
+    let idle = if over { ' ' } else { '·' };
     match (share(false), share(true)) {
-        (parallel, serial) if parallel.max(serial) < 0.5 => {
-            if over {
-                ' '
-            } else {
-                '·'
-            }
-        }
+        (parallel, serial) if parallel.max(serial) < 0.5 => idle,
         (parallel, serial) if parallel >= serial => '█',
         _ => '▒',
     }

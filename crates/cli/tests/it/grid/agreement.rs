@@ -129,10 +129,12 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
     let with = |wanted: char| {
         BTreeSet::from_iter(letters.match_indices(wanted).map(|(at, _)| format!("p.Test{at}")))
     };
-    let end = match letters.contains('F') {
-        true => "failed",
-        false if build_passed == Some(false) || !letters.contains(['P', 'R']) => "incomplete",
-        false => "passed",
+    let end = if letters.contains('F') {
+        "failed"
+    } else if build_passed == Some(false) || !letters.contains(['P', 'R']) {
+        "incomplete"
+    } else {
+        "passed"
     };
     let list = |value: &Value| value.as_array().unwrap().clone();
 

@@ -18,7 +18,7 @@ use super::description;
 use super::sources::Sources;
 use super::store::{STORE, complain};
 use crate::clock::now;
-use crate::error::{Error, ErrorKind, OrFail as _, with_causes};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _, with_causes};
 use crate::notice::Notices;
 use crate::runs::paste::{RunAt, command};
 use crate::runs::read::RunResults;
@@ -26,7 +26,7 @@ use crate::runs::read::RunResults;
 /// Collects the coverage of a run whose files were just written to `directory`, if its run file asked for it. Doing so
 /// again only adds what is new. A failure is announced, and does not change how the run ended.
 pub fn collect(directory: &Path, notices: &Notices) {
-    let Some(sources) = Sources::of(directory) else { return };
+    let Some(sources) = Sources::load(directory) else { return };
     let Some(found) = RunResults::of(directory) else { return };
     notices.info("reading the audit events of the run");
     if let Err(error) = add(&sources, &found, notices) {
@@ -89,7 +89,7 @@ format!("{} (hint: `{again}` tries again)", with_causes(&error))
     Ok(())
 }
 
-/// For logs in which no program names its release.
+/// The release of the suite that ran on a cluster. It is used if the audit log names none.
 fn release_of_suite(found: &RunResults, cluster: &String) -> Option<Minor> {
     let mut targets =
         found.summary.targets.iter().filter(|target| target.clusters.contains(cluster));
@@ -124,7 +124,7 @@ fn schedules(found: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
     Ok(schedules)
 }
 
-/// For each report of a target, its turn if it ran. Reports do not know their session.
+/// For each spec report of a target, when and in which process it ran, if it did. Reports do not know their session.
 fn reports(found: &RunResults, target: &TargetJson) -> Result<Vec<Option<Turn>>, Error> {
     let (file, _) = found.file(target, REPORT)?;
     let mut turns = Vec::new();

@@ -7,36 +7,34 @@ use std::time::Duration;
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::operations::{Description, releases};
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files;
 use crate::notice::Notices;
+use crate::run_file::clusters::open_cluster;
 
 /// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
 const MAX_DESCRIPTION: usize = 128 << 20;
 
 /// How long a cluster may take to tell its release.
-const TELL_RELEASE: Duration = Duration::from_secs(5);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long it may take to send its description.
-const DESCRIBE: Duration = Duration::from_secs(60);
+/// How long a cluster may take to send its OpenAPI description.
+const OPENAPI_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Reads a description.
 ///
 /// # Errors
 /// When it cannot be read, or is none.
 pub fn read(file: &Path) -> Result<Description, Error> {
-    let name = file.display();
     let bytes = files::read(file, MAX_DESCRIPTION)
-        .map_err(|error| Error::input(format!("cannot read {name}: {error}")))?;
-    Description::parse(&bytes)
-        .or_fail(ErrorKind::Input)
-        .map_err(|error| error.within(format!("in {name}")))
+        .map_err(|error| files::unread(ErrorKind::Input, file, error))?;
+    let parsed = Description::parse(&bytes).or_fail(ErrorKind::Input);
+    parsed.map_err(|error| error.within(format!("in {}", file.display())))
 }
 
 /// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
@@ -46,7 +44,7 @@ pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<M
     for (cluster, release) in spec.clusters.iter().zip(answers) {
         let is_wanted = |minor: &Minor| !known.contains(minor) && !found.contains_key(minor);
         let Some(release) = release.filter(is_wanted) else { continue };
-        match timeout(DESCRIBE, ask(kubectl(spec), cluster)).await.ok().flatten() {
+        match timeout(OPENAPI_TIMEOUT, ask(kubectl(spec), cluster)).await.ok().flatten() {
             Some(bytes) => drop(found.insert(release, bytes)),
             None => notices.warn(format_args!(
                 "the operations of {release} are not built in, and `kubectl get --raw /openapi/v2` does not get them from cluster {}",
@@ -57,11 +55,11 @@ pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<M
     found
 }
 
-/// The run itself says why a cluster does not answer.
+/// Asks a cluster for its minor release. Errors are dropped, because the run reports them itself.
 async fn release(cluster: &ClusterSpec) -> Option<Minor> {
     cluster.kubeconfig.as_ref()?;
-    let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
-    Minor::parse(&timeout(TELL_RELEASE, cluster.identify()).await.ok()?.ok()?.git_version)
+    let cluster = open_cluster(cluster).await.ok()?;
+    Minor::parse(&timeout(VERSION_TIMEOUT, cluster.identify()).await.ok()?.ok()?.git_version)
 }
 
 /// The kubectl that a suite of the run uses.
@@ -76,7 +74,7 @@ async fn ask(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
     command.args(["get", "--raw", "/openapi/v2"]);
     command.arg(format!("--kubeconfig={}", cluster.kubeconfig.as_ref()?));
     command.args(cluster.context.iter().map(|context| format!("--context={context}")));
-    // What it says about a failed login may contain a secret.
+    // What kubectl says about a failed login may contain a secret.
     command.stdin(Stdio::null()).stderr(Stdio::null()).stdout(Stdio::piped());
     let mut child = command.kill_on_drop(true).spawn().ok()?;
     let mut bytes = Vec::new();

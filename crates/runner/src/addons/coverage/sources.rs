@@ -13,17 +13,17 @@ use multibeam_webhook::bind;
 use serde::{Deserialize, Serialize};
 
 use super::description::of_clusters;
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{MAX_TEXT, read, unwritten, write_file};
+use crate::error::Error;
+use crate::files::{MAX_TEXT, read, unwritten, write_file, write_json};
 use crate::notice::Notices;
 
-/// In the directory of a run. It is not in the hidden directory, because runs of services have none.
+/// The folder for coverage data in a run's directory. Runs of services have no `.multibeam` to put it into.
 const FOLDER: &str = ".coverage";
 
-/// The file in it.
+/// The file in [`FOLDER`] that stores the [`Sources`].
 const SAVED: &str = "sources.json";
 
-/// How the name of a description in it ends. It begins with the release.
+/// The suffix of OpenAPI descriptions in [`FOLDER`]. Their names begin with the release.
 const DESCRIPTION: &str = ".openapi.json";
 
 /// Where the audit events of a run's clusters come from.
@@ -39,7 +39,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Those of a new run. `is_followed` says whether a program on this host waits for its end.
+    /// Checks the sources of a new run. `is_followed` says whether a program on this host waits for its end.
     ///
     /// # Errors
     /// When the webhook could not listen.
@@ -73,31 +73,26 @@ impl Sources {
         Ok(Self { listen: coverage.listen, paths, descriptions: of_clusters(spec, notices).await })
     }
 
-    /// Saves them in the directory of a run.
-    ///
-    /// # Errors
-    /// When they cannot be written.
+    /// Saves the sources in the directory of a run.
     pub(crate) fn save(&self, run: &Path) -> Result<(), Error> {
         let folder = run.join(FOLDER);
         fs::create_dir_all(&folder).map_err(|error| unwritten(&folder, error))?;
         for (release, bytes) in &self.descriptions {
             write_file(&folder.join(format!("{release}{DESCRIPTION}")), bytes)?;
         }
-        write_file(&folder.join(SAVED), &serde_json::to_vec(self).or_fail(ErrorKind::Environment)?)
+        write_json(&folder.join(SAVED), self)
     }
 
-    /// Those that were saved in the directory of a run.
-    pub(super) fn of(run: &Path) -> Option<Self> {
+    /// Reads the sources that were saved in the directory of a run.
+    pub(super) fn load(run: &Path) -> Option<Self> {
         serde_json::from_slice(&read(&run.join(FOLDER).join(SAVED), MAX_TEXT).ok()?).ok()
     }
 
     /// The descriptions that were saved in the directory of a run.
     pub(super) fn described(run: &Path) -> impl Iterator<Item = (Minor, PathBuf)> {
         fs::read_dir(run.join(FOLDER)).into_iter().flatten().flatten().filter_map(|file| {
-            Some((
-                Minor::parse(file.file_name().to_str()?.strip_suffix(DESCRIPTION)?)?,
-                file.path(),
-            ))
+            let release = Minor::parse(file.file_name().to_str()?.strip_suffix(DESCRIPTION)?)?;
+            Some((release, file.path()))
         })
     }
 

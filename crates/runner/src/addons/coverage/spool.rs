@@ -1,5 +1,5 @@
-//! The webhook of a run. It writes events to files, so that they outlast this program. They are counted at the end,
-//! when it is known which spec ran when.
+//! The webhook that takes audit events during a run. It writes them to files, which outlast it. They are counted at
+//! the end, when it is known which spec ran when.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,10 +19,10 @@ use crate::notice::Notices;
 
 /// API servers send a list when it has this many events, unless they are told otherwise. After a shorter one, they hold
 /// no events back.
-const FULL: usize = 400;
+const FULL_LIST: usize = 400;
 
-/// By default, they send what they have every 30 seconds.
-const LAST_LIST: Duration = Duration::from_secs(35);
+/// How long to wait for the last events. By default, API servers send what they have every 30 seconds.
+const LAST_LIST_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// A list that comes so soon after the end of a run may have been made before it.
 const ON_ITS_WAY: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ impl Spool {
     /// When its address cannot be used.
     pub(crate) async fn start(run: &Path, notices: &Notices) -> Result<Self, Error> {
         let mut spool = Self::default();
-        if let Some(sources) = Sources::of(run)
+        if let Some(sources) = Sources::load(run)
             && let Some(address) = sources.listen
         {
             let notices = notices.clone();
@@ -72,7 +72,7 @@ impl Spool {
                 async { emptied.wait_for(|all| all.values().all(|at| *at > end)).await.is_ok() };
             let waited = async {
                 tokio::select! {
-                    _ = tokio::time::timeout(LAST_LIST, all) => {}
+                    _ = tokio::time::timeout(LAST_LIST_TIMEOUT, all) => {}
                     () = interrupted => {}
                 }
             };
@@ -98,7 +98,7 @@ async fn write(
             continue;
         };
         let written = append(&sources.log(&run, cluster), &delivery.lines).await;
-        if written.is_ok() && delivery.lines.lines().count() < FULL {
+        if written.is_ok() && delivery.lines.lines().count() < FULL_LIST {
             emptied.send_modify(|all| all.extend([(cluster.clone(), Instant::now())]));
         }
         delivery.answer(written.map_err(|error| {

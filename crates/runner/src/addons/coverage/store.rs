@@ -1,4 +1,4 @@
-//! What all have in common who add to the database of API coverage.
+//! The name of the API coverage database, and the warnings after an audit log was added to it.
 
 use multibeam_coverage::Added;
 use multibeam_text::count;

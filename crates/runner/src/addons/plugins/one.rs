@@ -30,7 +30,7 @@ const PAUSE_PER_POD: Duration = Duration::from_millis(50);
 const TRANSFERS: usize = 8;
 
 /// How long it may take to get the files of a pod that is given up.
-const SALVAGE: Duration = Duration::from_secs(2 * 60);
+const SALVAGE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// How often progress is shown, and after how long a silent plugin is first named. That time then doubles.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -40,19 +40,19 @@ const SILENCE: Duration = Duration::from_secs(60);
 const AT_ONCE: Duration = Duration::from_secs(1);
 
 /// A plugin on a cluster.
-pub(super) struct One<'a> {
+pub(super) struct PluginRun<'a> {
     pub(super) plan: &'a Plan,
     pub(super) plugin: &'a Plugin,
     pub(super) place: PluginPlace,
     /// The directory of its target.
     pub(super) target: PathBuf,
-    /// Its target and its name, for the user.
+    /// The names of the target and the plugin, for messages.
     pub(super) title: String,
     pub(super) notices: &'a Notices,
 }
 
-impl One<'_> {
-    /// Its pods: those of an earlier try that have results, and those that it needs now.
+impl PluginRun<'_> {
+    /// The plugin's pods: those of an earlier try that have results, and those that it needs now.
     pub(super) async fn pods(&self, earlier: &[PodJson]) -> Result<Vec<PodJson>, Trouble> {
         let mut nodes = BTreeSet::from([GLOBAL.to_owned()]);
         if self.plugin.definition.is_daemon_set() {
@@ -116,7 +116,7 @@ impl One<'_> {
         Ok(())
     }
 
-    /// Removes its pods and its other objects. Pods that still run get time to clean up.
+    /// Removes the plugin's pods and other objects. Pods that still run get time to clean up.
     pub(super) async fn remove(&self, pods: &[PodJson]) -> Result<(), Trouble> {
         let removals =
             pods.iter().map(|pod| async { self.pod(&pod.node).remove(self.plan.grace).await });
@@ -129,11 +129,8 @@ impl One<'_> {
     }
 
     fn folder(&self, kind: &str, node: &str) -> PathBuf {
-        self.target
-            .join(PLUGINS)
-            .join(&self.plugin.definition.config.plugin_name)
-            .join(kind)
-            .join(node)
+        let name = &self.plugin.definition.config.plugin_name;
+        self.target.join(PLUGINS).join(name).join(kind).join(node)
     }
 
     /// Gets the results of one node. A pod that is lost is replaced.
@@ -168,8 +165,11 @@ impl One<'_> {
                 self.keep_logs(&pod, node).await;
             }
             if matches!(ended, Err(Trouble::Failed(_))) && reporter.has_run() {
-                let _ = timeout(SALVAGE, self.fetch(&pod, Wanted::All, self.folder(PARTIAL, node)))
-                    .await;
+                let _ = timeout(
+                    SALVAGE_TIMEOUT,
+                    self.fetch(&pod, Wanted::All, self.folder(PARTIAL, node)),
+                )
+                .await;
             }
             drop(turn);
             let Err(trouble) = ended else {
@@ -179,13 +179,12 @@ impl One<'_> {
                 return Ok(());
             };
             let said = self.without_secrets(trouble.to_string());
-            if !matches!(trouble, Trouble::Lost(_)) {
-                self.notices.warn(format_args!("{title}: {said}"));
-                return Err(trouble);
+            let is_lost = matches!(trouble, Trouble::Lost(_));
+            if is_lost {
+                pod.remove(Duration::ZERO).await?;
             }
-            pod.remove(Duration::ZERO).await?;
             // A DaemonSet's pod cannot go to another node.
-            if attempts.is_empty() || pod.has_lost_its_node().await {
+            if !is_lost || attempts.is_empty() || pod.has_lost_its_node().await {
                 self.notices.warn(format_args!("{title}: {said}"));
                 return Err(trouble);
             }
@@ -204,7 +203,7 @@ impl One<'_> {
         Ok(())
     }
 
-    /// A plugin is not worse without its logs.
+    /// Saves the logs of a pod. A failure is ignored, because logs do not change the verdict.
     async fn keep_logs(&self, pod: &PluginPod<'_>, node: &str) {
         let folder = self.folder(LOGS, node);
         for (container, log) in pod.logs().await.into_iter().filter(|(name, _)| is_plain_name(name))
@@ -284,11 +283,8 @@ impl<'a> ProgressReporter<'a> {
     }
 
     fn timeout(&self) -> String {
-        format!(
-            "timeout after {}: {}",
-            short(self.limit),
-            self.last.as_ref().map_or("its pod does not answer", what)
-        )
+        let last = self.last.as_ref().map_or("its pod does not answer", what);
+        format!("timeout after {}: {last}", short(self.limit))
     }
 }
 

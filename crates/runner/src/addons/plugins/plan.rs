@@ -12,8 +12,8 @@ use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
 use super::wanted::Plugins;
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{read, read_text, write_file};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{read, read_text, unread, write_json};
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::run_file::load::Loaded;
@@ -39,7 +39,7 @@ pub(crate) struct Plan {
     pub(super) attempts: u32,
     /// How long a plugin that is interrupted may take to clean up.
     pub(super) grace: Duration,
-    /// In the order of the run's targets.
+    /// The plugins of each target, in the order of the run's targets.
     pub(super) targets: Vec<Target>,
 }
 
@@ -47,18 +47,18 @@ pub(crate) struct Plan {
 pub(super) struct Target {
     pub(super) name: String,
     pub(super) dir: String,
-    /// Those with a kubeconfig.
+    /// The target's clusters that have a kubeconfig.
     pub(super) clusters: Vec<ClusterSpec>,
     /// The suite's list of registries, which says where its busybox is.
     pub(super) repo_list: Option<String>,
     pub(super) docker_config: Option<String>,
-    /// In the order in which they run.
+    /// The plugins, in the order in which they run.
     pub(super) plugins: Vec<Plugin>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Plugin {
-    /// With the user's variables.
+    /// The definition, with the user's variables set.
     pub(super) definition: Definition,
     pub(super) timeout: Duration,
     pub(super) namespace: Option<String>,
@@ -73,7 +73,7 @@ struct Saved {
 }
 
 impl Plugin {
-    /// Knows the values of its secret variables.
+    /// A redactor that hides the values of the plugin's secret variables.
     pub(super) fn redactor(&self) -> Redactor {
         let secrets = self.definition.variables().filter(|(name, value)| is_secret(name, value));
         Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
@@ -81,7 +81,7 @@ impl Plugin {
 }
 
 impl Plan {
-    /// Those of all its plugins.
+    /// The redactors of all plugins.
     pub(crate) fn redactors(&self) -> impl Iterator<Item = Redactor> {
         self.targets.iter().flat_map(|target| &target.plugins).map(Plugin::redactor)
     }
@@ -149,17 +149,13 @@ impl Plan {
                 for variable in wanted.env.iter().filter(|variable| variable.plugin == name) {
                     definition.set_variable(&variable.name, &variable.value);
                 }
+                let timeout = entry.and_then(|entry| entry.timeout).map(|timeout| timeout.0);
+                let sidecar_image = entry.and_then(|entry| entry.sidecar_image.clone());
                 Plugin {
                     definition,
-                    timeout: wanted
-                        .timeout
-                        .or(entry.and_then(|entry| entry.timeout).map(|timeout| timeout.0))
-                        .unwrap_or(TIMEOUT),
+                    timeout: wanted.timeout.or(timeout).unwrap_or(TIMEOUT),
                     namespace: entry.and_then(|entry| entry.namespace.clone()),
-                    sidecar_image: wanted
-                        .sidecar_image
-                        .clone()
-                        .or(entry.and_then(|entry| entry.sidecar_image.clone())),
+                    sidecar_image: wanted.sidecar_image.clone().or(sidecar_image),
                 }
             });
             let images = &target.suite.images;
@@ -176,14 +172,14 @@ impl Plan {
         Ok(Some(Self { has_suite: !listed.is_alone, attempts, grace, targets }))
     }
 
-    /// Saves it in the directory of its run.
+    /// Saves the plan, encrypted, in the directory of its run.
     pub(super) fn save(&self, directory: &RunDirectory, notices: &Notices) -> Result<(), Error> {
         let text = serde_json::to_string(self).or_fail(ErrorKind::Environment)?;
         let saved = Saved { format: FORMAT, encrypted: encrypted_text(&text, notices) };
-        write_file(&path(directory), &serde_json::to_vec(&saved).or_fail(ErrorKind::Environment)?)
+        write_json(&path(directory), &saved)
     }
 
-    /// The one that was saved in the directory of a run.
+    /// Reads the plan that was saved in the directory of a run.
     pub(super) fn saved(directory: &RunDirectory) -> Result<Option<Self>, Error> {
         let path = path(directory);
         if !path.exists() {
@@ -211,7 +207,7 @@ pub fn check(file: &Loaded, notices: &Notices) -> Result<(), Error> {
     Plan::read(&file.run, Some(file), &Plugins::default(), &Location::default(), notices).map(drop)
 }
 
-/// The file that a run with plugins has.
+/// The file of the saved plan. It exists only if the run has plugins.
 pub(crate) fn path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join(SAVED)
 }
@@ -224,7 +220,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     } else if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let unread = |error| Error::input(format!("cannot read {}: {error}", path.display()));
+    let unread = |error| unread(ErrorKind::Input, path, error);
     let entries = fs::read_dir(path).map_err(unread)?.map(|entry| Ok(entry?.path()));
     let mut files: Vec<PathBuf> = entries.collect::<std::io::Result<_>>().map_err(unread)?;
     files.retain(|file| file.extension().is_some_and(|ext| ext == "yaml") && !file.is_dir());

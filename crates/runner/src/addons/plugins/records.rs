@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::Path;
 
-use multibeam_ginkgo::report::GoTime;
 use multibeam_reader::plugins::records;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RUN_JSON;
@@ -12,10 +11,6 @@ use serde::Serialize;
 
 use crate::files::{WriteError, write_beside};
 use crate::runs::checksums::check_plugins;
-
-pub(super) fn now() -> GoTime {
-    GoTime::from_unix_nanos(crate::clock::now().0)
-}
 
 /// Writes the summary of a plugin below the directory of its target.
 pub(super) fn write(target: &Path, record: &PluginJson) -> Result<(), WriteError> {
@@ -41,7 +36,7 @@ pub(super) fn all(summary: &RunJson, directory: &Path) -> Vec<PluginJson> {
     found.chain(check_plugins(directory).err().map(|_| PluginJson::default())).collect()
 }
 
-/// The summary of a suite as that of its whole run, whose directory this is.
+/// Adds the outcome of the plugins in a run's `directory` to the summary of its suite.
 pub(crate) fn concluded(mut summary: RunJson, directory: &Path) -> RunJson {
     let plugins = all(&summary, directory);
     if !plugins.is_empty() {
@@ -50,7 +45,7 @@ pub(crate) fn concluded(mut summary: RunJson, directory: &Path) -> RunJson {
     summary
 }
 
-/// The same, and it replaces `run.json` if that makes a difference.
+/// Adds the outcome of the plugins to a summary, and rewrites `run.json` if that changes it.
 pub(crate) fn amend(summary: RunJson, directory: &Path) -> Result<RunJson, WriteError> {
     let whole = concluded(summary.clone(), directory);
     if whole != summary {

@@ -1,11 +1,13 @@
-//! The part of a run in which its plugins run, and how other programs see it.
+//! Runs the Sonobuoy plugins of a run after its suite, and keeps `run.json` up to date. No coordinator serves the run
+//! meanwhile, so a socket shows commands such as `status` and `stop` that it is still under way.
 
 use std::fs::File;
+use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::future::join_all;
+use futures::{FutureExt as _, StreamExt as _};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
@@ -16,15 +18,15 @@ use multibeam_results::layout::{RUN_JSON, RunDirectory};
 use multibeam_results::plugins::{
     Driver, ONLY_PLUGINS, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
 };
-use multibeam_results::run_json::RUN_JSON_FORMAT;
+use multibeam_results::run_json::TargetJson;
 use multibeam_rt::uds;
-use serde_json::json;
 use tokio::sync::{Mutex, watch};
 
 use super::plan::{self, Plan};
-use super::records::{all, concluded, now, write, write_json};
+use super::records::{all, concluded, write, write_json};
 use super::target::{self, Shared};
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
 use crate::services::directory::Claim;
 
@@ -36,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) struct Stage {
     plan: Plan,
     directory: RunDirectory,
-    /// Its socket, which is removed when this is dropped.
+    /// The [`socket`], while the plugins run. It is removed when this is dropped.
     socket: Option<uds::SocketFile>,
     _claim: Claim,
 }
@@ -52,8 +54,8 @@ pub async fn are_running(directory: &RunDirectory) -> bool {
     uds::connect(&socket(directory)).await.is_ok()
 }
 
-/// Waits until another program is through with the plugins of a run whose suite has ended as it was `watched`, and
-/// gives it the verdict of the whole run.
+/// Waits until another program has finished the plugins of a run. Returns `watched`, the last status of the suite,
+/// with the verdict of the whole run.
 ///
 /// # Errors
 /// When its summary cannot be read.
@@ -96,39 +98,40 @@ pub(crate) fn save(
     if plan.has_suite {
         return Ok(());
     }
-    // There is no ledger to make it from.
-    let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| {
-        json!({
-            "name": target.name, "dir": target.dir_name, "labels": target.labels,
-            "clusters": Vec::from_iter(planned.clusters.iter().map(|cluster| &cluster.name)),
-            "failures": [], "sessions": [], "lostAttempts": [],
-        })
+    // Without a suite there is no ledger from which `run.json` could be made.
+    let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| TargetJson {
+        name: target.name.clone(),
+        dir: target.dir_name.clone(),
+        labels: target.labels.clone(),
+        clusters: planned.clusters.iter().map(|cluster| cluster.name.clone()).collect(),
+        ..TargetJson::default()
     });
-    let summary = json!({
-        "format": RUN_JSON_FORMAT, "multibeam": env!("CARGO_PKG_VERSION"), "run": directory.name(), "name": spec.name,
-        "notCertifiable": [ONLY_PLUGINS], "started": now(), "resumed": [], "seed": 0, "matrixJunit": false,
-        "targets": Vec::from_iter(targets), "cleaned": [],
-    });
-    let summary: RunJson = serde_json::from_value(summary).or_fail(ErrorKind::Environment)?;
+    let summary = RunJson {
+        multibeam: env!("CARGO_PKG_VERSION").to_owned(),
+        name: spec.name.clone(),
+        not_certifiable: vec![ONLY_PLUGINS.to_owned()],
+        targets: targets.collect(),
+        ..RunJson::new(directory.name(), go_now())
+    };
     Ok(write_json(directory.path(), RUN_JSON, &summary)?)
 }
 
 impl Stage {
-    /// That of the run in a directory, if it has plugins. `new` has those of a run that is not resumed.
-    pub(crate) fn of(
-        new: Option<Plan>,
+    /// Prepares the plugins of a run; `None` if it has none. A resumed run has no `new_plan`, and uses the saved one.
+    pub(crate) fn new(
+        new_plan: Option<Plan>,
         directory: &RunDirectory,
         claim: &Claim,
     ) -> Result<Option<Self>, Error> {
         let (directory, _claim) = (directory.clone(), claim.clone());
-        let plan = if new.is_some() { new } else { Plan::saved(&directory)? };
+        let plan = if new_plan.is_some() { new_plan } else { Plan::saved(&directory)? };
         Ok(plan.map(|plan| Self { plan, directory, socket: None, _claim }))
     }
 
-    /// The directory and the summary of the run, if nothing is to run before the plugins: there is no suite, or it has had its turn.
+    /// The directory and the summary of the run, if its plugins come next; `None` if its suite has to run first.
     ///
     /// # Errors
-    /// When nothing at all is left to run without a suite.
+    /// When the run has no suite, and all its plugins have their results.
     pub(crate) fn after_suite(&self) -> Result<Option<(RunDirectory, RunJson)>, Error> {
         let found = RunResults::in_directory(self.directory.path().to_owned());
         if self.plan.has_suite && found.is_err() {
@@ -140,18 +143,18 @@ impl Stage {
         if !self.plan.has_suite && !is_open {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
-        let is_whole = worst(summary.targets.iter().map(|target| target.verdict))
+        let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
             .is_some_and(|verdict| verdict <= Verdict::Failed);
         // A suite that is incomplete must not go on beside the pods of plugins.
         let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
-        let is_next = !self.plan.has_suite
+        let plugins_are_next = !self.plan.has_suite
             || has_pods
-            || is_whole && is_open && summary.cancelled_by.is_none();
-        Ok(is_next.then(|| (self.directory.clone(), summary)))
+            || suite_is_complete && is_open && summary.cancelled_by.is_none();
+        Ok(plugins_are_next.then(|| (self.directory.clone(), summary)))
     }
 
     /// Runs the plugins that do not have all of their results, until they have ended or `stopped` is ready. None runs
-    /// after a suite that was stopped or cancelled. Gives the status and the summary of the run, with them.
+    /// after a suite that was stopped or cancelled. Returns the run's status and summary, including the plugins.
     pub(crate) async fn run(
         &mut self,
         (status, mut summary): (RunStatus, RunJson),
@@ -166,54 +169,58 @@ impl Stage {
                 uds::listen(&socket(&self.directory)).await.or_fail(ErrorKind::Environment)?;
             let (connections, socket) = listener.into_incoming();
             self.socket = Some(socket);
-            for target in self.plan.targets.iter().map(|target| path.join(&target.dir)) {
-                for record in records(&target)?
-                    .into_iter()
-                    .filter(|record| !record.is_whole() && record.state != State::Running)
-                {
-                    write(
-                        &target,
-                        &PluginJson {
-                            state: State::Waiting,
-                            ended: None,
-                            verdict: None,
-                            cause: None,
-                            ..record
-                        },
-                    )?;
-                }
-            }
+            self.reset_unfinished()?;
             summary = self.write_summary(summary, false)?;
-            let (stop, stop_requested) = watch::channel(false);
-            let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
-            let shared = Shared {
-                plan: &self.plan,
-                run: summary.run.clone(),
-                directory: path.clone(),
-                turns: clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect(),
-                stop: stop_requested,
-                notices,
-            };
-            let targets = (1..)
-                .zip(&self.plan.targets)
-                .map(|(number, target)| target::run(&shared, number, target));
-            let (targets, stopping) = (join_all(targets), async {
-                stopped.await;
-                notices.info("stopping the plugins, and removing their pods");
-                stop.send_replace(true);
-            });
-            let beside = async {
-                // Those who connect only want to know whether somebody listens.
-                tokio::join!(stopping, connections.for_each(|_| async {}));
-                std::future::pending().await
-            };
-            let ended = tokio::select! { ended = targets => ended, never = beside => never };
-            ended.into_iter().collect::<Result<(), _>>()?;
+            // Programs that connect only want to know whether somebody listens.
+            let accepting = connections.for_each(|_| async {}).then(|()| pending());
+            tokio::select! {
+                ended = self.run_targets(&summary.run, stopped, notices) => ended?,
+                never = accepting => never,
+            }
             summary = self.write_summary(summary, true)?;
         }
         let status =
             RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
         Ok((status, RunResults { directory: path, summary }.with_plugins().summary))
+    }
+
+    /// Lets the plugins that lack results wait for another try. Those with running pods go on as they are.
+    fn reset_unfinished(&self) -> Result<(), Error> {
+        for target in &self.plan.targets {
+            let target = self.directory.path().join(&target.dir);
+            for record in records(&target)? {
+                if !record.is_whole() && record.state != State::Running {
+                    let open = PluginJson { ended: None, verdict: None, cause: None, ..record };
+                    write(&target, &PluginJson { state: State::Waiting, ..open })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the plugins of all targets at once. When `stopped` is ready, they remove their pods and end.
+    async fn run_targets(
+        &self,
+        run: &str,
+        stopped: impl Future<Output = ()>,
+        notices: &Notices,
+    ) -> Result<(), Error> {
+        let (request_stop, stop) = watch::channel(false);
+        let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
+        let turns = clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
+        let (run, directory) = (run.to_owned(), self.directory.path().to_owned());
+        let shared = Shared { plan: &self.plan, run, directory, turns, stop, notices };
+        let numbered = (1..).zip(&self.plan.targets);
+        let targets =
+            join_all(numbered.map(|(number, target)| target::run(&shared, number, target)));
+        let stopping = async {
+            stopped.await;
+            notices.info("stopping the plugins, and removing their pods");
+            request_stop.send_replace(true);
+            pending().await
+        };
+        let ended = tokio::select! { ended = targets => ended, never = stopping => never };
+        ended.into_iter().collect()
     }
 
     /// Brings `run.json` up to date. The run cannot end before the plugins' objects are `removed`.
@@ -224,7 +231,7 @@ impl Stage {
             let plugins = records(&path.join(&summary.targets[at].dir))?;
             let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
             let target = &mut summary.targets[at];
-            target.started.get_or_insert_with(now);
+            target.started.get_or_insert_with(go_now);
             (target.verdict, target.ended) =
                 (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
         }

@@ -8,19 +8,19 @@ use futures::future::join_all;
 use multibeam_images::release_of;
 use multibeam_kubernetes::plugins::{PluginPlace, Settings, Trouble, create_namespace};
 use multibeam_kubernetes::pods::{RunPods, Site};
-use multibeam_kubernetes::{
-    Access, Cluster, Identity, LockSettings, Member, Policy, RunLock, Timeouts,
-};
+use multibeam_kubernetes::{Cluster, Identity, LockSettings, Member, Policy, RunLock};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::plugins::records;
 use multibeam_results::plugins::{PluginJson, State};
 use tokio::sync::{Mutex, watch};
 
-use super::one::One;
+use super::one::PluginRun;
 use super::plan::{Plan, Target};
-use super::records::{now, write};
-use crate::error::{Error, ErrorKind, OrFail as _};
+use super::records::write;
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
+use crate::run_file::clusters::open_cluster;
 use crate::services::server::host_name;
 use crate::suites::pulls;
 use crate::suites::repo_list::busybox;
@@ -33,7 +33,7 @@ pub(super) struct Shared<'a> {
     pub(super) plan: &'a Plan,
     pub(super) run: String,
     pub(super) directory: PathBuf,
-    /// By the name of a cluster. Targets that share one take turns.
+    /// A lock for each cluster, by its name. Targets that share one take turns.
     pub(super) turns: BTreeMap<&'a str, Mutex<()>>,
     /// Whether the run is to stop.
     pub(super) stop: watch::Receiver<bool>,
@@ -80,7 +80,7 @@ fn end(record: &mut PluginJson, cause: Option<String>) {
     if cause.is_some() {
         (record.verdict, record.cause) = (Some(Verdict::Environment), cause);
     }
-    (record.state, record.ended) = (State::Ended, Some(now()));
+    (record.state, record.ended) = (State::Ended, Some(go_now()));
 }
 
 async fn on_cluster(
@@ -119,7 +119,7 @@ async fn on_cluster(
                     create_namespace(&own).await.or_fail(ErrorKind::Environment)?;
                 }
                 let mut open = Vec::from_iter(places.iter().zip(all.iter_mut()));
-                let order = |one: &One<'_>| one.plugin.definition.config.order;
+                let order = |one: &PluginRun<'_>| one.plugin.definition.config.order;
                 for group in open.chunk_by_mut(|a, b| order(a.0) == order(b.0)) {
                     let runs =
                         group.iter_mut().map(|(one, record)| run_one(one, record, cluster.name()));
@@ -129,7 +129,7 @@ async fn on_cluster(
             };
             tokio::select! {
                 worked = shared.unless_stopped(work) => ran = worked.unwrap_or(ran),
-                lost = lock.hold() => ran = Err(Error::of(ErrorKind::Environment, &lost)),
+                lost = lock.hold() => ran = Err(Error::from_source(ErrorKind::Environment, lost)),
             }
             // This also finds what a killed program has left.
             let removals = join_all(
@@ -156,12 +156,14 @@ async fn connect(target: &Target, earlier: Option<&str>) -> Result<(Cluster, Ide
     let mut first = None;
     for spec in target.clusters.iter().filter(|spec| earlier.is_none_or(|name| spec.name == name)) {
         let asked = async {
-            let cluster = Cluster::open(&Access::from(spec), Timeouts::default()).await?;
+            let cluster = open_cluster(spec).await?;
             cluster.identify().await.map(|identity| (cluster, identity))
         };
         match asked.await {
             Ok(found) => return Ok(found),
-            Err(error) => _ = first.get_or_insert(Error::of(ErrorKind::Environment, &error)),
+            Err(error) => {
+                _ = first.get_or_insert(Error::from_source(ErrorKind::Environment, error))
+            }
         }
     }
     Err(first
@@ -174,31 +176,26 @@ fn places<'a>(
     cluster: &Cluster,
     identity: &Identity,
     own: &Site,
-) -> Result<Vec<One<'a>>, Error> {
+) -> Result<Vec<PluginRun<'a>>, Error> {
     let secret = target.docker_config.as_deref().map(pulls::secret).transpose()?;
     let busybox = busybox(identity.minor(), target.repo_list.as_deref());
     let places = target.plugins.iter().enumerate().map(|(at, plugin)| {
         let config = &plugin.definition.config;
-        let beside = target.plugins[..at]
-            .iter()
-            .filter(|other| other.definition.config.order == config.order);
+        let earlier = target.plugins[..at].iter().map(|other| &other.definition);
+        let on_host =
+            earlier.filter(|other| other.config.order == config.order && other.has_host_network());
         let settings = Settings {
             target: target.name.clone(),
             release: release_of(&identity.git_version)
                 .unwrap_or_else(|| identity.git_version.clone()),
             sidecar_image: plugin.sidecar_image.clone().unwrap_or_else(|| busybox.clone()),
             timeout: plugin.timeout,
-            position: u16::try_from(
-                beside.filter(|other| other.definition.has_host_network()).count(),
-            )
-            .unwrap_or_default(),
+            position: u16::try_from(on_host.count()).unwrap_or_default(),
             secret: secret.clone(),
         };
-        let site = plugin
-            .namespace
-            .as_deref()
-            .map_or_else(|| own.clone(), |namespace| Site::new(&shared.run, Some(namespace)));
-        One {
+        let named = plugin.namespace.as_deref().map(|name| Site::new(&shared.run, Some(name)));
+        let site = named.unwrap_or_else(|| own.clone());
+        PluginRun {
             plan: shared.plan,
             plugin,
             place: PluginPlace::new(cluster.clone(), site, plugin.definition.clone(), settings),
@@ -210,14 +207,14 @@ fn places<'a>(
     Ok(places.collect())
 }
 
-async fn run_one(one: &One<'_>, record: &mut PluginJson, cluster: &str) -> Result<(), Error> {
+async fn run_one(one: &PluginRun<'_>, record: &mut PluginJson, cluster: &str) -> Result<(), Error> {
     if record.state == State::Ended {
         return Ok(());
     }
-    let One { title, notices, .. } = one;
+    let PluginRun { title, notices, .. } = one;
     notices.info(format_args!("{title} starts on {cluster}"));
     (record.state, record.cluster) = (State::Running, Some(cluster.to_owned()));
-    record.started.get_or_insert_with(now);
+    record.started.get_or_insert_with(go_now);
     let ran = async {
         record.pods = one.pods(&record.pods).await?;
         // Before any of them exists, so that a resumed run knows them.

@@ -25,7 +25,7 @@ pub(super) fn unpack(
     fs::create_dir_all(&unfinished)?;
     packed.rewind()?;
     let cleaner = Cleaner::new(redactor).overwriting();
-    // Logs can shrink more than an archive may whose gzip is read for it. The limit on its size holds.
+    // Decompressed here, because logs can exceed the archive reader's compression ratio. Its size limit still holds.
     let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, cleaner);
     unpacked
         .and_then(|left_out| fs::rename(&unfinished, to).map(|()| left_out))
@@ -39,7 +39,7 @@ fn write_files(
 ) -> io::Result<Vec<(String, LeftOut)>> {
     let mut left_out = Vec::new();
     let write = |name: &str, content: &mut dyn Read| {
-        // That is no result.
+        // This file only signals that the plugin has ended.
         if name == "done" {
             return Ok(());
         }
@@ -53,7 +53,7 @@ fn write_files(
         original.rewind()?;
         match cleaner.copy_file(&name, original, copy)? {
             Ok(()) => Ok(()),
-            // It may be the one with a failure.
+            // This file may hold a failure, so it must not be left out.
             Err(why @ LeftOut::Structure) => Err(io::Error::other(format!("{name}: {why}"))),
             Err(why) => fs::remove_file(to.join(&name)).map(|()| left_out.push((name, why))),
         }

@@ -10,9 +10,9 @@ use std::time::Duration;
 pub struct Plugins {
     /// Definitions, or directories with definitions that end in `.yaml`.
     pub paths: Vec<PathBuf>,
-    /// Variables for their containers.
+    /// Variables for the plugins' containers.
     pub env: Vec<PluginVariable>,
-    /// How long each may take.
+    /// How long each plugin may take.
     pub timeout: Option<Duration>,
     /// An image with busybox, for the container that hands over the results.
     pub sidecar_image: Option<String>,
@@ -25,7 +25,7 @@ pub struct PluginVariable {
     pub plugin: String,
     /// The variable's name.
     pub name: String,
-    /// Its value. An empty one removes it.
+    /// The variable's value. An empty one removes the variable.
     pub value: String,
 }
 

@@ -4,7 +4,6 @@
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::report::GoTime;
 use multibeam_reader::checksums::{COMMAND, sha256};
 use multibeam_reader::limits::SUMMARY;
 use multibeam_shards::command::CommandRecord;
@@ -14,8 +13,8 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::cover::{COVER_PROFILE, profile_beside};
 use crate::Outcome;
-use crate::clock::now;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::{read, write_file, write_whole};
 use crate::runs::checksums::write_listed;
 
@@ -49,7 +48,7 @@ impl Recorder {
         let key = sha256(key.as_bytes()).or_fail(ErrorKind::Environment)?;
         // Many jobs start in the same second, and their files may be put into one directory.
         let id = format!("{}-{}", multibeam_coordinator::new_run_id(), &key[..8]);
-        let record = CommandRecord::new(id, key, shard, GoTime::from_unix_nanos(now().0));
+        let record = CommandRecord::new(id, key, shard, go_now());
         let recorder = Self { record, results, failed: Vec::new(), last_run: None };
         recorder.write(None).map(|()| recorder)
     }
@@ -98,7 +97,7 @@ impl Recorder {
     /// # Errors
     /// When a file cannot be written.
     pub fn end(mut self) -> Result<(), Error> {
-        self.record.ended = Some(GoTime::from_unix_nanos(now().0));
+        self.record.ended = Some(go_now());
         self.write(self.record.runs.keys())
     }
 

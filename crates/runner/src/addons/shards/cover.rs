@@ -9,8 +9,8 @@ use multibeam_ginkgo::cover;
 use multibeam_reader::checksums::sha256;
 use multibeam_shards::command::CommandRecord;
 
-use crate::error::Error;
-use crate::files::read;
+use crate::error::{Error, ErrorKind};
+use crate::files::{read, unread};
 
 /// The profile of a job in one of its runs, and the sum of all jobs in the merged run.
 pub(super) const COVER_PROFILE: &str = "coverprofile.out";
@@ -26,13 +26,12 @@ pub fn merge_profiles(paths: &[PathBuf]) -> Result<Option<String>, Error> {
     let mut profiles = Vec::new();
     for path in paths.iter().filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file()))
     {
-        let bytes = read(path, MAX_PROFILE_BYTES).map_err(|error| {
-            Error::environment(format!("cannot read {}: {error}", path.display()))
-        })?;
+        let bytes = read(path, MAX_PROFILE_BYTES)
+            .map_err(|error| unread(ErrorKind::Environment, path, error))?;
         profiles.push(String::from_utf8_lossy(&bytes).into_owned());
     }
     let sum = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)))
-        .map_err(|error| Error::input(format!("cannot merge coverage profiles: {error}")))?;
+        .map_err(|error| Error::input("cannot merge coverage profiles").caused_by(error))?;
     Ok((!profiles.is_empty()).then_some(sum))
 }
 

@@ -38,10 +38,10 @@ pub(super) struct Found {
     pub(super) jobs: Vec<Job>,
     /// The directory of each job.
     pub(super) directories: Vec<PathBuf>,
-    /// What cannot be read. It may have had the newest result of any shard. And why jobs have failed, apart from their
-    /// runs.
+    /// Why the merge is incomplete: files that cannot be read, which may have had the newest result of any shard, and
+    /// failures of jobs that their runs do not show.
     pub(super) problems: Vec<String>,
-    /// Such failures that a later try replaces.
+    /// Failures of jobs that a later try replaces.
     pub(super) repeats: Vec<String>,
     /// The coverage profiles of commands without a run.
     pub(super) profiles: Vec<PathBuf>,
@@ -60,7 +60,7 @@ struct Search<'a> {
     scratch: &'a Path,
     unpacker: Unpacker,
     archives: usize,
-    /// Each with its directory and, if it is merged itself, the ids of its runs.
+    /// Each run with its directory and, if it is merged itself, the ids of its runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
     commands: Vec<FoundCommand>,
     profiles: LooseProfiles,

@@ -1,4 +1,4 @@
-//! A run that is one shard. Its coordinator admits a catalog in which the specs of other shards are not selected. So
+//! Runs one shard of a suite. The coordinator gets a list of specs in which those of other shards are not selected. So
 //! workers, the ledger, and a resume need not know about shards.
 
 use std::io::Write as _;
@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use multibeam_coordinator::Narrow;
 use multibeam_ginkgo::admission::Admission;
-use multibeam_ginkgo::report::GoTime;
 use multibeam_history::{History, file};
 use multibeam_model::TargetId;
 use multibeam_model::run::RunSpec;
@@ -18,14 +17,14 @@ use sha2::{Digest as _, Sha256};
 
 use super::names::ChangingNames;
 use super::settings::{Settings, read_durations};
-use crate::clock::now;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::{read, write_file, write_whole};
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::suites::discovery::SEED;
 
-/// The variables in which GitHub, GitLab, and Buildkite name what all jobs belong to. A repeated job has the same.
+/// The variables in which GitHub, GitLab, and Buildkite name the pipeline of a job. A retry has the same value.
 const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
 
 /// A shard that is under way.
@@ -38,7 +37,7 @@ pub(crate) struct Job {
 }
 
 impl Settings {
-    /// Makes a shard of a new run, if this is one.
+    /// Labels the targets of a new run with their shard, if a shard is wanted.
     pub(crate) fn apply(&self, spec: &mut RunSpec, location: &Location) -> Result<(), Error> {
         keep_whole(spec);
         let Some(shard) = self.shard else { return Ok(()) };
@@ -58,7 +57,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Saves them in the directory of a new run.
+    /// Saves the durations and the record of the shard in the directory of a new run.
     pub(crate) fn save(&self, spec: &RunSpec, directory: &RunDirectory) -> Result<(), Error> {
         let mut csv = Vec::new();
         if !self.durations.is_empty() {
@@ -73,7 +72,7 @@ impl Settings {
             format: FORMAT,
             run: directory.name(),
             name: whole.name,
-            started: GoTime::from_unix_nanos(now().0),
+            started: go_now(),
             shard,
             pipeline: PIPELINES
                 .iter()
@@ -91,7 +90,7 @@ impl Settings {
     }
 }
 
-/// Takes the mark of a shard from a run, which may have been made from one.
+/// Removes the shard label, which a run has if its settings were copied from a shard.
 fn keep_whole(spec: &mut RunSpec) {
     spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
 }
@@ -108,8 +107,8 @@ pub(crate) fn shared_durations(
 }
 
 impl Job {
-    /// The shard that a run is, if it is one.
-    pub(crate) fn of(
+    /// Loads what narrows a run to its shard; `None` if the run is not a shard.
+    pub(crate) fn load(
         spec: &RunSpec,
         directory: &RunDirectory,
         settings: Settings,

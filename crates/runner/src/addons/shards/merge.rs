@@ -13,15 +13,14 @@ use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
 use multibeam_shards::merge::{Summary, sort};
 use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
-use serde::Serialize;
 
 use super::cover::{COVER_PROFILE, merge_profiles};
 use super::find::{Found, find};
 use super::scratch::Scratch;
 use super::settings::{Settings, read_durations};
 use super::write::{self, DURATIONS};
-use crate::error::{Error, ErrorKind, OrFail as _};
-use crate::files::{unwritten, write_file, write_whole};
+use crate::error::Error;
+use crate::files::{unwritten, write_file, write_json, write_whole};
 use crate::history::import;
 use crate::notice::Notices;
 use crate::runs::past;
@@ -56,10 +55,10 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
     merge_with_notes(merge, None, notices)
 }
 
-/// The same, and compares the failures with the notes in a file. The notes of the jobs do not count.
+/// Merges runs, and compares the failures with the notes in a file. The notes of the jobs do not count.
 ///
 /// # Errors
-/// Also when the notes cannot be read, or a job is certified.
+/// As for [`merge`], and when the notes cannot be read, or a job is certified.
 pub fn merge_with_notes(
     merge: &Merge,
     notes: Option<&Path>,
@@ -161,10 +160,6 @@ fn write_run(
     write_json(&to.join(TIMELINE), &summary.timeline)?;
     write_whole(&to.join(RUN_JSON), |out| Ok(summary.run.write(out)?))?;
     Ok((summary.run, warnings))
-}
-
-fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Error> {
-    write_file(path, &serde_json::to_vec(value).or_fail(ErrorKind::Environment)?)
 }
 
 /// Adds durations to a file. Merges that end at the same time wait for each other.

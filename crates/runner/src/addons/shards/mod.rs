@@ -21,5 +21,6 @@ pub(crate) use job::{Job, shared_durations};
 #[doc(hidden)]
 pub use merge::merge_with_notes;
 pub use merge::{Merge, is_merged, merge};
-pub use multibeam_shards::{Division, MOST_SHARDS, Shard};
+#[allow(deprecated)]
+pub use multibeam_shards::{Division, MAX_SHARDS, MOST_SHARDS, Shard};
 pub use settings::{Settings, Sharding};

@@ -10,7 +10,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::layout::RunDirectory;
 use multibeam_shards::{Shard, changing_places};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::{MAX_TEXT, read, write_file};
 use crate::notice::Notices;
 use crate::run_file::origin::Origin;
@@ -19,7 +19,7 @@ use crate::suites::discovery::catalogs;
 /// So many digits in a word may be a time.
 const DIGITS_OF_A_TIME: usize = 6;
 
-/// The lines of the source with such specs.
+/// The lines of the source with specs whose names change.
 #[derive(Debug, Default)]
 pub(crate) struct ChangingNames(pub(super) BTreeSet<String>);
 
@@ -47,7 +47,7 @@ impl ChangingNames {
         Ok(Self(places.collect()))
     }
 
-    /// Saves them in the directory of a new run, one on each line.
+    /// Saves the source lines in the directory of a new run.
     pub(crate) fn save(&self, directory: &RunDirectory) -> Result<(), Error> {
         if self.0.is_empty() {
             return Ok(());
@@ -56,7 +56,7 @@ impl ChangingNames {
         write_file(&file_in(directory), lines.join("\n").as_bytes())
     }
 
-    /// Those that were saved with a run.
+    /// Reads the source lines that were saved with a run.
     pub(super) fn load(directory: &RunDirectory) -> Result<Self, Error> {
         let path = file_in(directory);
         if !path.exists() {

@@ -6,9 +6,9 @@ use std::process::{Child, Command, Stdio};
 
 use multibeam_images::internal::Scratch as Folder;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// Waits for the end of its input, which comes when this process ends, and removes the folder.
+/// A shell script that waits for the end of its input, which comes when this process ends, and removes the folder.
 const SWEEPER: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""#;
 
 /// A hidden folder. If it stays all the same, because there is no shell or the machine went down, the next one that is

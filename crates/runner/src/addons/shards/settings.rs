@@ -11,6 +11,7 @@ use multibeam_shards::{Division, Shard};
 use super::names::ChangingNames;
 use crate::error::{Error, ErrorKind};
 use crate::files::read;
+use crate::history::history_of;
 use crate::notice::Notices;
 
 const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
@@ -28,7 +29,7 @@ pub struct Sharding {
     pub durations: Option<PathBuf>,
 }
 
-/// The same, with the variables and the file read.
+/// A [`Sharding`] after its variables and its file of durations were read.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// The part to run.
@@ -51,8 +52,8 @@ impl Sharding {
     pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
         let shard = match (self.shard, variable(SHARD_VARIABLE)) {
             (None, Some(text)) => {
-                let shard = text.to_string_lossy().parse();
-                Some(shard.map_err(|error| Error::input(format!("{SHARD_VARIABLE}: {error}")))?)
+                let shard = text.to_string_lossy().parse::<Shard>();
+                Some(shard.map_err(|error| Error::input(SHARD_VARIABLE).caused_by(error))?)
             }
             (shard, _) => shard,
         };
@@ -62,7 +63,7 @@ impl Sharding {
         Ok(Settings { shard, durations: durations.unwrap_or_default() })
     }
 
-    /// The same for a run. One that goes on from an earlier one reads nothing.
+    /// The settings of a run. Only a fresh run reads the variables and the file; a resume or a rerun does not.
     pub(crate) fn for_run(&self, is_fresh: bool, notices: &Notices) -> Result<Settings, Error> {
         if is_fresh {
             self.read(notices)
@@ -116,21 +117,19 @@ fn variable(name: &str) -> Option<OsString> {
 pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
     let name = path.display();
     let bytes = read(path, MAX_DURATIONS).map_err(|error| {
-        Error::input(format!("cannot read the durations in {name}: {error}"))
+        Error::input(format!("cannot read the durations in {name}"))
+            .caused_by(error)
             .hint("until `multibeam merge --durations` has written the file, an empty one will do")
     })?;
-    let mut history = History::default();
     if bytes.trim_ascii().is_empty() {
-        return Ok(history);
+        return Ok(History::default());
     }
-    let learned = file::read(&bytes[..], &Origin::default())
-        .map_err(|error| Error::of(ErrorKind::Input, &error).within(format!("in {name}")))?;
+    let learned = file::read(&bytes[..], &Origin::default()).map_err(|error| {
+        Error::from_source(ErrorKind::Input, error).within(format!("in {name}"))
+    })?;
     if let Some(first) = learned.problems.told.first() {
         let lines = multibeam_text::count(learned.problems.count, "line");
         notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first}"));
     }
-    for measurement in &learned.lessons {
-        history.learn(measurement);
-    }
-    Ok(history)
+    Ok(history_of(&learned.lessons))
 }

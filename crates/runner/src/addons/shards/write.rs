@@ -20,7 +20,7 @@ use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
 use super::find::without;
 use crate::error::Error;
-use crate::files::{unwritten, write_beside};
+use crate::files::{unwritten, write_beside, write_with};
 use crate::runs::report_file::ReportFile;
 use crate::snapshot::SNAPSHOTS;
 use crate::triage;
@@ -36,7 +36,7 @@ struct Source<'a> {
     suite: &'a SuiteHeader,
     entries: &'a [Entry],
     summaries: Vec<SpecSummary>,
-    files: &'a [Result<ReportFile, String>],
+    files: &'a [Result<ReportFile, Error>],
 }
 
 /// Merges a target into the directory of a run. `directories` are those of the jobs.
@@ -47,11 +47,11 @@ pub(super) fn target(
 ) -> Result<Joined, Error> {
     let files = Vec::from_iter(target.parts.iter().map(|part| {
         let from = &directories[part.job];
-        ReportFile::of(from, part.target().ok_or_else(String::new)?)
-            .map_err(|error| without(from, error.message()))
+        ReportFile::of(from, part.target().ok_or_else(|| Error::input(""))?)
     }));
-    let reports = files.iter().map(|file| {
-        let file = file.as_ref().map_err(String::clone)?;
+    let reports = files.iter().zip(&target.parts).map(|(file, part)| {
+        let file =
+            file.as_ref().map_err(|error| without(&directories[part.job], error.message()))?;
         let specs = (0..file.len()).map(|at| file.summary(at).clone()).collect();
         Ok(Report { suite: file.suite.clone(), specs })
     });
@@ -132,9 +132,8 @@ pub(super) fn matrix(summary: &RunJson, run: &Path) -> Result<(), Error> {
         source,
         dialect: source.dialect,
     });
-    let (all, path) = (Vec::from_iter(all), run.join(MATRIX_JUNIT));
-    write_beside(&path, |out| matrix_junit(&all, out).map_err(io::Error::other))
-        .map_err(|error| unwritten(&path, error))
+    let all = Vec::from_iter(all);
+    write_with(&run.join(MATRIX_JUNIT), |out| matrix_junit(&all, out).map_err(io::Error::other))
 }
 
 /// Copies the wanted entries of a directory, with all below them. Hidden files and links are left out.
@@ -175,7 +174,7 @@ impl Source<'_> {
     }
 
     fn file(&self, entry: &Entry) -> io::Result<&ReportFile> {
-        self.files[entry.part].as_ref().map_err(|why| io::Error::other(why.clone()))
+        self.files[entry.part].as_ref().map_err(|error| io::Error::other(error.to_string()))
     }
 }
 

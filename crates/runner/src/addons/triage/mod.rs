@@ -12,10 +12,10 @@ pub use stored::read;
 /// How many failed specs are run again, unless the user says otherwise.
 pub const CONFIRM_SPECS: u32 = 10;
 
-/// The most that the user can ask for.
+/// The largest value of `--confirm-specs`.
 pub const MAX_CONFIRM_SPECS: u32 = 80;
 
-/// How long that may take, unless the user says otherwise.
+/// How long running failed specs again may take, unless the user says otherwise.
 pub const CONFIRM_TIME: Duration = Duration::from_secs(15 * 60);
 
 /// What a run is to find out about its failures.
@@ -34,6 +34,6 @@ pub struct Wanted {
 pub struct Budget {
     /// How many specs run again.
     pub specs: u32,
-    /// When those that still run are interrupted.
+    /// After how long the specs that still run are interrupted.
     pub time: Duration,
 }

@@ -1,4 +1,4 @@
-//! Reads and writes `triage.json`.
+//! Reads and writes `triage.json`, which says which failures of a run are flaky, steady, or known.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use multibeam_reader::read_small;
 use multibeam_results::triage::{TRIAGE_FORMAT, TRIAGE_JSON, Triage};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::runs::checksums::write_listed;
 
 #[derive(Serialize, Deserialize)]

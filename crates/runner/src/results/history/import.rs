@@ -33,10 +33,10 @@ pub struct Imported {
 /// Why a file cannot be imported.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
-    /// It cannot be opened or read.
+    /// The file cannot be opened or read.
     #[error("cannot be read")]
     Read(#[from] io::Error),
-    /// It is not a CSV file of durations.
+    /// The file is not a CSV file of durations.
     #[error(transparent)]
     Csv(#[from] FileError),
     /// Results cannot be read. The error names the file.
@@ -47,7 +47,7 @@ pub enum ImportError {
 // === impl Imported ===
 
 impl Imported {
-    /// All of it as a history.
+    /// All imported durations as a history.
     pub fn history(&self) -> History {
         history_of(&self.measurements)
     }
@@ -106,12 +106,8 @@ impl Imported {
             (if is_own { run.id } else { source(place)? }, run.targets.len() == 1);
         for target in run.targets.into_iter().filter(|target| !target.tests.is_empty()) {
             let mut problems = Problems::default();
-            let mut passed = Vec::from_iter(
-                target
-                    .tests
-                    .iter()
-                    .filter(|test| test.role == Role::Test && test.outcome == Outcome::Passed),
-            );
+            let tests = target.tests.iter().filter(|test| test.role == Role::Test);
+            let mut passed = Vec::from_iter(tests.filter(|test| test.outcome == Outcome::Passed));
             // In a dry run, no test takes any time.
             if passed.iter().all(|test| test.took == Some(Duration::ZERO)) {
                 passed.clear();

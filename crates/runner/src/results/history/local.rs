@@ -21,7 +21,7 @@ const FILE: &str = "history.csv";
 /// The file that is locked while the history is replaced.
 const LOCK: &str = ".history.lock";
 
-/// The file of one results directory.
+/// The history file of one results directory.
 #[derive(Clone, Debug)]
 pub struct LocalHistory {
     path: PathBuf,
@@ -33,13 +33,13 @@ pub(crate) enum KeepError {
     /// The file is something else than a history. It is not changed.
     #[error("{} is not a history file, so it is not changed (hint: move it away)", path.display())]
     Other {
-        /// Where.
+        /// The file.
         path: PathBuf,
         /// What is wrong with it.
         #[source]
         source: FileError,
     },
-    /// It cannot be written.
+    /// The file cannot be written.
     #[error(transparent)]
     Write(#[from] WriteError),
 }
@@ -48,11 +48,11 @@ pub(crate) enum KeepError {
 
 impl LocalHistory {
     /// The file in a results directory.
-    pub(crate) fn of(results: &Path) -> Self {
+    pub(crate) fn new(results: &Path) -> Self {
         Self { path: results.join(FILE) }
     }
 
-    /// Reads the file. Problems are printed as one warning and the rest is used: no run fails because of its
+    /// Reads the file. Problems are sent as one warning and the rest is used: no run fails because of its
     /// history.
     pub(crate) fn recall(&self, notices: &Notices) -> History {
         let path = self.path.display();
@@ -128,7 +128,7 @@ impl LocalHistory {
 }
 
 /// A history of these measurements.
-pub(super) fn history_of(measurements: &[Measurement]) -> History {
+pub(crate) fn history_of(measurements: &[Measurement]) -> History {
     let mut history = History::default();
     for measurement in measurements {
         history.learn(measurement);
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn what_runs_learn_comes_together() {
         let results = tempfile::tempdir().unwrap();
-        let history = LocalHistory::of(&results.path().join("new"));
+        let history = LocalHistory::new(&results.path().join("new"));
         assert_eq!(history.recall(&Default::default()), History::default());
         history.learn(&[measurement(1, 10)]).unwrap();
         history.learn(&[measurement(2, 20), measurement(1, 10)]).unwrap();
@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn a_file_of_something_else_is_neither_used_nor_overwritten() {
         let results = tempfile::tempdir().unwrap();
-        let history = LocalHistory::of(results.path());
+        let history = LocalHistory::new(results.path());
         fs::write(&history.path, "my,own,table\n1,2,3\n").unwrap();
         assert_eq!(history.recall(&Default::default()), History::default());
         let refused = history.learn(&[measurement(1, 10)]).unwrap_err();
@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn lines_that_cannot_be_meant_do_not_cost_the_others() {
         let results = tempfile::tempdir().unwrap();
-        let history = LocalHistory::of(results.path());
+        let history = LocalHistory::new(results.path());
         fs::write(&history.path, "spec,seconds\na,-1\n[sig-x] a,0.01\nb,NaN\nc,1e9\n").unwrap();
         assert_eq!(history.recall(&Default::default()).specs(), 1);
         history.learn(&[measurement(1, 20)]).unwrap();

@@ -7,16 +7,18 @@ use std::path::Path;
 
 pub use import::{ImportError, Imported, import};
 pub use local::LocalHistory;
+pub(crate) use local::history_of;
 use multibeam_history::History;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::coordinator::v1::{LearnRequest, ReadHistoryRequest};
 use multibeam_rt::endpoints::Endpoints;
 
 use crate::blocking::block_on;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::location::Location;
 use crate::notice::Notices;
 use crate::services::connect;
+use crate::services::served::Served;
 
 /// Where durations are stored.
 #[derive(Debug)]
@@ -36,14 +38,10 @@ impl Memory {
     /// When the coordinator cannot be reached.
     pub async fn at(location: &Location, results: &Path, notices: &Notices) -> Result<Self, Error> {
         let Some(urls) = &location.endpoint else {
-            return Ok(Self::Here(LocalHistory::of(results)));
+            return Ok(Self::Here(LocalHistory::new(results)));
         };
-        let limit = multibeam_proto::MAX_MESSAGE_BYTES;
-        let client =
-            CoordinatorClient::new(connect::coordinators(urls, &location.tls, notices).await?)
-                .max_decoding_message_size(limit)
-                .max_encoding_message_size(limit);
-        Ok(Self::There(Box::new(client)))
+        let channel = connect::coordinators(urls, &location.tls, notices).await?;
+        Ok(Self::There(Box::new(Served::over(channel, String::new()).coordinator)))
     }
 
     /// Reads the durations. Of a damaged file, the good lines are used.
@@ -79,13 +77,13 @@ impl Memory {
     }
 }
 
-/// The same as [`Memory::recall`], for commands that are not async.
+/// Reads the stored durations with [`Memory::recall`], for commands that are not async.
 ///
 /// # Errors
 /// As for [`Memory::recall`].
 pub fn recall(location: &Location, results: &Path, notices: &Notices) -> Result<History, Error> {
     if location.endpoint.is_none() {
-        return Ok(LocalHistory::of(results).recall(notices));
+        return Ok(LocalHistory::new(results).recall(notices));
     }
     let recalled =
         block_on(async { Memory::at(location, results, notices).await?.recall(notices).await });

@@ -16,9 +16,6 @@ use crate::error::Error;
 use crate::suites::required::known;
 
 /// What the results in a place prove; `None` if no conformance test ran there.
-///
-/// # Errors
-/// When the place cannot be read.
 pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, Error> {
     if !place.join(LOG).exists() && !place.join(JUNIT).exists() {
         return Ok(None);

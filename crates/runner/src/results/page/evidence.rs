@@ -1,4 +1,4 @@
-//! Reads the evidence in the directory of a target.
+//! Reads the evidence of a target for the run's page: what workers saw in the cluster when specs failed.
 
 use std::path::Path;
 
@@ -11,10 +11,10 @@ use crate::files::read;
 /// The most bytes of one `evidence.json`.
 const MAX_FILE_BYTES: usize = 4 << 20;
 
-/// The most bytes of all of them in a target.
+/// The most bytes of all such files in a target together.
 const MAX_TOTAL_BYTES: usize = 128 << 20;
 
-/// The evidence of a target, also that of its shards. A page is right without a file that cannot be read.
+/// The evidence of a target, also that of its shards. Files that cannot be read are left out.
 pub(super) fn collected(target: &Path) -> Collected {
     let entries = std::fs::read_dir(target).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());

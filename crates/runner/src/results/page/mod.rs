@@ -1,4 +1,4 @@
-//! The page of a run: collecting what it shows, and writing it.
+//! The HTML page of a run (`index.html`): collecting what it shows, and writing it.
 
 mod certificate;
 mod evidence;
@@ -14,7 +14,7 @@ use multibeam_report::page::page;
 use multibeam_results::layout::{PAGE, RUN_JSON};
 pub use written::{KnownCause, Written};
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::{read, write_file};
 use crate::notice::Notices;
 use crate::runs::checksums::{is_sealed, seal};
@@ -66,7 +66,7 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
     let is_sealed = is_sealed(directory);
     let written = match input {
         Ok(input) => {
-            let written = Written::of(input, path);
+            let written = Written::new(input, path);
             if !is_sealed && let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
@@ -87,7 +87,7 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
     written
 }
 
-/// Only the files of a run show its causes, so the aggregator cannot put them into the summary itself.
+/// Adds the causes of failures to `run.json`. The aggregator cannot, because only the run's files show them.
 fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
     if written.causes.is_empty() {
         return Ok(());
@@ -96,7 +96,7 @@ fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
     write_file(summary, written.with_causes(&String::from_utf8_lossy(&text)).as_bytes())
 }
 
-/// What another program has written at the end of a run.
+/// Reads the page's path, the causes, and the failures of a run that another program has finished.
 pub fn written(found: &RunResults) -> Written {
     Written::read(found, Some(found.directory.join(PAGE)).filter(|path| path.is_file()))
 }
@@ -106,13 +106,11 @@ pub fn written(found: &RunResults) -> Written {
 /// # Errors
 /// When its results cannot be read.
 pub fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, Error> {
-    Ok(own::page(
-        &own::input(RunResults::in_directory(directory.to_owned())?, results, place)?,
-        directory,
-    ))
+    let found = RunResults::in_directory(directory.to_owned())?;
+    Ok(own::page(&own::input(found, results, place)?, directory))
 }
 
-/// The file beside other results. Nothing is written into directories of other tools.
+/// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.
 pub fn beside(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mut name = path.into_os_string();

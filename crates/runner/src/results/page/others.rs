@@ -1,4 +1,4 @@
-//! What the page of another tool's results shows.
+//! Collects the input of the HTML page for another tool's results, such as a Sonobuoy archive.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What the page of a run of Multibeam shows.
+//! Collects the input of the HTML page for one of Multibeam's own runs.
 
 use std::io::BufReader;
 use std::path::Path;
@@ -59,18 +59,12 @@ pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Resu
 
 /// The page of the run in a directory.
 pub(super) fn page(run: &Run, directory: &Path) -> String {
-    let plugins = run
-        .summary
-        .targets
-        .iter()
-        .map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
+    let targets = run.summary.targets.iter();
+    let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
     page_with_triage(run, &Vec::from_iter(plugins), &triage::read(directory).unwrap_or_default())
 }
 
 /// Reads the report of a target, and the results of its plugins.
-///
-/// # Errors
-/// When they cannot be read.
 pub(super) fn reported(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
     let mut reported = of_suite(found, target)?;
     add_tests(&mut reported, of_target(&found.summary, &found.directory.join(&target.dir))?.0);
@@ -80,12 +74,12 @@ pub(super) fn reported(found: &RunResults, target: &TargetJson) -> Result<Report
 fn of_suite(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
     let file = match found.file(target, REPORT) {
         Ok((file, _)) => file,
-        // It was never discovered.
+        // The target's suite never started, so it has no report.
         Err(_) if target.suite.is_none() => return Ok(Reported::default()),
         Err(error) => return Err(error.into()),
     };
     read(BufReader::new(file)).map_err(|error| {
         let within = format!("in the report of target {}", target.name);
-        Error::of(ErrorKind::Input, &error).within(within)
+        Error::from_source(ErrorKind::Input, error).within(within)
     })
 }

@@ -23,7 +23,7 @@ pub struct Written {
     pub page: Option<PathBuf>,
     /// The causes that are known, the most frequent first.
     pub causes: Vec<KnownCause>,
-    /// By target.
+    /// The failures, by the index of their target.
     failures: Vec<Vec<Failure>>,
 }
 
@@ -38,7 +38,7 @@ pub struct KnownCause {
     pub nodes: Vec<String>,
     /// What to do.
     pub advice: String,
-    /// What failed of it.
+    /// The specs that failed for this cause.
     pub specs: Vec<String>,
 }
 
@@ -52,7 +52,7 @@ struct Causes {
 
 impl Written {
     /// Takes the failures from what has been read for the page.
-    pub(super) fn of(run: Run, page: PathBuf) -> Self {
+    pub(super) fn new(run: Run, page: PathBuf) -> Self {
         let known = causes(&run).into_iter().filter_map(|cause| {
             let Known { title, advice, proof, nodes } = cause.known?;
             let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::files::{unwritten, write_beside, write_file};
 use crate::snapshot::SNAPSHOTS;
 
-/// What has checksums beside the targets. Commands write the page, exports, and the API coverage again.
+/// The files with checksums, besides those of targets. The page, exports, and coverage have none: they get rewritten.
 const LISTED: [&str; 9] = [
     RUN_JSON,
     TRIAGE_JSON,

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
+use multibeam_files::AtomicFile;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
@@ -32,7 +33,7 @@ pub enum FetchError {
         /// What the aggregator says.
         status: Box<Status>,
     },
-    /// It cannot be written.
+    /// The file cannot be written.
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The run's summary cannot be used.
@@ -54,12 +55,12 @@ pub enum FetchError {
 /// For commands that only read: an unknown run, or a file in place of a directory, is wrong input.
 impl From<FetchError> for Error {
     fn from(error: FetchError) -> Self {
-        let exit = match &error {
+        let kind = match &error {
             FetchError::Refused { status, .. } => ErrorKind::of_answer(status.code()),
             FetchError::Write(WriteError { source, .. }) => ErrorKind::of_directory(source),
             FetchError::Summary { .. } | FetchError::Spec { .. } => ErrorKind::Environment,
         };
-        Self::of(exit, &error)
+        Self::from_source(kind, error)
     }
 }
 
@@ -104,19 +105,12 @@ pub async fn fetch_all(
 }
 
 /// Writes the summary of a run that was stopped into `directory`, and gives it.
-///
-/// # Errors
-/// When it cannot be written.
 pub(crate) fn mark_stopped(summary: &RunJson, directory: &Path) -> Result<RunJson, FetchError> {
     let (stopped, path) =
         (concluded(summary.clone().stopped(), directory), directory.join(RUN_JSON));
-    let unfinished = path.with_extension("part");
-    let mut json = Vec::new();
-    let written = stopped.write(&mut json).and_then(|()| fs::write(&unfinished, json));
-    written.and_then(|()| fs::rename(&unfinished, &path)).map_err(|source| {
-        let _ = fs::remove_file(&unfinished);
-        WriteError { path, source }
-    })?;
+    let (file, mut json) = (AtomicFile::new(&path, path.with_extension("part")), Vec::new());
+    let written = stopped.write(&mut json).and_then(|()| file.write(json));
+    written.map_err(|source| WriteError { path, source })?;
     Ok(stopped)
 }
 
@@ -138,9 +132,6 @@ pub async fn summary(results: &ResultsClient<Endpoints>, run: &str) -> Result<Ru
 }
 
 /// A run as it was submitted.
-///
-/// # Errors
-/// When it cannot be fetched or read.
 pub(crate) async fn submitted(
     results: &ResultsClient<Endpoints>,
     run: &str,
@@ -222,25 +213,17 @@ async fn fetch(
     let unfinished = path.with_extension("part");
     let out = tokio::fs::File::create(&unfinished).await.map_err(failed)?;
     let mut out = tokio::io::BufWriter::new(out);
-    let copied = incoming.copy(&mut out).await;
-    let copied = match copied {
-        Ok(()) => out.flush().await.map_err(|source| failed(source).into()),
-        Err(error) => Err(error),
-    };
-    match copied {
-        Ok(()) => Ok(fs::rename(&unfinished, path).map_err(failed)?),
-        Err(error) => {
-            let _ = fs::remove_file(&unfinished);
-            Err(error)
-        }
-    }
+    let discard = || drop(fs::remove_file(&unfinished));
+    incoming.copy(&mut out).await.inspect_err(|_| discard())?;
+    out.flush().await.map_err(failed).inspect_err(|_| discard())?;
+    Ok(fs::rename(&unfinished, path).map_err(failed)?)
 }
 
 /// A file that is being received.
 struct Incoming<'a> {
     chunks: Streaming<Chunk>,
     next: Option<Chunk>,
-    /// Its name or destination, for errors.
+    /// The file's name or destination, for errors.
     path: &'a Path,
 }
 

@@ -67,7 +67,8 @@ pub(crate) async fn claim_open(
         tokio::time::sleep(CLAIM_PAUSE).await;
     }
     let run = directory.name();
-    Err(Error::input(format!("run {run} is under way (hint: `multibeam attach {run}` follows it)")))
+    Err(Error::input(format!("run {run} is under way"))
+        .hint(format!("`multibeam attach {run}` follows it")))
 }
 
 /// Checks that a run has its ledger in its directory.
@@ -111,9 +112,9 @@ pub fn has_only_files(location: &Location, run: Option<&str>) -> bool {
 /// Where a run was found.
 #[derive(Clone, Debug)]
 pub enum Found {
-    /// A coordinator, or the program that runs it, is serving it.
+    /// A coordinator, or the program that runs it, answers questions about the run.
     Served(Box<Served>),
-    /// It is not served: it has ended, or its program was killed. This is its directory.
+    /// No program serves the run: it has ended, or its program was killed. This is its directory.
     Left(RunDirectory),
 }
 
@@ -138,7 +139,7 @@ pub async fn look(
         Err(uds::SocketError::Io { source, .. }) if is_refusal(&source) => {
             Ok(Found::Left(directory))
         }
-        Err(error) => Err(Error::of(ErrorKind::Environment, &error)),
+        Err(error) => Err(Error::from_source(ErrorKind::Environment, error)),
     }
 }
 

@@ -21,19 +21,19 @@ use crate::services::connect;
 /// A run in the list, as `--json` has it.
 #[derive(Debug, Serialize)]
 pub struct Row {
-    /// Its id.
+    /// The id of the run.
     pub run: String,
-    /// Its name.
+    /// The name of the run.
     pub name: String,
     /// `queued`, `running`, `cancelling`, `ended`, or `left`.
     pub state: &'static str,
-    /// How it ended.
+    /// How the run ended.
     #[serde(serialize_with = "in_words")]
     pub verdict: Option<Verdict>,
     /// The run that it waits for.
     #[serde(rename = "waitsFor")]
     pub waits_for: Option<String>,
-    /// Its status, if the list has it at hand.
+    /// The status of the run, if the list has it at hand.
     #[serde(skip)]
     pub status: Option<RunStatus>,
 }
@@ -49,7 +49,7 @@ fn in_words<S: Serializer>(verdict: &Option<Verdict>, to: S) -> Result<S::Ok, S:
     verdict.map(|verdict| verdict.to_string()).serialize(to)
 }
 
-/// All runs there, the oldest first.
+/// All runs at a location, the oldest first.
 ///
 /// # Errors
 /// When the coordinator refuses.

@@ -1,4 +1,4 @@
-//! The lines of a run's log, as the ledger sends them, and the same from files.
+//! The log that `multibeam logs` prints: the form of its lines, and how it is made from files if there is no ledger.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -31,9 +31,9 @@ pub fn state_of(line: &str, target: &str) -> Option<SpecState> {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Filter<'a> {
-    /// Only those of this target.
+    /// Only the specs of this target.
     pub target: Option<&'a str>,
-    /// Only those with this text in their names.
+    /// Only the specs with this text in their names.
     pub spec: Option<&'a str>,
 }
 

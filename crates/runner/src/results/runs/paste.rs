@@ -55,7 +55,7 @@ fn directory(results: &Path, usual: &Path, here: &Path) -> Option<Flag> {
     (results != usual).then(|| ("--results", shown.to_string_lossy().into_owned()))
 }
 
-/// The flags that are not in the environment.
+/// The flags that reach a coordinator, except for those that the environment sets already.
 fn coordinator(location: &Location, variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<Flag> {
     let urls = location.endpoint.as_ref().map(|urls| urls.join(",").into());
     let tls = &location.tls;
@@ -76,7 +76,7 @@ fn coordinator(location: &Location, variable: impl Fn(&str) -> Option<PathBuf>) 
     flags
 }
 
-/// The flags among the words of a command whose values users have named.
+/// Flags whose values are names that users choose, and so may begin with a dash.
 const NAMED: [&str; 4] = ["--spec", "--run", "--resume", "--rerun-failed"];
 
 /// The program and its words as a shell reads them.

@@ -1,4 +1,4 @@
-//! Reading the run that a command names, and printing what is doubtful about it.
+//! Reading the run that a command names, and warning of what is doubtful about it.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::clock::now;
 use crate::error::{Error, with_causes};
 use crate::notice::Notices;
 
-/// How many warnings are printed.
+/// How many warnings are sent. The others are counted.
 const MAX_WARNINGS: usize = 20;
 
 /// Reads a run, or another tool's results; without a name, the newest run.
@@ -37,7 +37,7 @@ pub fn read(results: &Path, run: Option<&str>, notices: &Notices) -> Result<Run,
     Ok(run)
 }
 
-/// Prints warnings. Files that cannot be read come first.
+/// Sends the warnings of the reader as notices. Files that cannot be read come first.
 pub fn warn_of(warnings: &[Warning], notices: &Notices) {
     let mut sorted = Vec::from_iter(warnings);
     sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));

@@ -12,7 +12,8 @@ use multibeam_results::layout::REPORT;
 use multibeam_results::run_json::TargetJson;
 use serde_json::value::RawValue;
 
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
+use crate::files::unread;
 
 /// The merged report of a target.
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub struct ReportFile {
 }
 
 impl ReportFile {
-    /// Reads that of a target in the directory of a run.
+    /// Reads the report of a target in the directory of a run.
     ///
     /// # Errors
     /// When it cannot be read.
@@ -35,8 +36,7 @@ impl ReportFile {
         let ginkgo = target.suite.as_ref().and_then(|suite| suite.ginkgo.split(' ').next());
         let dialect = Dialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
         let path = run.join(&target.dir).join(REPORT);
-        Self::read(&path, dialect)
-            .map_err(|error| Error::environment(format!("cannot read {}: {error}", path.display())))
+        Self::read(&path, dialect).map_err(|error| unread(ErrorKind::Environment, &path, error))
     }
 
     fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {

@@ -33,15 +33,13 @@ pub async fn failures_of(
     if let Some(only) = only {
         keep(only, &mut summary);
         if summary.targets.iter().all(|target| target.failures.is_empty()) {
-            return Err(Error::input(format!(
-                "no failed spec of run {run} has {only:?} in its name (hint: `multibeam results {run}` lists them)"
-            )));
+            let what = format!("no failed spec of run {run} has {only:?} in its name");
+            return Err(Error::input(what).hint(format!("`multibeam results {run}` lists them")));
         }
     }
     let Some(spec) = of_failures(spec, &summary) else {
-        return Err(Error::input(format!(
-            "no spec failed in run {run} (hint: `multibeam results {run}` says how it ended)"
-        )));
+        return Err(Error::input(format!("no spec failed in run {run}"))
+            .hint(format!("`multibeam results {run}` says how it ended")));
     };
     Ok((spec, summary))
 }
@@ -68,11 +66,10 @@ pub(crate) async fn submitted(
 /// Leaves only the failures of some specs: the one with exactly this name, or all that a search for it finds.
 fn keep(only: &str, summary: &mut RunJson) {
     let failures = || summary.targets.iter().flat_map(|target| &target.failures);
-    let exact = failures().any(|failure| failure.spec == only);
+    let is_exact = failures().any(|failure| failure.spec == only);
+    let is_wanted = |spec: &str| if is_exact { spec == only } else { finds(only, spec) };
     for target in &mut summary.targets {
-        target.failures.retain(|failure| {
-            if exact { failure.spec == only } else { finds(only, &failure.spec) }
-        });
+        target.failures.retain(|failure| is_wanted(&failure.spec));
     }
 }
 

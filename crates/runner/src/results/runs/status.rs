@@ -1,4 +1,4 @@
-//! The status of a run that is served.
+//! Gets the current status of a run from its coordinator.
 
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
@@ -6,7 +6,7 @@ use multibeam_results::status::status_of;
 use tonic::Code;
 
 use super::fetch::summary;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::services::served::Served;
 
 /// Asks the coordinator. It has only the newest runs in memory, so older ones are read from the ledger.

@@ -1,4 +1,4 @@
-//! Reading the ledger of a run whose program is gone.
+//! Opens the ledger (the store of results) of a run whose program is gone, to make result files from it.
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -25,7 +25,7 @@ use tempfile::TempDir;
 use super::checksums::check_plugins;
 use super::fetch::{self, FetchError, fetch_all, mark_stopped};
 use super::find::{require_ledger, summary};
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::WriteError;
 use crate::plugins::records::concluded;
 use crate::services::roles;
@@ -37,7 +37,7 @@ pub struct Stored {
     ledger: Handle,
     /// The run's record.
     pub record: Arc<RunRecord>,
-    /// The files made from it.
+    /// A client for the result files that are made from the ledger.
     pub results: ResultsClient<Endpoints>,
     /// Whether the run was stopped. The ledger does not know that.
     is_stopped: bool,
@@ -75,15 +75,8 @@ impl Stored {
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
         let is_stopped = summary(directory).is_some_and(|summary| summary.resumable);
-        Ok(Self {
-            tasks,
-            ledger,
-            record,
-            results,
-            is_stopped,
-            directory: directory.path().to_owned(),
-            _copy: copy,
-        })
+        let directory = directory.path().to_owned();
+        Ok(Self { tasks, ledger, record, results, is_stopped, directory, _copy: copy })
     }
 
     /// The summary of the run.
@@ -121,8 +114,10 @@ fn open_store(ledger: &Path) -> Result<(Store, Option<TempDir>), Error> {
     let copy = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
     let copy = copy.and_then(|copy| copy_tree(ledger, copy.path()).map(|()| copy));
     let copy = copy.map_err(|error| {
-        let what = format!("cannot copy the read-only ledger {}: {error}", ledger.display());
-        Error::environment(what).hint("set TMPDIR to a directory with enough space")
+        let what = format!("cannot copy the read-only ledger {}", ledger.display());
+        Error::environment(what)
+            .caused_by(error)
+            .hint("set TMPDIR to a directory with enough space")
     })?;
     Ok((Store::open(copy.path()).or_fail(ErrorKind::Environment)?, Some(copy)))
 }

@@ -9,7 +9,7 @@ use multibeam_proto::coordinator::v1::ReadTimelineRequest;
 pub use multibeam_reader::own::timeline as read;
 use multibeam_results::layout::TIMELINE;
 
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::write_whole;
 use crate::services::served::Served;
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::error::Error as StdError;
 use std::path::{Path, PathBuf};
 
-use multibeam_kubernetes::Access;
 use multibeam_kubernetes::kubeconfig::{Entry, look_up};
+use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
+use multibeam_model::run::ClusterSpec;
 use multibeam_runfile::MAX_PLAIN_NAME;
 
 use super::load::Loaded;
@@ -23,11 +24,11 @@ pub struct Clusters {
 /// A cluster that the user has chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chosen {
-    /// Its name, which no other one has.
+    /// The name of the cluster, unique among the chosen ones.
     pub name: String,
-    /// Its kubeconfig, with an absolute path. `None` if the context is spread over the files of $KUBECONFIG.
+    /// The absolute path of the kubeconfig. `None` if the context is spread over the files of $KUBECONFIG.
     pub kubeconfig: Option<PathBuf>,
-    /// Its context.
+    /// The context in the kubeconfig.
     pub context: String,
 }
 
@@ -54,6 +55,11 @@ pub fn accesses(loaded: Option<&Loaded>, args: &Clusters) -> Result<Vec<Access>,
         return Ok(choose(args)?.iter().map(Chosen::access).collect());
     };
     Ok(loaded.run.clusters.iter().map(Access::from).collect())
+}
+
+/// Opens a cluster of a run with the usual time limits, which leave time for a login that asks the user.
+pub(crate) async fn open_cluster(cluster: &ClusterSpec) -> Result<Cluster, ClusterError> {
+    Cluster::open(&Access::from(cluster), Timeouts::default()).await
 }
 
 /// An error of a cluster without the cluster's name, for places that show it anyway.
@@ -102,18 +108,18 @@ fn given(args: &Clusters) -> Result<Vec<Given<'_>>, Error> {
             files.iter().zip(contexts).map(|(file, name)| (Some(*file), Some(*name))).collect()
         }
         (files, contexts) => {
-            return Err(Error::input(format!(
-                "expected a context for each of the {} kubeconfigs, got {} (hint: the first context belongs to the first kubeconfig, and so on)",
-                files.len(),
-                contexts.len()
-            )));
+            let (files, found) = (files.len(), contexts.len());
+            let what =
+                format!("expected a context for each of the {files} kubeconfigs, got {found}");
+            let hint = "the first context belongs to the first kubeconfig, and so on";
+            return Err(Error::input(what).hint(hint));
         }
     })
 }
 
 fn find((kubeconfig, context): Given<'_>) -> Result<Entry, Error> {
     let access = Access {
-        // Until it has a name.
+        // The cluster gets its name later.
         cluster: String::new(),
         kubeconfig: kubeconfig.map(Path::to_owned),
         context: context.map(str::to_owned),

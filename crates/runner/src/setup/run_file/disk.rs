@@ -10,6 +10,7 @@ use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::finding;
 use super::paths::absolute;
+use crate::error::Error;
 use crate::files::{MAX_TEXT, read};
 
 /// What to check on this host.
@@ -50,8 +51,8 @@ pub fn check(mentions: &[Mention], directory: &Path, extent: Extent) -> Vec<Diag
     let mut servers = Servers::default();
     let wanted = mentions.iter().filter(|mention| extent.covers(&mention.what));
     let wrong = wanted.filter_map(|mention| {
-        let (place, code, text) = mistake(mention, directory, &mut servers).err()?;
-        Some(finding(place, Severity::Error, code, &text))
+        let (place, code, error) = mistake(mention, directory, &mut servers).err()?;
+        Some(finding(place, Severity::Error, code, &error.to_string()))
     });
     wrong.collect()
 }
@@ -60,13 +61,13 @@ fn mistake<'a>(
     mention: &'a Mention,
     directory: &Path,
     servers: &mut Servers,
-) -> Result<(), (&'a Place, Code, String)> {
+) -> Result<(), (&'a Place, Code, Error)> {
     let Mention { what, place, context: at_context } = mention;
-    let here = |code| move |text| (place, code, text);
+    let here = |code| move |error| (place, code, error);
     match what {
-        Mentioned::Binary { path, .. } => {
-            check_binary(&absolute(directory, path)).map_err(here(Code::BadSuite))
-        }
+        Mentioned::Binary { path, .. } => check_binary(&absolute(directory, path))
+            .map_err(Error::input)
+            .map_err(here(Code::BadSuite)),
         Mentioned::Digest { path, sha256 } => {
             check_digest(&absolute(directory, path), sha256).map_err(here(Code::BadSuite))
         }
@@ -86,57 +87,57 @@ fn mistake<'a>(
             let server =
                 check_kubeconfig(cluster, &path, context.as_deref()).map_err(|mistake| {
                     let place = if mistake.in_context { at_context } else { place };
-                    (place, Code::BadKubeconfig, mistake.message)
+                    (place, Code::BadKubeconfig, Error::input(mistake.message))
                 })?;
             let added = servers.add(server, cluster, at_context.line);
-            added.map_err(|text| (at_context, Code::Duplicate, text))
+            added.map_err(|error| (at_context, Code::Duplicate, error))
         }
     }
 }
 
 /// Compares digests. A binary that cannot be read is reported elsewhere.
-fn check_digest(path: &Path, expected: &str) -> Result<(), String> {
+fn check_digest(path: &Path, expected: &str) -> Result<(), Error> {
     match inspect_blocking(path) {
-        Ok(found) if found.digest != expected => Err(format!(
-            "expected {} to have this SHA-256, but it has {} (hint: is one of them from another release?)",
-            path.display(),
-            found.digest
-        )),
+        Ok(found) if found.digest != expected => {
+            let (path, found) = (path.display(), found.digest);
+            Err(Error::input(format!("expected {path} to have this SHA-256, but it has {found}"))
+                .hint("is one of them from another release?"))
+        }
         _ => Ok(()),
     }
 }
 
-fn check_work_dir(path: &Path) -> Result<(), String> {
+fn check_work_dir(path: &Path) -> Result<(), Error> {
     let expected = || format!("expected a directory at {}", path.display());
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => Ok(()),
-        Ok(_) => Err(format!("{}, but that is a file", expected())),
-        Err(error) => Err(format!(
-            "{}: {error} (hint: the suite processes run in this directory)",
-            expected()
-        )),
+        Ok(_) => Err(Error::input(expected() + ", but that is a file")),
+        Err(error) => Err(Error::input(expected())
+            .caused_by(error)
+            .hint("the suite processes run in this directory")),
     }
 }
 
 /// The suite makes a secret of the file in every namespace. A cluster refuses one without `auths`.
-fn check_logins(path: &Path) -> Result<(), String> {
+fn check_logins(path: &Path) -> Result<(), Error> {
     let expected =
         || format!("expected a file with logins, as of `docker login`, at {}", path.display());
-    let text = read(path, MAX_TEXT).map_err(|error| format!("{}: {error}", expected()))?;
+    let text = read(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
     match serde_json::from_slice::<serde_json::Value>(&text) {
         Ok(config) if config["auths"].is_object() => Ok(()),
-        _ => Err(format!("{}, but it has no \"auths\"", expected())),
+        _ => Err(Error::input(expected() + ", but it has no \"auths\"")),
     }
 }
 
 /// The results directory may be missing, because it is created, but there must not be a file in its place.
-fn check_results(path: &Path) -> Result<(), String> {
+fn check_results(path: &Path) -> Result<(), Error> {
     let there = path.ancestors().find_map(|part| Some((part, fs::metadata(part).ok()?)));
     match there {
-        Some((part, found)) if !found.is_dir() => Err(format!(
-            "expected a directory or nothing at {}, but that is a file (hint: each run gets its own directory in results.dir)",
-            part.display()
-        )),
+        Some((part, found)) if !found.is_dir() => {
+            let what = format!("expected a directory or nothing at {}", part.display());
+            Err(Error::input(what + ", but that is a file")
+                .hint("each run gets its own directory in results.dir"))
+        }
         _ => Ok(()),
     }
 }
@@ -148,7 +149,7 @@ struct Servers(BTreeMap<Server, (String, usize)>);
 impl Servers {
     /// Refuses a cluster that has two names, because two sessions would use it at once. Two addresses of the
     /// same cluster are found only when workers ask for its identity.
-    fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), String> {
+    fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
         let Some((first, of_first)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
             return Ok(());
@@ -158,9 +159,8 @@ impl Servers {
         } else {
             format!("the other one is on line {of_first}")
         };
-        Err(format!(
-            "{first:?} and {cluster:?} are the same cluster: both are at {server} (hint: {hint})"
-        ))
+        let what = format!("{first:?} and {cluster:?} are the same cluster: both are at {server}");
+        Err(Error::input(what).hint(hint))
     }
 }
 

@@ -10,7 +10,7 @@ use super::disk::{self, Extent};
 use super::findings::usable;
 use super::paths::absolute;
 use super::spec::run_spec;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::read_start;
 use crate::location::Location;
 use crate::notice::Notices;
@@ -26,11 +26,11 @@ pub struct Loaded {
     pub mirror: Option<String>,
     /// Where the audit events of its clusters are. The path of a log is absolute.
     pub coverage: Option<Coverage>,
-    /// Its plugins. Their paths are absolute.
+    /// The plugins of the run. Their paths are absolute.
     pub plugins: PluginList,
     /// `results.dir` of the run file, absolute.
     results: PathBuf,
-    /// Its name, for findings about it.
+    /// The name of the file, for findings about it.
     pub name: String,
     /// The files and directories that it names, with their positions.
     pub(crate) mentions: Vec<Mention>,
@@ -59,11 +59,11 @@ impl Loaded {
 /// The content of a file that may be a run file or a product file.
 #[derive(Debug)]
 pub struct Source {
-    /// Its name, for findings about it.
+    /// The name of the file, for findings about it.
     pub name: String,
     /// The content.
     pub bytes: Vec<u8>,
-    /// Its directory, absolute.
+    /// The absolute path of the file's directory.
     pub(super) directory: PathBuf,
 }
 
@@ -80,7 +80,7 @@ pub fn load(
     load_source(Source::read(path)?, mode, extent, notices)
 }
 
-/// The same for a file that was already read.
+/// Checks a run file that was already read, and sends its warnings.
 ///
 /// # Errors
 /// When it has mistakes.
@@ -94,7 +94,7 @@ pub fn load_source(
     usable(loaded, found, notices)
 }
 
-/// The same, but gives the findings instead of sending them.
+/// Checks a run file, and returns the findings instead of sending them.
 pub fn examine(
     source: Source,
     mode: Option<Mode>,
@@ -136,7 +136,8 @@ fn releases(file: &RunFile, directory: &Path) -> Vec<OfRelease> {
     let targets = file.targets.iter().enumerate();
     let found = targets.filter_map(|(index, target)| {
         // A mirror also has the conformance image.
-        let registry = target.suite.registry.as_ref().or(file.images.mirror.as_ref()).map(|text| {
+        let registry = target.suite.registry.as_ref().or(file.images.mirror.as_ref());
+        let registry = registry.map(|text| {
             let path = absolute(directory, text);
             let is_path = text.starts_with(['/', '.']) || path.exists();
             if is_path { path.to_string_lossy().into_owned() } else { text.clone() }
@@ -177,14 +178,11 @@ impl Source {
         };
         let name = path.display().to_string();
         let read = result.map(|(bytes, directory)| Self { name, bytes, directory });
-        read.map_err(|error| {
-            let what = format!("cannot read the run file {}: {error}", path.display());
-            match error.kind() {
-                std::io::ErrorKind::NotFound => {
-                    Error::input(what).hint("`multibeam init > run.yaml` writes one")
-                }
-                _ => Error::input(what),
-            }
+        read.map_err(|source| {
+            let is_missing = source.kind() == std::io::ErrorKind::NotFound;
+            let error = Error::input(format!("cannot read the run file {}", path.display()))
+                .caused_by(source);
+            if is_missing { error.hint("`multibeam init > run.yaml` writes one") } else { error }
         })
     }
 }

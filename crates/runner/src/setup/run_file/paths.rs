@@ -4,14 +4,8 @@ use std::path::{Component, Path, PathBuf};
 
 /// Resolves a path in a run file that lies in `directory`.
 pub(super) fn absolute(directory: &Path, path: &str) -> PathBuf {
-    let mut out = PathBuf::new();
-    for part in directory.join(path).components() {
-        // Only "." is removed: ".." may lead through a symbolic link.
-        if part != Component::CurDir {
-            out.push(part);
-        }
-    }
-    out
+    // Only "." is removed: ".." may lead through a symbolic link.
+    directory.join(path).components().filter(|part| *part != Component::CurDir).collect()
 }
 
 #[cfg(test)]

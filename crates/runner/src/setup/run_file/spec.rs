@@ -98,6 +98,8 @@ fn pod_spec(pods: &Pods, directory: &Path) -> PodSpec {
 
 fn limits(file: &RunFile) -> Limits {
     let own = &file.limits;
+    let by_tag = file.concurrency.by_tag.iter();
+    let by_tag = by_tag.map(|rule| TagLimit { tag: rule.matches.clone(), at_once: rule.at_once });
     let rules = file.spec_timeouts.by_tag.iter().map(|rule| SpecTimeout {
         tag: Some(rule.matches.clone()),
         limit: rule.timeout.map_or(NO_LIMIT, duration),
@@ -117,12 +119,7 @@ fn limits(file: &RunFile) -> Limits {
         concurrency: Concurrency {
             per_cluster: file.concurrency.per_cluster,
             adaptive: file.concurrency.adaptive,
-            by_tag: file
-                .concurrency
-                .by_tag
-                .iter()
-                .map(|rule| TagLimit { tag: rule.matches.clone(), at_once: rule.at_once })
-                .collect(),
+            by_tag: by_tag.collect(),
         },
     }
 }

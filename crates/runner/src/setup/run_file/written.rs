@@ -14,7 +14,7 @@ pub(crate) struct Described {
     pub(crate) suite: Option<Suite>,
     /// Where the images are.
     pub(crate) registry: Option<String>,
-    /// Whether that is an archive or a directory, which does not have the images of the specs.
+    /// Whether `registry` is an archive or a directory, which does not have the images of the specs.
     pub(crate) has_suites_only: bool,
     /// The selection, if it has a name.
     pub(crate) mode: Option<Mode>,
@@ -27,18 +27,18 @@ pub(crate) struct Described {
     pub(crate) processes: Option<u32>,
     /// The absolute paths of plugins.
     pub(crate) plugins: Vec<String>,
-    /// How long each may take.
+    /// How long each plugin may take.
     pub(crate) plugin_timeout: Option<HumanDuration>,
-    /// Whether they run without a suite.
+    /// Whether the plugins run without a suite.
     pub(crate) has_only_plugins: bool,
-    /// At least one.
+    /// The clusters; at least one.
     pub(crate) clusters: Vec<Known>,
 }
 
 /// Keys of a run file that are written as the user gives them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Settings {
-    /// Of the run, and of its target if there is only one.
+    /// The name of the run, and of its target if there is only one.
     pub(crate) name: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) label_filter: Option<String>,
@@ -59,7 +59,7 @@ pub(crate) enum Suite {
 }
 
 /// A cluster, and what it said about itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Known {
     pub(crate) name: String,
     pub(crate) kubeconfig: Option<String>,
@@ -129,9 +129,7 @@ impl Described {
         for (key, patterns) in [("focus", &focus), ("skip", &skip), ("args", args)] {
             if !patterns.is_empty() {
                 let _ = writeln!(suite, "  {key}:");
-                patterns
-                    .iter()
-                    .for_each(|pattern| _ = writeln!(suite, "    - {}", scalar(pattern)));
+                suite.extend(patterns.iter().map(|pattern| format!("    - {}\n", scalar(pattern))));
             }
         }
         suite.extend(label_filter.iter().map(|text| format!("  labelFilter: {}\n", scalar(text))));

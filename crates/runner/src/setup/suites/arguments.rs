@@ -23,7 +23,7 @@ pub struct Arguments {
     pub seed: Option<i64>,
     /// `--ginkgo.fail-fast`.
     pub fail_fast: Option<bool>,
-    /// All others.
+    /// All other arguments.
     pub rest: Vec<String>,
 }
 
@@ -48,13 +48,9 @@ impl Arguments {
         rest.retain(|arg| arg.trim_start_matches('-') != "test.count=1");
         let own = last(&mut rest, "ginkgo.timeout", "a duration such as 90m", duration)?;
         let of_go = last(&mut rest, "test.timeout", "a duration such as 90m", duration)?;
+        let shortest = [own, of_go].into_iter().flatten().filter(|time| !time.is_zero()).min();
         Ok(Self {
-            timeout: [own, of_go]
-                .into_iter()
-                .flatten()
-                .filter(|time| !time.is_zero())
-                .min()
-                .or(own),
+            timeout: shortest.or(own),
             seed: last(&mut rest, "ginkgo.seed", "a number", |text| text.parse().ok())?,
             focus: take(&mut rest, &["ginkgo.focus"]),
             skip: take(&mut rest, &["ginkgo.skip"]),

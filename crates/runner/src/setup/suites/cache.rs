@@ -13,7 +13,7 @@ use crate::notice::Notices;
 
 static FOUND: OnceLock<PathBuf> = OnceLock::new();
 
-/// The cache directory. If the usual one cannot be used, it is a temporary directory, and a note is printed
+/// The cache directory. If the usual one cannot be used, it is a temporary directory, and a note is sent
 /// once. Discovery is then only repeated after a restart of the host.
 pub fn directory(notices: &Notices) -> PathBuf {
     let find = || {
@@ -27,7 +27,7 @@ pub fn directory(notices: &Notices) -> PathBuf {
     FOUND.get_or_init(find).clone()
 }
 
-/// The cache directory for a command that only reads: nothing is created, and nothing is printed.
+/// The cache directory for a command that only reads: nothing is created, and no note is sent.
 pub(crate) fn for_reading() -> Option<PathBuf> {
     FOUND.get().cloned().or_else(|| usual(|name| std::env::var_os(name)))
 }

@@ -7,7 +7,7 @@ use multibeam_text::clean;
 use super::images::needed;
 use crate::error::Error;
 
-/// Their names: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
+/// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
 const CONFORMANCE: [&str; 14] = [
     "agnhost",
     "busybox",

@@ -14,7 +14,7 @@ use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
 use super::cache;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::notice::Notices;
 use crate::run_file::origin::Origin;
 use crate::shown_path::shown_path;

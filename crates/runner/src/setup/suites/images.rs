@@ -17,9 +17,9 @@ const OFFICIAL: &str = "registry.k8s.io";
 
 /// The images that a suite uses.
 pub struct Needed {
-    /// Those that its specs pull, in order.
+    /// The images that the specs pull, in order.
     pub images: Vec<String>,
-    /// Those that it expects to be missing or private.
+    /// The images that the suite expects to be missing or private.
     pub untouched: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ pub fn source(named: Option<&str>) -> Result<SuiteSource, ImageError> {
 /// Gets the suite of a release, and shows how far it is.
 ///
 /// # Errors
-/// When it cannot be had.
+/// When the suite cannot be downloaded or unpacked.
 pub async fn download(
     source: &SuiteSource,
     release: &str,
@@ -48,10 +48,10 @@ pub async fn download(
     get(source, release, notices).await.map_err(with_hint)
 }
 
-/// The same, without advice about `--registry`.
+/// Gets the suite of a release. Unlike [`download`], its errors have no advice about `--registry`.
 ///
 /// # Errors
-/// When it cannot be had.
+/// When the suite cannot be downloaded or unpacked.
 pub async fn get(
     source: &SuiteSource,
     release: &str,
@@ -100,10 +100,8 @@ pub async fn needed(suite: &Path) -> Result<Needed, Error> {
     let is_image = |line: &&str| line.contains('/') && !line.contains(char::is_whitespace);
     let mut images: Vec<String> = text.lines().filter(is_image).map(str::to_owned).collect();
     if images.is_empty() || !output.is_success {
-        return Err(Error::input(format!(
-            "{} does not list images (hint: only Kubernetes' e2e.test does)",
-            clean(&suite.to_string_lossy())
-        )));
+        let what = format!("{} does not list images", clean(&suite.to_string_lossy()));
+        return Err(Error::input(what).hint("only Kubernetes' e2e.test does"));
     }
     images.sort();
     images.dedup();

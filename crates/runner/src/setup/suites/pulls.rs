@@ -38,10 +38,8 @@ pub async fn named(
         );
         if images.is_empty() || images.len() > MAX_IMAGES {
             let (file, found) = (file.display(), if images.is_empty() { "none" } else { "more" });
-            let what = format!(
-                "expected images to pull in {file}, got {found} (hint: one in each line, at most {MAX_IMAGES})"
-            );
-            return Err(Error::input(what));
+            return Err(Error::input(format!("expected images to pull in {file}, got {found}"))
+                .hint(format!("one in each line, at most {MAX_IMAGES}")));
         }
     }
     Ok(images.into_iter().collect())

@@ -1,4 +1,4 @@
-//! Asking a suite about itself.
+//! Asks a suite's binary about itself with flags such as `--version` and `--list-images`, without running a spec.
 
 use std::io;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::error::Error;
 /// How long a suite may take to answer a question about itself.
 const ANSWER: Duration = Duration::from_secs(60);
 
-/// The size of an answer.
+/// The most bytes of an answer.
 const ANSWER_BYTES: u64 = 4 << 20;
 
 /// What a suite printed.
@@ -33,7 +33,7 @@ pub(super) async fn ask(suite: &Path, flag: &str) -> Result<Answer, Error> {
     ask_with(suite, flag, &[]).await
 }
 
-/// The same with more variables in its environment.
+/// Asks a suite as [`ask`] does, with more variables in its environment.
 pub(super) async fn ask_with(
     suite: &Path,
     flag: &str,
@@ -69,7 +69,7 @@ pub(crate) async fn has_flag(suite: &Path, name: &'static str) -> bool {
         && answer("-test.list=^$").await.is_some_and(|answer| !answer.is_refusal)
 }
 
-/// `None` if it prints too much.
+/// Runs a suite with these flags, and returns its output; `None` if that is too long.
 async fn printed(suite: &Path, flags: &[&str], env: &[(&str, &str)]) -> io::Result<Option<Answer>> {
     // A plain name would be looked for in PATH.
     let mut command = Command::new(std::path::absolute(suite)?);

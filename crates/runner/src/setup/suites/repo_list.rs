@@ -22,7 +22,7 @@ pub const REPO: &str = "KUBE_TEST_REPO";
 /// How much of an image's name the suite keeps in its tag in the one repository.
 const NAME_IN_TAG: usize = 95;
 
-/// The length of the hash that follows it, with the dash before it.
+/// The length of the hash at the end of such a tag, with the dash before it.
 const HASH_IN_TAG: usize = 17;
 
 /// Where the suite looks for its images.
@@ -30,12 +30,12 @@ const HASH_IN_TAG: usize = 17;
 pub enum Registries {
     /// The entries of a list.
     List(BTreeMap<String, String>),
-    /// The repository that has all of them.
+    /// The repository that has all images.
     Repository(String),
 }
 
 impl Registries {
-    /// Those that the environment names.
+    /// The registries that the environment names.
     ///
     /// # Errors
     /// Unless exactly one of the variables is set, and can be used.
@@ -135,7 +135,7 @@ fn inherited(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// The suite would panic without a path.
+/// Refuses a repository without a path, at which the suite would panic.
 fn check(repository: &str) -> Result<(), Error> {
     repository.contains('/').then_some(()).ok_or_else(|| {
         Error::input(format!("expected a repository in {REPO}, got {repository:?}"))

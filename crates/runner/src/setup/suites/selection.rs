@@ -16,7 +16,7 @@ use multibeam_worker::agent::check_binary;
 
 use super::arguments::{Arguments, replace_paths};
 use super::images::release;
-use crate::error::{Error, ErrorKind, OrFail as _};
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::files::{read, write_new};
 use crate::notice::Notices;
 use crate::run_file::clusters::{Chosen, Clusters, choose};
@@ -68,7 +68,7 @@ pub struct Selection {
     /// Plugins. If nothing here selects a suite or its specs, only they run. [`Run::plugins`](crate::Run::plugins)
     /// adds to them.
     pub plugins: Vec<PathBuf>,
-    /// How long each of them may take.
+    /// How long each plugin may take.
     pub plugin_timeout: Option<Duration>,
     /// Where to save these settings as a run file.
     pub save: Option<PathBuf>,
@@ -136,7 +136,7 @@ async fn describe(
     };
     let named = args.names_clusters();
     let clusters = if foreign && !named {
-        vec![Known::without_kubeconfig("local")]
+        vec![Known { name: "local".to_owned(), ..Known::default() }]
     } else {
         known(args, choose(&args.clusters)?, notices).await?
     };
@@ -158,11 +158,9 @@ async fn describe(
     {
         notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
     }
-    let focus = match !names_specs && !foreign && mode.is_none() {
-        // Leaving some specs out of the conformance suite does not add the others.
-        true => Mode::CertifiedConformance.focus(),
-        false => args.focus.clone(),
-    };
+    // Leaving some specs out of the conformance suite does not add the others.
+    let only_skips = !names_specs && !foreign && mode.is_none();
+    let focus = if only_skips { Mode::CertifiedConformance.focus() } else { args.focus.clone() };
     let (registry, has_suites_only) =
         match args.registry.as_deref().map(SuiteSource::parse).transpose()? {
             Some(SuiteSource::Registry(registry)) => (Some(registry), false),
@@ -223,7 +221,7 @@ fn settled(given: &Selection) -> Result<(Selection, Settings), Error> {
     Ok((selection, settings))
 }
 
-/// `./my.test` or `v1.36.2`.
+/// Reads the value of `--suite`: a path such as `./my.test`, or a release such as `v1.36.2`.
 fn suite(text: &str) -> Result<Suite, Error> {
     let numbers = text.strip_prefix('v').unwrap_or(text);
     let is_number = numbers.starts_with(|c: char| c.is_ascii_digit()) && !text.contains('/');
@@ -242,7 +240,7 @@ async fn known(
     chosen: Vec<Chosen>,
     notices: &Notices,
 ) -> Result<Vec<Known>, Error> {
-    // Somebody waits for it.
+    // The timeout is short, because the user is waiting.
     let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
     let ask =
         |access: Access| async move { Cluster::open(&access, timeouts).await?.identify().await };
@@ -252,8 +250,7 @@ async fn known(
     let mut seen: Vec<(String, String)> = Vec::new();
     let mut known = Vec::new();
     for (one, answer) in chosen.into_iter().zip(answers) {
-        let Identity { uid, git_version, .. } =
-            answer.map_err(|error| Error::of(ErrorKind::Environment, &error))?;
+        let Identity { uid, git_version, .. } = answer.or_fail(ErrorKind::Environment)?;
         if let Some((_, other)) = seen.iter().find(|(known, _)| *known == uid) {
             return Err(Error::input(format!(
                 "expected different clusters, but {other} and {} are the same one",
@@ -296,7 +293,7 @@ fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, Error> {
     })
 }
 
-/// `v1.36.2: certified conformance suite on east and west`.
+/// Tells the user what a target will run, such as `v1.36.2: mode quick, on east and west`.
 fn understood(described: &Described, target: &str, clusters: &[&Known]) -> String {
     let suite = match &described.suite {
         Some(Suite::Binary(path)) => format!(" of {path}"),
@@ -332,28 +329,14 @@ fn save(path: &Path, text: &str) -> Result<(), Error> {
         return Ok(());
     }
     write_new(path, text.as_bytes()).map_err(|error| {
-        let what = format!("cannot write {}: {error}", path.display());
+        let what = format!("cannot write {}", path.display());
         match error.kind() {
             io::ErrorKind::AlreadyExists => {
-                Error::input(what).hint("use it with -f, or save to another name")
+                Error::input(what).caused_by(error).hint("use it with -f, or save to another name")
             }
-            _ => Error::environment(what),
+            _ => Error::environment(what).caused_by(error),
         }
     })
-}
-
-// === impl Known ===
-
-impl Known {
-    fn without_kubeconfig(name: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            kubeconfig: None,
-            context: None,
-            version: None,
-            release: None,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What Sonobuoy would make of the results of a plugin.
+//! Converts the results of a plugin to the tree of items in Sonobuoy's `sonobuoy_results.yaml`.
 
 use std::path::Path;
 

@@ -34,7 +34,7 @@ pub fn sonobuoy_archive(
     sonobuoy_archive_with(found, target, subject, true, to)
 }
 
-/// The same. Without `journals_as_plugin`, journals are only files of the snapshot, and no plugin that has passed.
+/// Writes a Sonobuoy archive. With `journals_as_plugin`, journals appear as a passed plugin, not as snapshot files.
 #[doc(hidden)]
 pub fn sonobuoy_archive_with(
     found: &RunResults,
@@ -92,7 +92,7 @@ pub fn sonobuoy_archive_with(
     Ok(path)
 }
 
-/// `target` is the directory of its target, and `name` its name in the archive.
+/// Adds a plugin. `target` is the directory of its target, and `name` its name in the archive.
 fn add_plugin(
     tarball: &mut Tarball<'_, impl Write>,
     target: &Path,

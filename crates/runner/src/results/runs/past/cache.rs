@@ -1,4 +1,4 @@
-//! The file in which results that have been read are kept for the next grid.
+//! Caches parsed results, so that the next `multibeam grid` need not read every run again.
 
 use std::fs;
 use std::io::Write as _;
@@ -23,7 +23,7 @@ pub(super) fn file(cache: &Path, sources: impl IntoIterator<Item = impl AsRef<[u
     cache.join("grid").join(hex::encode(&digest.finalize()[..8]))
 }
 
-/// What a file has; nothing if it is missing or damaged.
+/// Reads a cache file. The cache is empty if the file is missing or damaged.
 pub(super) fn load(file: &Path) -> Stored {
     fs::read(file).ok().and_then(|bytes| Stored::read(&bytes, PROGRAM)).unwrap_or_default()
 }

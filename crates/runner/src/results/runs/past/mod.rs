@@ -23,12 +23,12 @@ use crate::notice::Notices;
 /// their files have changed.
 ///
 /// # Errors
-/// When a path has no results, or the only ones cannot be read. Among others, they are a broken run.
+/// When a path has no results, or the only ones cannot be read. Beside readable ones, they count as a broken run.
 pub fn read(paths: &[PathBuf], cache: &Path, notices: &Notices) -> Result<Results, Error> {
     read_at(paths, cache, now(), notices)
 }
 
-/// The same at this time.
+/// Does the work of [`read`], with `time` as the current time.
 fn read_at(
     paths: &[PathBuf],
     cache: &Path,

@@ -1,4 +1,4 @@
-//! What the command and the web page need to show a history.
+//! What `multibeam grid` and its web page share: notes about known failures, the check of filters, and links.
 
 use std::path::Path;
 
@@ -10,8 +10,8 @@ use crate::clock::now;
 use crate::error::{Error, ErrorKind};
 use crate::notice::Notices;
 
-/// Bytes of a file with notes.
-const NOTES: u64 = 1 << 20;
+/// The most bytes of a file with notes.
+const MAX_NOTES_BYTES: u64 = 1 << 20;
 
 /// Reads notes about known failures, if there is a file.
 ///
@@ -19,13 +19,13 @@ const NOTES: u64 = 1 << 20;
 /// When it cannot be read, or has a mistake.
 pub fn notes(path: Option<&Path>) -> Result<Notes, Error> {
     let Some(path) = path else { return Ok(Notes::default()) };
-    let bytes = multibeam_reader::read_small(path, NOTES)?;
+    let bytes = multibeam_reader::read_small(path, MAX_NOTES_BYTES)?;
     let Some(text) = decode(&bytes) else {
         let what = format!("{} is not text in UTF-8 or UTF-16", path.display());
         return Err(Error::input(what).hint("save it as UTF-8"));
     };
     Notes::read(&text, now().0).map_err(|error| {
-        Error::of(ErrorKind::Input, &error).within(format!("in {}", path.display()))
+        Error::from_source(ErrorKind::Input, error).within(format!("in {}", path.display()))
     })
 }
 
@@ -54,7 +54,7 @@ pub fn check(grid: &Grid<'_>, results: &Results, wanted: &Wanted) -> Result<(), 
     }
 }
 
-/// The error when no target is wanted.
+/// The error when the filters select no target.
 fn nothing(results: &Results, wanted: &Wanted) -> Error {
     if results.is_empty() {
         return Error::input("there is no run yet")

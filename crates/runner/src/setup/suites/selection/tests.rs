@@ -12,8 +12,11 @@ fn a_number_is_a_release_and_anything_else_a_file() {
 
 #[test]
 fn what_was_understood_is_one_line_for_each_target() {
-    let known =
-        |name: &str| Known { kubeconfig: Some(name.to_owned()), ..Known::without_kubeconfig(name) };
+    let known = |name: &str| Known {
+        kubeconfig: Some(name.to_owned()),
+        name: String::from(name),
+        ..Known::default()
+    };
     let (a, b, c) = (known("a"), known("b"), known("c"));
     let mut described =
         Described { mode: Some(Mode::CertifiedConformance), ..Described::default() };
@@ -23,7 +26,8 @@ fn what_was_understood_is_one_line_for_each_target() {
     let text = understood(&described, "v1.36.2", &[&a]);
     assert_eq!(text, "v1.36.2: all conformance tests of v1.36.1, certified, on a");
     (described.mode, described.suite) = (None, Some(Suite::Binary("/my.test".to_owned())));
-    let text = understood(&described, "my", &[&Known::without_kubeconfig("local")]);
+    let text =
+        understood(&described, "my", &[&Known { name: String::from("local"), ..Known::default() }]);
     assert_eq!(text, "my: all specs of /my.test, on no cluster");
 }
 
