@@ -146,11 +146,11 @@ impl Setting {
 }
 
 /// The most specs in a group.
-const MOST: u32 = 4;
+const MAX_SPECS_PER_GROUP: u32 = 4;
 
 /// A spec by its position in its group.
 pub(crate) fn spec_of(group: GroupId, ordinal: u32) -> SpecIndex {
-    SpecIndex(group.0 * MOST + ordinal)
+    SpecIndex(group.0 * MAX_SPECS_PER_GROUP + ordinal)
 }
 
 fn random_groups(rng: &mut Rng) -> BTreeMap<GroupId, SimGroup> {

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use multibeam_sim::{FAULTS, Fault, run};
 
 /// How many seeds may be needed to find a fault.
-const MOST: u64 = 4_000;
+const MAX_SEEDS: u64 = 4_000;
 
 /// The first seed that notices a fault, and the broken rule.
 fn find(fault: Fault) -> Option<(u64, String)> {
-    (0..MOST).find_map(|seed| {
+    (0..MAX_SEEDS).find_map(|seed| {
         let broken = run(seed, Some(fault)).broken?;
         // If the seed also fails without the planted fault, the reason is something else.
         run(seed, None).broken.is_none().then_some((seed, broken))
@@ -55,5 +55,5 @@ fn every_planted_fault_is_found() {
     found.sort_by_key(|(fault, _)| *fault);
     let missed: Vec<Fault> =
         found.iter().filter(|(_, seed)| seed.is_none()).map(|(fault, _)| *fault).collect();
-    assert!(missed.is_empty(), "not found within {MOST} seeds: {missed:?}");
+    assert!(missed.is_empty(), "not found within {MAX_SEEDS} seeds: {missed:?}");
 }

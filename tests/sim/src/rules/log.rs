@@ -226,8 +226,8 @@ impl World {
 
 /// Shortens a text for a line of the trace.
 pub(crate) fn short(text: &str) -> String {
-    const MOST: usize = 260;
-    match text.char_indices().nth(MOST) {
+    const MAX_CHARS: usize = 260;
+    match text.char_indices().nth(MAX_CHARS) {
         Some((at, _)) => format!("{}...", &text[..at]),
         None => text.to_owned(),
     }
