@@ -13,13 +13,13 @@ use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
 
 /// How long to wait for a leader before a change fails.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long to wait for a leader when members are only listed.
-const LOOKING_PATIENCE: Duration = Duration::from_secs(10);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often to check a new member.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After this many checks without a sign of the new member, the user is told what may be wrong.
 const UNHEARD: u32 = 20;
@@ -44,7 +44,7 @@ impl Group {
     /// # Errors
     /// When the group refuses.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
-        within(LOOKING_PATIENCE, || self.ask(false)).await
+        within(STATUS_TIMEOUT, || self.ask(false)).await
     }
 
     /// The members, as any member knows them. This may be outdated.
@@ -52,8 +52,8 @@ impl Group {
     /// # Errors
     /// When no member answers.
     pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
-        let found = within(LOOKING_PATIENCE, || self.ask(true)).await?;
-        found.ok_or_else(|| unanswered("aggregator", LOOKING_PATIENCE))
+        let found = within(STATUS_TIMEOUT, || self.ask(true)).await?;
+        found.ok_or_else(|| unanswered("aggregator", STATUS_TIMEOUT))
     }
 
     /// Adds a member. It follows first, and votes later.
@@ -61,7 +61,7 @@ impl Group {
     /// # Errors
     /// When the group refuses it, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
-        patiently(|| {
+        call_leader(|| {
             let (mut client, address) = (self.0.clone(), address.to_owned());
             async move { client.add_member(AddMemberRequest { node, address }).await }
         })
@@ -74,7 +74,7 @@ impl Group {
     /// # Errors
     /// As for [`Group::add`].
     pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
-        patiently(|| {
+        call_leader(|| {
             let mut client = self.0.clone();
             async move { client.remove_member(RemoveMemberRequest { node, force }).await }
         })
@@ -89,7 +89,7 @@ impl Group {
     pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut seen, mut unheard) = (None, 0);
         loop {
-            let list = patiently(|| self.ask(false)).await?;
+            let list = call_leader(|| self.ask(false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {
                 let what = format!("member {node} was removed meanwhile");
                 return Err(Error::environment(what));
@@ -105,7 +105,7 @@ impl Group {
             // While a member receives a large state, it has no entries, but it is alive.
             unheard = if member.alive() { 0 } else { unheard + 1 };
             if unheard == UNHEARD {
-                let waited = (LOOK * UNHEARD).as_secs();
+                let waited = (POLL_INTERVAL * UNHEARD).as_secs();
                 notices.info(format_args!(
                     "no answer from member {node} for {waited} s; still waiting"
                 ));
@@ -116,7 +116,7 @@ impl Group {
                 ));
             }
             seen = Some(matched);
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -132,11 +132,11 @@ impl Group {
 /// The error when a group has no leader.
 #[must_use]
 pub fn no_leader() -> Error {
-    unanswered("leader", LOOKING_PATIENCE)
+    unanswered("leader", STATUS_TIMEOUT)
 }
 
-fn unanswered(who: &str, patience: Duration) -> Error {
-    let what = format!("no {who} answered in {} s", patience.as_secs());
+fn unanswered(who: &str, timeout: Duration) -> Error {
+    let what = format!("no {who} answered in {} s", timeout.as_secs());
     Error::environment(what).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
          --aggregator",
@@ -144,19 +144,19 @@ fn unanswered(who: &str, patience: Duration) -> Error {
 }
 
 /// Calls until there is an answer. An election takes a second or two.
-async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
+async fn call_leader<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    within(PATIENCE, call).await?.ok_or_else(|| unanswered("leader", PATIENCE))
+    within(CHANGE_TIMEOUT, call).await?.ok_or_else(|| unanswered("leader", CHANGE_TIMEOUT))
 }
 
 /// Calls one member after the other; `None` if none answers in time.
-async fn within<T, F>(patience: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
+async fn within<T, F>(timeout: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    match tokio::time::timeout(patience, retry(Backoff::SERVICE, random, call)).await {
+    match tokio::time::timeout(timeout, retry(Backoff::SERVICE, random, call)).await {
         Ok(answer) => Ok(Some(answer?.into_inner())),
         Err(_) => Ok(None),
     }

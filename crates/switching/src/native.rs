@@ -1,4 +1,4 @@
-//! A command line of Multibeam itself.
+//! A command line of Multibeam itself, into which one of Sonobuoy or Hydrophone is translated.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ pub struct Native {
 
 impl Native {
     pub(crate) fn new(words: &[&str]) -> Self {
-        Self { words: words.iter().map(|it| (*it).to_owned()).collect(), ..Self::default() }
+        Self { words: words.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
     }
 
     /// Adds a flag once for each value.

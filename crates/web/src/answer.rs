@@ -1,4 +1,4 @@
-//! What all requests and answers have in common.
+//! What the handlers of all web pages share: error pages, security headers, and query parameters.
 
 use std::str::FromStr;
 
@@ -8,7 +8,7 @@ use multibeam_runner::error::{Error, ErrorKind};
 
 use crate::pages::problem;
 
-/// The policy of each page is in the page. These are the rules that only a header can state.
+/// The security headers of every answer. The rest of a page's content security policy is in the page.
 const HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-store"),
     ("content-security-policy", "frame-ancestors 'none'"),
@@ -29,7 +29,7 @@ impl<E: Into<Error>> From<E> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        error_page(self.0.kind(), &reason(&self.0))
+        error_page(self.0.kind(), &self.0.to_string())
     }
 }
 
@@ -42,11 +42,6 @@ pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
     }
     let text = text("This page cannot be shown at the moment. Trying again.");
     (StatusCode::SERVICE_UNAVAILABLE, [(http::header::REFRESH, "5")], text).into_response()
-}
-
-/// An error as a page says it.
-pub(super) fn reason(error: &Error) -> String {
-    error.to_string()
 }
 
 pub(super) fn page(text: String) -> Response {

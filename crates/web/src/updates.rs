@@ -18,14 +18,14 @@ use multibeam_runner::runs::paste::command;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::answer::{Answer, page, reason};
+use super::answer::{Answer, page};
 use super::log::{Followed, whole_log};
 use super::site::Site;
 use crate::pages::log::Wanted;
 use crate::pages::runs::{self, Listed};
 use crate::pages::{Document, run};
 
-/// The time between two updates, and the same for a run that has ended.
+/// The time between two updates of a page. The long one is for a run that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
 const LONG_PAUSE: Duration = Duration::from_secs(5);
 
@@ -107,7 +107,7 @@ struct Watcher {
     site: Arc<Site>,
     subject: Subject,
     log: Option<Followed>,
-    /// The reports of a run that is not under way are read only once. These are its status and its page.
+    /// The status and the page of a run that is not under way, so that its reports are read only once.
     ended: Option<(RunStatus, Document)>,
     /// What the browser has.
     sent: BTreeMap<&'static str, String>,
@@ -130,7 +130,7 @@ impl Watcher {
                 self.sent.append(&mut parts);
                 changed
             }
-            Err(error) => event("problem", &json!(reason(&error))),
+            Err(error) => event("problem", &json!(error.to_string())),
         }
     }
 

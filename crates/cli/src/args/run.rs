@@ -4,7 +4,7 @@ use std::convert::identity;
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_runner::shards::MOST_SHARDS;
+use multibeam_runner::shards::MAX_SHARDS;
 
 use super::added::{AgainArgs, IdleWaitArgs, NotesArgs, flags};
 use super::location::RunLocation;
@@ -40,7 +40,7 @@ pub struct PlanArgs {
           value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
     pub process_memory: u64,
     /// Also show how long each of N jobs would take with `run --shard I/N`.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST_SHARDS)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SHARDS)))]
     pub shards: Option<u32>,
     /// Also use the durations in this file, and divide shards by them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]
@@ -95,7 +95,9 @@ pub struct ListArgs {
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"
     )),
-    mut_args(super::help::place_run_flag)
+    mut_args(super::help::place_run_flag),
+    disable_help_flag = true,
+    arg = super::help::compact_help_flag()
 )]
 pub struct RunArgs {
     /// The run file. Without one, the other flags describe the suite and its clusters.

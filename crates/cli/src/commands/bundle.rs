@@ -11,7 +11,7 @@ use crate::args::{BundleArgs, ColorChoice};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::product::product;
-use crate::terminal::{note, print};
+use crate::terminal::{note, print, write_json};
 use crate::view::verdict::{exit_of, paint};
 
 /// Makes a submission from each target, and prints where they are.
@@ -33,17 +33,15 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
     let (written, refused): (Vec<&Made>, Vec<&Made>) =
         made.iter().partition(|made| made.directory.is_some());
     let checked: Vec<Checked> = made.iter().map(|made| made.checked.clone()).collect();
-    print(|out| match args.json {
-        true => {
+    print(|out| {
+        if args.json {
             let document = Document {
                 checked: report::document(&checked),
                 written: places(&written),
                 refused: places(&refused),
             };
-            serde_json::to_writer_pretty(&mut *out, &document)?;
-            writeln!(out)
-        }
-        false => {
+            write_json(out, &document)
+        } else {
             report::write(out, Format::Text(paint(color)), &checked)?;
             writeln!(out)?;
             made.iter().try_for_each(|made| line(out, made))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_kubernetes::clean::{remove, survey};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
-use multibeam_runner::run_file::clusters::{accesses, without_cluster};
+use multibeam_runner::run_file::clusters::accesses;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::load;
 use multibeam_runner::services::server::host_name;
@@ -23,27 +23,24 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     let loaded =
         args.file.as_deref().map(|file| load(file, None, extent, &notices())).transpose()?;
     let clusters = accesses(loaded.as_ref(), &(&args.clusters).into())?;
-    let (clusters, mut all): (Vec<_>, Vec<_>) =
-        join_all(clusters.into_iter().map(|access| look(access, args.by_name)))
-            .await
-            .into_iter()
-            .unzip();
+    let surveys = join_all(clusters.into_iter().map(|access| look(access, args.by_name))).await;
+    let (clusters, mut all): (Vec<_>, Vec<_>) = surveys.into_iter().unzip();
     if !args.json {
         print(|out| found(out, &all, args.force, style(color)))?;
     }
-    let open: usize = all.iter().map(|it| it.removable(args.force)).sum();
+    let open: usize = all.iter().map(|cleaned| cleaned.removable(args.force)).sum();
     if open > 0 && !args.dry_run && (args.yes || confirmed(open)?) {
-        let patience = Duration::from_secs(args.timeout);
+        let timeout = Duration::from_secs(args.timeout);
         let host = host_name();
-        let work = clusters.iter().zip(&mut all).map(|(cluster, it)| {
+        let work = clusters.iter().zip(&mut all).map(|(cluster, cleaned)| {
             let host = &host;
             async move {
-                let (Some(cluster), Ok(survey)) = (cluster, &it.survey) else { return };
-                if it.removable(args.force) == 0 {
+                let (Some(cluster), Ok(survey)) = (cluster, &cleaned.survey) else { return };
+                if cleaned.removable(args.force) == 0 {
                     return;
                 }
-                let report = remove(cluster, &survey.leftovers, host, patience, args.force).await;
-                it.report = Some(report.map_err(|error| without_cluster(&error, &it.name)));
+                let report = remove(cluster, &survey.leftovers, host, timeout, args.force).await;
+                cleaned.report = Some(report);
             }
         });
         join_all(work).await;
@@ -54,7 +51,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     if args.json {
         print(|out| json(out, &all))?;
     }
-    Ok(if all.iter().any(|it| it.survey.is_err()) {
+    Ok(if all.iter().any(|cleaned| cleaned.survey.is_err()) {
         Exit::ENVIRONMENT
     } else if !args.dry_run && !all.iter().all(Cleaned::is_clean) {
         Exit::FAILED
@@ -74,10 +71,7 @@ async fn look(access: Access, by_name: bool) -> (Option<Cluster>, Cleaned) {
         Ok((cluster, survey)) => {
             (Some(cluster), Cleaned { name, survey: Ok(survey), report: None })
         }
-        Err(error) => {
-            let survey = Err(without_cluster(&error, &name));
-            (None, Cleaned { name, survey, report: None })
-        }
+        Err(error) => (None, Cleaned { name, survey: Err(error), report: None }),
     }
 }
 

@@ -44,9 +44,12 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
         catalog: shards.narrow(found.catalog),
     });
     let suites: Vec<Listed<'_>> = suites.collect();
-    print(|out| match args.json {
-        true => json::write(out, run, &suites, seed, args.counts),
-        false => text::write(out, &suites, args.counts, style(color)),
+    print(|out| {
+        if args.json {
+            json::write(out, run, &suites, seed, args.counts)
+        } else {
+            text::write(out, &suites, args.counts, style(color))
+        }
     })?;
     Ok(Exit::SUCCESS)
 }
@@ -59,11 +62,9 @@ fn chosen(run: &RunSpec, only: Option<&str>) -> Result<Vec<usize>, CliError> {
     };
     let found: Vec<usize> = all.filter(|index| run.targets[*index].name == only).collect();
     if found.is_empty() {
-        let known: Vec<String> = run.targets.iter().map(|t| format!("{:?}", t.name)).collect();
-        return Err(CliError::input(format!(
-            "expected one of the run file's targets, got {only:?} (hint: the targets are {})",
-            known.join(", ")
-        )));
+        let known = Vec::from_iter(run.targets.iter().map(|target| format!("{:?}", target.name)));
+        let what = format!("expected one of the run file's targets, got {only:?}");
+        return Err(CliError::input(what).hint(format!("the targets are {}", known.join(", "))));
     }
     Ok(found)
 }

@@ -1,4 +1,4 @@
-//! The rules of the run lock. No clock, no I/O.
+//! The rules of the Lease that reserves a cluster for one run: who may take, renew, and delete it. No clock, no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -54,7 +54,7 @@ pub enum Decision {
     Renew,
     /// Another run holds it.
     HeldBy {
-        /// Who.
+        /// The Lease's `holderIdentity`.
         holder: String,
         /// When the Lease expires unless it is renewed.
         until: Timestamp,
@@ -70,12 +70,9 @@ pub fn decide(
     unchanged_for: Duration,
     me: &Member,
 ) -> Decision {
-    let Some(lease) = lease else {
+    let Some(lease) = lease.filter(|lease| !lease.holder.is_empty()) else {
         return Decision::Acquire { from: None };
     };
-    if lease.holder.is_empty() {
-        return Decision::Acquire { from: None };
-    }
     if lease.run.as_deref() == Some(me.run.as_str()) {
         return Decision::Renew;
     }
@@ -117,7 +114,7 @@ pub(crate) fn renewed(
 /// What a worker does with the Lease when it leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Departure {
-    /// It was the last of its run: delete the Lease.
+    /// The worker was the last of its run: delete the Lease.
     Delete,
     /// Other workers of its run still use the cluster: write this.
     Keep(LeaseView),
@@ -141,14 +138,11 @@ pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departu
 }
 
 fn living(now: Timestamp, lease: &LeaseView) -> BTreeMap<String, Timestamp> {
-    lease
-        .members
-        .iter()
-        .filter(|(_, renewed)| {
-            add(**renewed, lease.duration).checked_add(CLOCK_MARGIN).is_ok_and(|end| end >= now)
-        })
-        .map(|(worker, renewed)| (worker.clone(), *renewed))
-        .collect()
+    let mut members = lease.members.clone();
+    members.retain(|_, renewed| {
+        add(*renewed, lease.duration).checked_add(CLOCK_MARGIN).is_ok_and(|end| end >= now)
+    });
+    members
 }
 
 fn add(time: Timestamp, duration: Duration) -> Timestamp {

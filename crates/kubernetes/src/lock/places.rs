@@ -1,4 +1,4 @@
-//! The namespaces in which the Lease can be, and what is there.
+//! Reads the Lease of the run lock from both namespaces in which it can be: the preferred one, and a fallback.
 
 use std::time::Duration;
 
@@ -8,16 +8,12 @@ use kube::ResourceExt as _;
 
 use super::decide::{Decision, LeaseView, Member, decide};
 use super::{LockSettings, lease};
-use crate::cluster::Cluster;
-use crate::error::ClusterError;
-use crate::explain::message;
-use crate::repeat::Patience;
-use crate::server_clock::server_now;
+use crate::client::{Cluster, ClusterError, Patience, server_now};
 
-/// Exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
+/// The fallback namespace. It exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
 const FALLBACK: &str = "default";
 
-/// One of the namespaces, as it was read.
+/// A namespace in which the Lease can be, and the Lease that was found there.
 pub(super) struct Place {
     pub(super) namespace: String,
     /// The server's time.
@@ -36,7 +32,7 @@ impl Place {
         self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&me.run))
     }
 
-    /// See [`decide`].
+    /// What the Lease here means for a worker: see [`decide`].
     pub(super) fn decide(&self, unchanged_for: Duration, me: &Member) -> Decision {
         decide(self.now, self.view.as_ref(), unchanged_for, me)
     }
@@ -80,13 +76,7 @@ async fn read_one(
     let answer = connection.get(&path, patience).await?;
     let found: Option<Lease> = match answer.status {
         404 => None,
-        200 => Some(serde_json::from_slice(&answer.body).map_err(|error| {
-            connection.facts.explain("read the run lock", kube::Error::SerdeError(error))
-        })?),
-        status => {
-            let message = message(&answer.body);
-            return Err(connection.facts.refused("read the run lock", status, &message));
-        }
+        _ => Some(connection.parse("read the run lock", &answer)?),
     };
     let (now, view) = (server_now(&answer.headers), found.as_ref().map(lease::read));
     Ok(Place { namespace: namespace.to_owned(), now, lease: found, view })

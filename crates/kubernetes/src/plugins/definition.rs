@@ -1,4 +1,4 @@
-//! The YAML file that defines a plugin.
+//! Reads and checks the YAML file that defines a plugin in Sonobuoy's format.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,15 +10,15 @@ use serde_json::{Value, json};
 use serde_saphyr::DuplicateKeyPolicy;
 
 /// The longest name of a plugin. It is the value of a label.
-const MOST_NAME: usize = 63;
+const MAX_NAME_BYTES: usize = 63;
 
 /// A plugin. Its parts of a pod are kept as they are written, with the fields of any release of Kubernetes.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Definition {
-    /// What it says under `sonobuoy-config`.
+    /// The settings under `sonobuoy-config`.
     pub config: Config,
     pub(super) container: Value,
-    /// Null if it has none.
+    /// The `podSpec`; null if the file has none.
     pub(super) pod: Value,
     pub(super) volumes: Vec<Value>,
     pub(super) config_map: BTreeMap<String, String>,
@@ -28,7 +28,7 @@ pub struct Definition {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Config {
-    /// Its name.
+    /// The plugin's name.
     pub plugin_name: String,
     /// `Job` or `DaemonSet`, in upper or lower case.
     pub driver: String,
@@ -36,7 +36,7 @@ pub struct Config {
     pub result_format: String,
     /// The names of the files with its tests. If there are none, their endings decide.
     pub result_files: Vec<String>,
-    /// Plugins with a lower number run before it, and those with the same one beside it.
+    /// Plugins run in the order of this number, and side by side if it is the same.
     pub order: i64,
     /// Whether it asks to leave its pods in the cluster.
     pub skip_cleanup: bool,
@@ -45,7 +45,7 @@ pub struct Config {
 /// A text is not the definition of a plugin.
 #[derive(Debug, thiserror::Error)]
 pub enum DefinitionError {
-    /// It is not YAML.
+    /// The text is not YAML.
     #[error("expected YAML: {0}")]
     Yaml(String),
     /// A key is missing.
@@ -59,12 +59,12 @@ pub enum DefinitionError {
         /// What was found and expected.
         why: String,
     },
-    /// Its driver is unknown.
+    /// The plugin's driver is unknown.
     #[error("expected Job or DaemonSet as sonobuoy-config.driver, got {0:?}")]
     Driver(String),
-    /// Kubernetes does not accept its name.
+    /// Kubernetes does not accept the plugin's name.
     #[error(
-        "expected up to {MOST_NAME} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
+        "expected up to {MAX_NAME_BYTES} lower-case letters, digits, dots, and dashes as sonobuoy-config.plugin-name, got {0:?}"
     )]
     Name(String),
 }
@@ -106,19 +106,19 @@ impl Definition {
         })
     }
 
-    /// Whether it runs on each node, and not once.
+    /// Whether the plugin runs on each node, and not once.
     #[must_use]
     pub fn is_daemon_set(&self) -> bool {
         self.config.driver.eq_ignore_ascii_case("daemonset")
     }
 
-    /// Whether its pods are in the network of their nodes.
+    /// Whether the plugin's pods are in the network of their nodes.
     #[must_use]
     pub fn has_host_network(&self) -> bool {
         self.pod["hostNetwork"] == true || self.pod.is_null() && self.is_daemon_set()
     }
 
-    /// Its image, as it is written.
+    /// The image of the plugin's main container, as it is written.
     #[must_use]
     pub fn image(&self) -> &str {
         self.container["image"].as_str().unwrap_or_default()
@@ -129,8 +129,8 @@ impl Definition {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
             let variables = list(container, "env");
-            let at = variables.iter().position(|it| it["name"] == name).unwrap_or(0);
-            variables.retain(|it| it["name"] != name);
+            let at = variables.iter().position(|variable| variable["name"] == name).unwrap_or(0);
+            variables.retain(|variable| variable["name"] != name);
             if !value.is_empty() {
                 // Others can only refer to the variables before them.
                 variables.insert(at, json!({"name": name, "value": value}));
@@ -141,8 +141,9 @@ impl Definition {
     /// The names and values of the variables in all of its containers.
     pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
         let others = items(&self.pod["containers"]).chain(items(&self.pod["initContainers"]));
-        let variables = others.chain([&self.container]).flat_map(|it| items(&it["env"]));
-        variables.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)))
+        let variables =
+            others.chain([&self.container]).flat_map(|container| items(&container["env"]));
+        variables.filter_map(|entry| Some((entry["name"].as_str()?, entry["value"].as_str()?)))
     }
 }
 
@@ -161,7 +162,7 @@ fn part<T: DeserializeOwned>(
         .map_err(|error| DefinitionError::Type { key, why: error.to_string() })
 }
 
-/// For Go, a key without a value is no key.
+/// Removes the keys without a value, which Go treats as missing.
 fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(object) => {
@@ -180,7 +181,7 @@ fn is_name(name: &str) -> bool {
             && part.ends_with(is_plain)
             && part.chars().all(|c| is_plain(c) || c == '-')
     };
-    name.len() <= MOST_NAME && name.split('.').all(is_part)
+    name.len() <= MAX_NAME_BYTES && name.split('.').all(is_part)
 }
 
 /// The items of a list that may be missing.

@@ -7,26 +7,25 @@ use std::time::Duration;
 use futures::future::join_all;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::doctor::suite_flags;
-use multibeam_kubernetes::{
-    Access, Cluster, ClusterError, Diagnosis, Severity, Timeouts, Wanted, diagnose,
-};
+use multibeam_kubernetes::{Access, Diagnosis, Severity, Wanted};
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
 use super::auto::look_at_auto;
 use super::certifiable::{note_gaps, note_uncertified};
+use crate::doctor::open_and_diagnose;
 use crate::error::Error;
 use crate::notice::{Notice, Notices};
+use crate::run_file::clusters::open_cluster;
 use crate::run_file::kubeconfigs;
 use crate::run_file::origin::Origin;
 use crate::shards::names::ChangingNames;
 use crate::suites::discovery::catalogs;
 use crate::suites::releases::{of_cluster, of_suites};
-use crate::suites::required::too_old;
 
 /// How long a run that is not certified waits for the nodes of a cluster.
-const GLANCE: Duration = Duration::from_secs(5);
+const NODES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. For a shard,
 /// it returns the specs whose names change.
@@ -81,7 +80,7 @@ async fn look_at_clusters(spec: &mut RunSpec, notices: &Notices) {
         let flags = examine(spec, &releases, notices).await;
         (releases, flags)
     } else {
-        let flags = join_all(spec.clusters.iter().map(glance)).await;
+        let flags = join_all(spec.clusters.iter().map(needed_flags)).await;
         if flags.iter().all(Vec::is_empty) {
             // It takes a second to ask a suite.
             return;
@@ -110,12 +109,11 @@ fn warn_of_host(spec: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Noti
 }
 
 /// The flags that a suite needs on a cluster, if that answers at once.
-async fn glance(cluster: &ClusterSpec) -> Vec<String> {
+async fn needed_flags(cluster: &ClusterSpec) -> Vec<String> {
     let flags = async {
         cluster.kubeconfig.as_ref()?;
-        // A login may ask the user, so it gets its usual time.
-        let cluster = Cluster::open(&Access::from(cluster), Timeouts::default()).await.ok()?;
-        tokio::time::timeout(GLANCE, suite_flags(&cluster)).await.ok()?.ok()
+        let cluster = open_cluster(cluster).await.ok()?;
+        tokio::time::timeout(NODES_TIMEOUT, suite_flags(&cluster)).await.ok()?.ok()
     };
     flags.await.unwrap_or_default()
 }
@@ -131,7 +129,7 @@ async fn examine(
         look(cluster, Wanted { release: of_cluster(spec, releases, index), certified: true })
     });
     let found: Vec<Option<Diagnosis>> = join_all(looks).await;
-    let flags = found.iter().map(|it| it.as_ref().map(|it| it.suite_flags.clone()));
+    let flags = found.iter().map(|diagnosis| Some(diagnosis.as_ref()?.suite_flags.clone()));
     let flags = flags.map(Option::unwrap_or_default).collect();
     let shown = spec.clusters.iter().zip(found).filter_map(worth_showing);
     notices.send(Notice::Clusters(shown.collect()));
@@ -141,17 +139,9 @@ async fn examine(
 /// The state of a cluster. One that does not answer is reported by its worker, which waits for it.
 async fn look(cluster: &ClusterSpec, wanted: Wanted) -> Option<Diagnosis> {
     cluster.kubeconfig.as_ref()?;
-    let access = Access::from(cluster);
-    let looked = async {
-        let cluster = Cluster::open(&access, Timeouts::default()).await?;
-        let mut diagnosis = diagnose(&cluster, &wanted).await?;
-        diagnosis.add(too_old(&diagnosis.facts.git_version, wanted.certified));
-        Ok(diagnosis)
-    };
-    looked
-        .await
-        .inspect_err(|error: &ClusterError| tracing::warn!(%error, "cannot check a cluster"))
-        .ok()
+    let found = open_and_diagnose(&Access::from(cluster), &wanted).await;
+    let found = found.inspect_err(|error| tracing::warn!(%error, "cannot check a cluster"));
+    found.ok().map(|(_, diagnosis)| diagnosis)
 }
 
 fn worth_showing(

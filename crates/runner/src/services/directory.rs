@@ -38,8 +38,8 @@ pub(crate) fn create(results: &Path, name: &str) -> Result<(RunDirectory, Claim)
         Ok(claim) => Ok((directory, claim)),
         Err::<_, io::Error>(error) => {
             remove(&directory);
-            let what = format!("cannot make a directory in {}: {error}", results.display());
-            Err(Error::new(ErrorKind::of_directory(&error), what))
+            let what = format!("cannot make a directory in {}", results.display());
+            Err(Error::new(ErrorKind::of_directory(&error), what).caused_by(error))
         }
     }
 }
@@ -54,7 +54,8 @@ pub(crate) fn remove(directory: &RunDirectory) {
 /// Closes the hidden directory of a run of an earlier version to other users.
 pub(crate) fn make_private(directory: &RunDirectory) {
     let mode = fs::symlink_metadata(directory.hidden()).ok().filter(fs::Metadata::is_dir);
-    if let Some(mode) = mode.map(|it| it.permissions().mode()).filter(|mode| mode & 0o077 != 0) {
+    if let Some(mode) = mode.map(|meta| meta.permissions().mode()).filter(|mode| mode & 0o077 != 0)
+    {
         // It may be read-only, or somebody else's.
         let _ = fs::set_permissions(directory.hidden(), Permissions::from_mode(mode & PRIVATE));
     }

@@ -8,11 +8,11 @@ use std::path::{Component, Path, PathBuf};
 use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
-use multibeam_runner::files::{each_in_archive, read_start, write_whole};
+use multibeam_runner::files::{each_in_archive, write_whole};
 use serde_json::Value;
 
-/// The size of all files that sum up the results of an archive.
-const MOST_BYTES: usize = 256 << 20;
+/// The limit for all files together that sum up the results of an archive.
+const MAX_BYTES: usize = 256 << 20;
 
 /// What an archive says about its plugins and its cluster.
 pub(super) struct Summaries(BTreeMap<String, Vec<u8>>);
@@ -24,13 +24,13 @@ fn results_of(plugin: &str) -> String {
 impl Summaries {
     /// Reads an archive, or a directory with its files.
     pub(super) fn read(archive: &Path) -> Result<Self, Error> {
-        let (mut files, mut room) = (BTreeMap::new(), MOST_BYTES);
+        let (mut files, mut bytes_left) = (BTreeMap::new(), MAX_BYTES);
         let mut keep = |name: &str, content: &mut dyn Read| {
-            let bytes = read_start(content, room)?;
-            let too_much = || {
-                io::Error::other(format!("expected at most {} MiB of results", MOST_BYTES >> 20))
-            };
-            room = room.checked_sub(bytes.len()).ok_or_else(too_much)?;
+            let too_much =
+                || io::Error::other(format!("expected at most {} MiB of results", MAX_BYTES >> 20));
+            let bytes =
+                multibeam_files::read_at_most(content, bytes_left as u64)?.ok_or_else(too_much)?;
+            bytes_left -= bytes.len();
             files.insert(name.to_owned(), bytes);
             Ok(())
         };
@@ -42,33 +42,29 @@ impl Summaries {
             }
         } else {
             each_file(archive, &mut |name, content| {
-                let is_results = name.split('/').nth(1).is_some_and(|it| name == results_of(it));
-                if is_results || [INFO, HEALTH].contains(&name) {
-                    keep(name, content)
-                } else {
-                    Ok(())
-                }
+                let is_results =
+                    name.split('/').nth(1).is_some_and(|plugin| name == results_of(plugin));
+                let is_wanted = is_results || [INFO, HEALTH].contains(&name);
+                if is_wanted { keep(name, content) } else { Ok(()) }
             })?;
         }
         Ok(Self(files))
     }
 
     pub(super) fn file(&self, name: &str) -> Result<&[u8], Error> {
-        self.0
-            .get(name)
-            .map(Vec::as_slice)
-            .ok_or_else(|| Error::input(format!("the archive has no {name}")))
+        let content = self.0.get(name).map(Vec::as_slice);
+        content.ok_or_else(|| Error::input(format!("the archive has no {name}")))
     }
 
     pub(super) fn json(&self, name: &str) -> Result<Value, Error> {
         serde_json::from_slice(self.file(name)?)
-            .map_err(|error| Error::input(format!("{name}: {error}")))
+            .map_err(|error| Error::input(name).caused_by(error))
     }
 
     pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
         let names = serde_json::from_value(self.json(INFO)?["plugins"].take()).ok();
         names
-            .filter(|it: &Vec<String>| !it.is_empty())
+            .filter(|names: &Vec<String>| !names.is_empty())
             .ok_or_else(|| Error::input("the archive names no plugins"))
     }
 
@@ -78,7 +74,7 @@ impl Summaries {
 
     pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
         sonobuoy_results(self.results_file(plugin)?)
-            .map_err(|error| Error::input(format!("{}: {error}", results_of(plugin))))
+            .map_err(|error| Error::input(results_of(plugin)).caused_by(error))
     }
 }
 
@@ -92,7 +88,7 @@ pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
     Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())
 }
 
-/// Shows one file of an archive or directory to a function, and gives whether there is one.
+/// Passes one file of an archive or directory to `take`, and returns whether the file exists.
 pub(super) fn with_file(
     archive: &Path,
     name: &str,
@@ -102,15 +98,15 @@ pub(super) fn with_file(
     if archive.is_dir() {
         // The name may be from the results, and links may lead anywhere.
         let real = |path: &Path| fs::canonicalize(path).ok();
-        let is_inside = |path: &PathBuf| real(archive).is_some_and(|it| path.starts_with(it));
-        let Some(path) = real(&archive.join(name)).filter(|it| is_inside(it) && it.is_file())
+        let is_inside = |path: &PathBuf| real(archive).is_some_and(|root| path.starts_with(root));
+        let Some(path) = real(&archive.join(name)).filter(|path| is_inside(path) && path.is_file())
         else {
             return Ok(false);
         };
         let read = File::open(&path).and_then(|mut file| take(&mut file));
         return read
             .map(|()| true)
-            .map_err(|error| Error::input(format!("{}: {error}", path.display())));
+            .map_err(|error| Error::input(path.display().to_string()).caused_by(error));
     }
     let wanted = Path::new(name).components().filter(|part| *part != Component::CurDir);
     let wanted = PathBuf::from_iter(wanted);
@@ -132,7 +128,7 @@ pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     })
 }
 
-/// No name leads out of the archive.
+/// Passes each file of an archive to `take`. No name leads out of the archive.
 fn each_file(
     archive: &Path,
     take: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
@@ -141,6 +137,6 @@ fn each_file(
     match File::open(archive).and_then(|file| each_in_archive(file, "it", take)) {
         Ok(true) => Ok(()),
         Ok(false) => Err(Error::input(format!("{shown} is not an archive"))),
-        Err(error) => Err(Error::input(format!("{shown}: {error}"))),
+        Err(error) => Err(Error::input(shown.to_string()).caused_by(error)),
     }
 }

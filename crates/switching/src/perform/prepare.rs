@@ -1,11 +1,11 @@
-//! What the two tools do by themselves before a run, and `multibeam run` leaves to its user.
+//! What Sonobuoy and Hydrophone do by themselves before a run, and `multibeam run` leaves to its user.
 
 use std::io::Write as _;
 
 use multibeam_images::internal::download;
 use multibeam_images::{ImageError, SuiteSource, release_of};
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{MOST_TEXT, unwritten};
+use multibeam_runner::files::{MAX_TEXT, unwritten};
 use multibeam_runner::suites::images::{get, source};
 use multibeam_runner::{Error, ErrorKind, Notices};
 use tempfile::NamedTempFile;
@@ -24,8 +24,8 @@ pub(super) async fn download_plugins(
             continue;
         }
         let shown = without_login(url);
-        let definition = download(url, MOST_TEXT as u64).await.map_err(|error| {
-            Error::environment(format!("cannot download the plugin {shown}: {error}"))
+        let definition = download(url, MAX_TEXT as u64).await.map_err(|error| {
+            Error::environment(format!("cannot download the plugin {shown}")).caused_by(error)
         })?;
         let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;
         file.write_all(&definition).map_err(|error| unwritten(file.path(), error))?;

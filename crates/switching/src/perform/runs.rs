@@ -1,4 +1,4 @@
-//! Starting the current run, waiting for it, and fetching its results.
+//! Carries out `run`, `wait`, `logs`, and `retrieve` of Sonobuoy, and the runs of Hydrophone.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -134,14 +134,14 @@ pub(super) async fn logs(
     let mut native = run.native("logs");
     native.words.extend(follow.then(|| "--follow".to_owned()));
     let has_succeeded = call::start(&native, Stdio::inherit()).await?.is_some();
-    if follow && has_succeeded && run.status().await.is_none_or(|it| it.verdict.is_some()) {
+    if follow && has_succeeded && run.status().await.is_none_or(|status| status.verdict.is_some()) {
         // The next command of a script fetches the results.
         run.until_over().await;
     }
     Ok(has_succeeded)
 }
 
-/// Of the runs without a ledger, only a dry one has a suite.
+/// Prints the suite's log of a run without a ledger. Among such runs, only a dry one has a suite.
 fn log_of_dry_run(run: &Run, out: &mut dyn Write) -> Result<(), Error> {
     let Some(found) = RunResults::of(run.directory.path()) else { return Ok(()) };
     for target in found.summary.targets.iter().filter(|target| target.suite.is_some()) {

@@ -73,7 +73,7 @@ pub(super) async fn discover(
         let (computed, suite) = tokio::join!(computed(known, options), glance);
         match computed.filter(|(catalog, _)| fits(suite.as_ref(), catalog)) {
             Some((catalog, report)) => {
-                let dry_run = cache.store(&Key::of(binary, options), &catalog, &report)?;
+                let dry_run = cache.store(&Key::new(binary, options), &catalog, &report)?;
                 Some((catalog, dry_run))
             }
             None => None,
@@ -163,7 +163,7 @@ async fn start(
 ) -> Result<Listed, DiscoverError> {
     let (computed, shown) = tokio::join!(computed, compute(guard, options, binary, cache));
     let (catalog, report, quiet) = shown?;
-    let key = Key::of(binary, options);
+    let key = Key::new(binary, options);
     let dry_run = cache.store(&key, &catalog, &report)?;
     // Another selection says nothing about seeds.
     let selects_alike = |other: &Catalog| {

@@ -102,9 +102,8 @@ fn counts(args: &SummaryArgs, store: &Store, style: Style) -> Result<String, Cli
 
 fn untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, CliError> {
     let coverage = store.coverage(&scope(&args.scope, store)?)?;
-    let is_wanted = |it: &&Coverage| match args.all {
-        true => !it.tested,
-        false => it.is_eligible() && !it.conformance,
+    let is_wanted = |entry: &&Coverage| {
+        if args.all { !entry.tested } else { entry.is_eligible() && !entry.conformance }
     };
     let untested: Vec<&Coverage> = coverage.iter().filter(is_wanted).collect();
     if !args.scope.json {
@@ -116,12 +115,8 @@ fn untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, 
         coverage: &'a Coverage,
         todo: String,
     }
-    json_list(
-        &untested
-            .iter()
-            .map(|coverage| Untested { coverage, todo: todo(coverage) })
-            .collect::<Vec<_>>(),
-    )
+    let with_todo = untested.iter().map(|coverage| Untested { coverage, todo: todo(coverage) });
+    json_list(&Vec::from_iter(with_todo))
 }
 
 fn touches(
@@ -133,10 +128,8 @@ fn touches(
     let scope = scope(args, store)?;
     let touches = store.touches(&scope, used)?;
     if touches.is_empty() && matches!(used, Used::Test(_)) {
-        return Err(CliError::input(format!(
-            "no such test has sent a request in {} (hint: `multibeam coverage operations` lists all tests)",
-            scope.release
-        )));
+        let what = format!("no such test has sent a request in {}", scope.release);
+        return Err(CliError::input(what).hint("`multibeam coverage operations` lists all tests"));
     }
     shown(args, &touches, |touches| view::touches(touches, style))
 }

@@ -1,4 +1,4 @@
-//! Whether new operations have conformance tests.
+//! The output of `multibeam coverage gate`: whether the new API operations of a release have conformance tests.
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::Coverage;
@@ -14,15 +14,15 @@ use crate::terminal::{Style, count};
 pub(crate) struct Gate<'a> {
     /// The release.
     pub(crate) release: Minor,
-    /// Whether each has one, or needs it later.
+    /// Whether each new operation has a conformance test, or needs it later.
     pub(crate) passed: bool,
-    /// Those without one.
+    /// The new operations without a conformance test.
     pub(crate) missing: Vec<&'a Coverage>,
-    /// All of them.
+    /// All new operations.
     pub(crate) new: Vec<&'a Coverage>,
 }
 
-/// For people.
+/// The result of the gate as text.
 pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
     let new = count(gate.new.len(), "new operation");
     if gate.passed {
@@ -36,18 +36,18 @@ pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
     )
 }
 
-/// For CI systems.
+/// The result of the gate as JUnit, with a case for each new operation.
 pub(crate) fn junit(gate: &Gate<'_>) -> String {
-    let case = |it: &&Coverage| {
-        let (outcome, message, text) = if gate.missing.contains(it) {
-            let request = format!("{} {}", it.method, it.path);
+    let case = |entry: &&Coverage| {
+        let (outcome, message, text) = if gate.missing.contains(entry) {
+            let request = format!("{} {}", entry.method, entry.path);
             (Outcome::Failed, "no conformance test uses this operation", request)
-        } else if it.conformance {
+        } else if entry.conformance {
             (Outcome::Passed, "", String::new())
         } else {
             (Outcome::Skipped, "it needs a conformance test later", String::new())
         };
-        let (classname, name) = (gate.release.to_string(), it.operation.clone());
+        let (classname, name) = (gate.release.to_string(), entry.operation.clone());
         Case { classname, name, seconds: None, outcome, message: message.to_owned(), text }
     };
     let cases = gate.new.iter().map(case).collect();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_kubernetes::ClusterError;
-use multibeam_kubernetes::placeholders::Placeholders;
+use multibeam_kubernetes::pods::placeholders::Placeholders;
 use multibeam_model::idle_waits::{WAIT, are_skipped, has_wait};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
@@ -94,7 +94,7 @@ impl Shell {
                 // Pods that start late would end the wait although the spec was not held.
                 placeholders.remove().await;
                 job.target.lacks_placeholders.store(true, Relaxed);
-                job.teller
+                job.remarks
                     .warn(format!(
                         "idle waits are not skipped on {}: {obstacle}",
                         job.cluster.name()

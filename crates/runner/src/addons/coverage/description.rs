@@ -1,0 +1,83 @@
+//! OpenAPI descriptions: from files, and from clusters whose release is not built in.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use multibeam_conformance::Minor;
+use multibeam_coverage::operations::{Description, releases};
+use multibeam_model::run::{ClusterSpec, RunSpec};
+use tokio::io::AsyncReadExt as _;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files;
+use crate::notice::Notices;
+use crate::run_file::clusters::open_cluster;
+
+/// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
+const MAX_DESCRIPTION: usize = 128 << 20;
+
+/// How long a cluster may take to tell its release.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a cluster may take to send its OpenAPI description.
+const OPENAPI_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Reads a description.
+///
+/// # Errors
+/// When it cannot be read, or is none.
+pub fn read(file: &Path) -> Result<Description, Error> {
+    let bytes = files::read(file, MAX_DESCRIPTION)
+        .map_err(|error| files::unread(ErrorKind::Input, file, error))?;
+    let parsed = Description::parse(&bytes).or_fail(ErrorKind::Input);
+    parsed.map_err(|error| error.within(format!("in {}", file.display())))
+}
+
+/// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
+pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<Minor, Vec<u8>> {
+    let answers = futures::future::join_all(spec.clusters.iter().map(release)).await;
+    let (known, mut found) = (releases(), BTreeMap::new());
+    for (cluster, release) in spec.clusters.iter().zip(answers) {
+        let is_wanted = |minor: &Minor| !known.contains(minor) && !found.contains_key(minor);
+        let Some(release) = release.filter(is_wanted) else { continue };
+        match timeout(OPENAPI_TIMEOUT, ask(kubectl(spec), cluster)).await.ok().flatten() {
+            Some(bytes) => drop(found.insert(release, bytes)),
+            None => notices.warn(format_args!(
+                "the operations of {release} are not built in, and `kubectl get --raw /openapi/v2` does not get them from cluster {}",
+                cluster.name
+            )),
+        }
+    }
+    found
+}
+
+/// Asks a cluster for its minor release. Errors are dropped, because the run reports them itself.
+async fn release(cluster: &ClusterSpec) -> Option<Minor> {
+    cluster.kubeconfig.as_ref()?;
+    let cluster = open_cluster(cluster).await.ok()?;
+    Minor::parse(&timeout(VERSION_TIMEOUT, cluster.identify()).await.ok()?.ok()?.git_version)
+}
+
+/// The kubectl that a suite of the run uses.
+fn kubectl(spec: &RunSpec) -> &str {
+    let mut args = spec.targets.iter().flat_map(|target| &target.suite.args);
+    let named = args.find_map(|arg| arg.trim_start_matches('-').strip_prefix("kubectl-path="));
+    named.filter(|path| Path::new(path).is_file()).unwrap_or("kubectl")
+}
+
+async fn ask(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
+    let mut command = Command::new(kubectl);
+    command.args(["get", "--raw", "/openapi/v2"]);
+    command.arg(format!("--kubeconfig={}", cluster.kubeconfig.as_ref()?));
+    command.args(cluster.context.iter().map(|context| format!("--context={context}")));
+    // What kubectl says about a failed login may contain a secret.
+    command.stdin(Stdio::null()).stderr(Stdio::null()).stdout(Stdio::piped());
+    let mut child = command.kill_on_drop(true).spawn().ok()?;
+    let mut bytes = Vec::new();
+    child.stdout.take()?.take(MAX_DESCRIPTION as u64).read_to_end(&mut bytes).await.ok()?;
+    Description::parse(&bytes).is_ok().then_some(bytes)
+}

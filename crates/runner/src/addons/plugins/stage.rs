@@ -1,0 +1,245 @@
+//! Runs the Sonobuoy plugins of a run after its suite, and keeps `run.json` up to date. No coordinator serves the run
+//! meanwhile, so a socket shows commands such as `status` and `stop` that it is still under way.
+
+use std::fs::File;
+use std::future::pending;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::{FutureExt as _, StreamExt as _};
+use multibeam_model::outcome::Verdict;
+use multibeam_model::run::RunSpec;
+use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
+use multibeam_reader::plugins::records;
+use multibeam_results::RunJson;
+use multibeam_results::layout::{RUN_JSON, RunDirectory};
+use multibeam_results::plugins::{
+    Driver, ONLY_PLUGINS, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
+};
+use multibeam_results::run_json::TargetJson;
+use multibeam_rt::uds;
+use tokio::sync::{Mutex, watch};
+
+use super::plan::{self, Plan};
+use super::records::{all, concluded, write, write_json};
+use super::target::{self, Shared};
+use crate::clock::go_now;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::notice::Notices;
+use crate::services::directory::Claim;
+
+/// How often another program looks whether the plugins have ended.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The plugins of a run that this program has claimed.
+#[derive(Debug)]
+pub(crate) struct Stage {
+    plan: Plan,
+    directory: RunDirectory,
+    /// The [`socket`], while the plugins run. It is removed when this is dropped.
+    socket: Option<uds::SocketFile>,
+    _claim: Claim,
+}
+
+/// The socket that a program has while it runs the plugins of a run, and until it has written the page.
+#[must_use]
+pub fn socket(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("plugins.sock")
+}
+
+/// Whether a program runs the plugins of this run. No coordinator serves the run then.
+pub async fn are_running(directory: &RunDirectory) -> bool {
+    uds::connect(&socket(directory)).await.is_ok()
+}
+
+/// Waits until another program has finished the plugins of a run. Returns `watched`, the last status of the suite,
+/// with the verdict of the whole run.
+///
+/// # Errors
+/// When its summary cannot be read.
+pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result<RunStatus, Error> {
+    if !plan::path(directory).exists() {
+        return Ok(watched);
+    }
+    // Between the suite and the plugins, there is no socket.
+    while File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err()) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
+    Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..watched })
+}
+
+/// Saves the plugins of a new run in its directory. From then on, the run has not ended before they have.
+pub(crate) fn save(
+    plan: Option<&Plan>,
+    spec: &RunSpec,
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let Some(plan) = plan else { return Ok(()) };
+    plan.save(directory, notices)?;
+    for target in &plan.targets {
+        for definition in target.plugins.iter().map(|plugin| &plugin.definition) {
+            let record = PluginJson {
+                format: PLUGIN_JSON_FORMAT,
+                name: definition.config.plugin_name.clone(),
+                driver: if definition.is_daemon_set() { Driver::DaemonSet } else { Driver::Job },
+                result_format: ResultFormat::named(&definition.config.result_format)
+                    .unwrap_or_default(),
+                result_files: definition.config.result_files.clone(),
+                image: definition.image().to_owned(),
+                ..PluginJson::default()
+            };
+            write(&directory.path().join(&target.dir), &record)?;
+        }
+    }
+    if plan.has_suite {
+        return Ok(());
+    }
+    // Without a suite there is no ledger from which `run.json` could be made.
+    let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| TargetJson {
+        name: target.name.clone(),
+        dir: target.dir_name.clone(),
+        labels: target.labels.clone(),
+        clusters: planned.clusters.iter().map(|cluster| cluster.name.clone()).collect(),
+        ..TargetJson::default()
+    });
+    let summary = RunJson {
+        multibeam: env!("CARGO_PKG_VERSION").to_owned(),
+        name: spec.name.clone(),
+        not_certifiable: vec![ONLY_PLUGINS.to_owned()],
+        targets: targets.collect(),
+        ..RunJson::new(directory.name(), go_now())
+    };
+    Ok(write_json(directory.path(), RUN_JSON, &summary)?)
+}
+
+impl Stage {
+    /// Prepares the plugins of a run; `None` if it has none. A resumed run has no `new_plan`, and uses the saved one.
+    pub(crate) fn new(
+        new_plan: Option<Plan>,
+        directory: &RunDirectory,
+        claim: &Claim,
+    ) -> Result<Option<Self>, Error> {
+        let (directory, _claim) = (directory.clone(), claim.clone());
+        let plan = if new_plan.is_some() { new_plan } else { Plan::saved(&directory)? };
+        Ok(plan.map(|plan| Self { plan, directory, socket: None, _claim }))
+    }
+
+    /// The directory and the summary of the run, if its plugins come next; `None` if its suite has to run first.
+    ///
+    /// # Errors
+    /// When the run has no suite, and all its plugins have their results.
+    pub(crate) fn after_suite(&self) -> Result<Option<(RunDirectory, RunJson)>, Error> {
+        let found = RunResults::in_directory(self.directory.path().to_owned());
+        if self.plan.has_suite && found.is_err() {
+            return Ok(None);
+        }
+        let summary = found?.summary;
+        let plugins = all(&summary, self.directory.path());
+        let is_open = summary.ended.is_none() || !plugins.iter().all(PluginJson::is_whole);
+        if !self.plan.has_suite && !is_open {
+            return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
+        }
+        let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
+            .is_some_and(|verdict| verdict <= Verdict::Failed);
+        // A suite that is incomplete must not go on beside the pods of plugins.
+        let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
+        let plugins_are_next = !self.plan.has_suite
+            || has_pods
+            || suite_is_complete && is_open && summary.cancelled_by.is_none();
+        Ok(plugins_are_next.then(|| (self.directory.clone(), summary)))
+    }
+
+    /// Runs the plugins that do not have all of their results, until they have ended or `stopped` is ready. None runs
+    /// after a suite that was stopped or cancelled. Returns the run's status and summary, including the plugins.
+    pub(crate) async fn run(
+        &mut self,
+        (status, mut summary): (RunStatus, RunJson),
+        stopped: impl Future<Output = ()>,
+        notices: &Notices,
+    ) -> Result<(RunStatus, RunJson), Error> {
+        let path = self.directory.path().to_owned();
+        let was_stopped =
+            self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
+        if !was_stopped && summary.cancelled_by.is_none() {
+            let listener =
+                uds::listen(&socket(&self.directory)).await.or_fail(ErrorKind::Environment)?;
+            let (connections, socket) = listener.into_incoming();
+            self.socket = Some(socket);
+            self.reset_unfinished()?;
+            summary = self.write_summary(summary, false)?;
+            // Programs that connect only want to know whether somebody listens.
+            let accepting = connections.for_each(|_| async {}).then(|()| pending());
+            tokio::select! {
+                ended = self.run_targets(&summary.run, stopped, notices) => ended?,
+                never = accepting => never,
+            }
+            summary = self.write_summary(summary, true)?;
+        }
+        let status =
+            RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
+        Ok((status, RunResults { directory: path, summary }.with_plugins().summary))
+    }
+
+    /// Lets the plugins that lack results wait for another try. Those with running pods go on as they are.
+    fn reset_unfinished(&self) -> Result<(), Error> {
+        for target in &self.plan.targets {
+            let target = self.directory.path().join(&target.dir);
+            for record in records(&target)? {
+                if !record.is_whole() && record.state != State::Running {
+                    let open = PluginJson { ended: None, verdict: None, cause: None, ..record };
+                    write(&target, &PluginJson { state: State::Waiting, ..open })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the plugins of all targets at once. When `stopped` is ready, they remove their pods and end.
+    async fn run_targets(
+        &self,
+        run: &str,
+        stopped: impl Future<Output = ()>,
+        notices: &Notices,
+    ) -> Result<(), Error> {
+        let (request_stop, stop) = watch::channel(false);
+        let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
+        let turns = clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
+        let (run, directory) = (run.to_owned(), self.directory.path().to_owned());
+        let shared = Shared { plan: &self.plan, run, directory, turns, stop, notices };
+        let numbered = (1..).zip(&self.plan.targets);
+        let targets =
+            join_all(numbered.map(|(number, target)| target::run(&shared, number, target)));
+        let stopping = async {
+            stopped.await;
+            notices.info("stopping the plugins, and removing their pods");
+            request_stop.send_replace(true);
+            pending().await
+        };
+        let ended = tokio::select! { ended = targets => ended, never = stopping => never };
+        ended.into_iter().collect()
+    }
+
+    /// Brings `run.json` up to date. The run cannot end before the plugins' objects are `removed`.
+    fn write_summary(&self, mut summary: RunJson, removed: bool) -> Result<RunJson, Error> {
+        let path = self.directory.path();
+        summary.resumable = false;
+        for at in (0..summary.targets.len()).filter(|_| !self.plan.has_suite) {
+            let plugins = records(&path.join(&summary.targets[at].dir))?;
+            let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
+            let target = &mut summary.targets[at];
+            target.started.get_or_insert_with(go_now);
+            (target.verdict, target.ended) =
+                (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
+        }
+        let mut summary = concluded(summary, path);
+        if !removed {
+            (summary.verdict, summary.ended) = (None, None);
+        }
+        write_json(path, RUN_JSON, &summary)?;
+        Ok(summary)
+    }
+}

@@ -1,0 +1,119 @@
+//! Unpacks what a plugin hands back, with the limits and refusals for any archive from outside.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read, Seek as _};
+use std::path::Path;
+
+use flate2::read::GzDecoder;
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::{Cleaner, LeftOut};
+
+use crate::files::{create_with_parents, each_in_archive};
+
+/// Unpacks a tar archive with gzip into the directory `to`, without secrets. It exists only when it is whole.
+/// Returns the binary files that are left out.
+pub(super) fn unpack(
+    mut packed: File,
+    to: &Path,
+    redactor: &Redactor,
+) -> io::Result<Vec<(String, LeftOut)>> {
+    let parent = to.parent().unwrap_or(Path::new("."));
+    let unfinished = parent.join(format!(".{}.part", to.file_name().unwrap_or_default().display()));
+    for earlier in [&unfinished, to].into_iter().filter(|path| path.exists()) {
+        fs::remove_dir_all(earlier)?;
+    }
+    fs::create_dir_all(&unfinished)?;
+    packed.rewind()?;
+    let cleaner = Cleaner::new(redactor).overwriting();
+    // Decompressed here, because logs can exceed the archive reader's compression ratio. Its size limit still holds.
+    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, cleaner);
+    unpacked
+        .and_then(|left_out| fs::rename(&unfinished, to).map(|()| left_out))
+        .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
+}
+
+fn write_files(
+    mut archive: impl Read,
+    to: &Path,
+    cleaner: Cleaner<'_>,
+) -> io::Result<Vec<(String, LeftOut)>> {
+    let mut left_out = Vec::new();
+    let write = |name: &str, content: &mut dyn Read| {
+        // This file only signals that the plugin has ended.
+        if name == "done" {
+            return Ok(());
+        }
+        let (name, mut copy) = place(to, name, cleaner)?;
+        if cleaner.is_idle() {
+            return io::copy(content, &mut copy).map(drop);
+        }
+        // This file has no name, so no crash leaves it behind.
+        let mut original = tempfile::tempfile_in(to)?;
+        io::copy(content, &mut original)?;
+        original.rewind()?;
+        match cleaner.copy_file(&name, original, copy)? {
+            Ok(()) => Ok(()),
+            // This file may hold a failure, so it must not be left out.
+            Err(why @ LeftOut::Structure) => Err(io::Error::other(format!("{name}: {why}"))),
+            Err(why) => fs::remove_file(to.join(&name)).map(|()| left_out.push((name, why))),
+        }
+    };
+    if !each_in_archive(&mut archive, "its archive", write)? {
+        return Err(io::Error::other("expected a tar archive"));
+    }
+    // The checksum is at the end, behind some padding.
+    io::copy(&mut archive.take(1 << 20), &mut io::sink())?;
+    Ok(left_out)
+}
+
+/// Creates a file under a name without secrets. It never replaces one whose name differed only in a secret.
+fn place(to: &Path, original: &str, cleaner: Cleaner<'_>) -> io::Result<(String, File)> {
+    let name = cleaner.name(original);
+    if name != original && to.join(&name).exists() {
+        return Err(io::Error::other(format!("two files are named {name} without their secrets")));
+    }
+    create_with_parents(&to.join(&name)).map(|file| (name, file))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
+
+    use super::*;
+
+    /// An archive with one entry, without its last `cut` bytes.
+    fn packed(name: &str, kind: tar::EntryType, cut: usize) -> File {
+        let mut header = tar::Header::new_gnu();
+        header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+        header.set_entry_type(kind);
+        header.set_size(2);
+        header.set_cksum();
+        let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+        archive.append(&header, &b"hi"[..]).unwrap();
+        let bytes = archive.into_inner().unwrap().finish().unwrap();
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(&bytes[..bytes.len() - cut]).unwrap();
+        file
+    }
+
+    #[test]
+    fn results_are_whole_and_in_their_folder_or_not_there() {
+        let (home, redactor) = (tempfile::tempdir().unwrap(), Redactor::default());
+        let (to, file) = (home.path().join("results/node"), tar::EntryType::Regular);
+        unpack(packed("./a/b", file, 0), &to, &redactor).unwrap();
+        assert_eq!(fs::read(to.join("a/b")).unwrap(), b"hi");
+        let absolute = home.path().join("results/out");
+        for refused in [
+            packed("../out", file, 0),
+            packed(absolute.to_str().unwrap(), file, 0),
+            packed("link", tar::EntryType::Symlink, 0),
+            packed("cut", file, 3),
+        ] {
+            unpack(refused, &to, &redactor).unwrap_err();
+            assert_eq!(fs::read_dir(home.path().join("results")).unwrap().count(), 0);
+        }
+    }
+}

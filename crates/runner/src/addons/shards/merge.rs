@@ -1,0 +1,186 @@
+//! Makes one run of the results of several jobs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use multibeam_history::{History, Labels, file};
+use multibeam_reader::RunResults;
+use multibeam_results::RunJson;
+use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::status::status_of;
+use multibeam_shards::merge::{Summary, sort};
+use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
+
+use super::cover::{COVER_PROFILE, merge_profiles};
+use super::find::{Found, find};
+use super::scratch::Scratch;
+use super::settings::{Settings, read_durations};
+use super::write::{self, DURATIONS};
+use crate::error::Error;
+use crate::files::{unwritten, write_file, write_json, write_whole};
+use crate::history::import;
+use crate::notice::Notices;
+use crate::runs::past;
+use crate::runs::paste::RunAt;
+use crate::triage::{known, stored};
+use crate::{Outcome, page};
+
+/// What to merge.
+#[derive(Clone, Debug, Default)]
+pub struct Merge {
+    /// Directories and archives with runs somewhere in them.
+    pub paths: Vec<PathBuf>,
+    /// The results directory that gets the merged run.
+    pub results: PathBuf,
+    /// How many targets there have to be.
+    pub targets: Option<usize>,
+    /// A file of durations to add those of the merged run to. It need not exist.
+    pub durations: Option<PathBuf>,
+}
+
+/// Whether the run in a directory was merged. Such a run has only files, and no ledger.
+#[must_use]
+pub fn is_merged(directory: &Path) -> bool {
+    directory.join(MERGED_JSON).exists()
+}
+
+/// Merges runs into a new one. Missing, damaged, and foreign shards are no error: they make it incomplete.
+///
+/// # Errors
+/// When there is no run at all, or the files cannot be written.
+pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
+    merge_with_notes(merge, None, notices)
+}
+
+/// Merges runs, and compares the failures with the notes in a file. The notes of the jobs do not count.
+///
+/// # Errors
+/// As for [`merge`], and when the notes cannot be read, or a job is certified.
+pub fn merge_with_notes(
+    merge: &Merge,
+    notes: Option<&Path>,
+    notices: &Notices,
+) -> Result<Outcome, Error> {
+    let notes = notes.map(|path| past::notes(Some(path))).transpose()?;
+    let Merge { paths, results, targets, durations } = merge;
+    // A file that cannot be used stops the merge before it has made anything.
+    if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
+        read_durations(path, notices)?;
+    }
+    let failed = |error| unwritten(results, error);
+    // The run gets its place when it is whole.
+    let scratch = Scratch::new(results)?;
+    let staged = scratch.path().join("run");
+    fs::create_dir(&staged).map_err(failed)?;
+    let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
+    let found = find(paths, scratch.path(), notices);
+    if notes.is_some() && found.jobs.iter().flat_map(|job| &job.summary).any(known::is_certified) {
+        return Err(known::refusal());
+    }
+    let (summary, warnings) = write_run(&found, &directory.name(), *targets, &staged)?;
+    if let Some(notes) = &notes {
+        let noted = known::judge(&RunResults::in_directory(staged.clone())?, notes)?;
+        stored::update(&staged, |triage| triage.notes = Some(noted))?;
+    }
+    let measured = import(std::slice::from_ref(&staged), &Labels::new()).history();
+    write_durations(&staged.join(DURATIONS), &measured)?;
+    let mut page = page::add(&staged, results, RunAt::Here(results), notices);
+    page.page = page.page.map(|_| directory.path().join(PAGE));
+    fs::rename(&staged, directory.path()).map_err(failed)?;
+    if let Some(path) = durations {
+        add_durations(path, measured)?;
+    }
+    let summary =
+        RunResults { directory: directory.path().to_owned(), summary }.with_plugins().summary;
+    let mut status = status_of(&summary);
+    status.warnings = warnings;
+    Ok(Outcome { status, summary, directory, page })
+}
+
+/// Writes the files of the merged run, and gives its summary and warnings.
+fn write_run(
+    found: &Found,
+    id: &str,
+    expected: Option<usize>,
+    to: &Path,
+) -> Result<(RunJson, Vec<String>), Error> {
+    let mut targets = sort(&found.jobs);
+    let mut summary = Summary::new(id, &targets).ok_or_else(|| {
+        let none = Error::input("found no run to merge")
+            .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
+        found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
+    })?;
+    let mut used = BTreeSet::new();
+    let (mut alone, mut unread) = (Vec::new(), Vec::new());
+    for target in &mut targets {
+        target.problems.extend(found.problems.iter().cloned());
+        let joined = write::target(target, &found.directories, to)?;
+        used.extend(joined.used.iter().map(|at| (target.parts[*at].run, target.parts[*at].job)));
+        summary.add(target, &joined);
+        for part in &joined.used {
+            match write::confirmed(target, *part, &found.directories) {
+                Ok(tallies) => alone.extend(tallies),
+                Err(error) => unread.push(error.to_string()),
+            }
+        }
+    }
+    stored::update(to, |triage| triage.alone = alone)?;
+    let repeats = targets
+        .iter()
+        .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
+    summary.run.notes.extend(found.repeats.iter().cloned());
+    let repeats = repeats.chain(found.repeats.iter().cloned()).chain(unread);
+    let mut warnings: Vec<String> =
+        repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
+    let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
+    let profiles = BTreeMap::from_iter(jobs)
+        .into_values()
+        .map(|job| found.directories[job].join(COVER_PROFILE))
+        .chain(found.profiles.iter().cloned());
+    match merge_profiles(&Vec::from_iter(profiles)) {
+        Ok(Some(sum)) => write_file(&to.join(COVER_PROFILE), sum.as_bytes())?,
+        Ok(None) => {}
+        Err(error) => warnings.push(error.to_string()),
+    }
+    for (_, job) in &used {
+        write::other_files(&found.jobs[*job], &found.directories[*job], to)?;
+    }
+    for (job, name, new) in &summary.clusters {
+        write::snapshot(&found.directories[*job], name, to, new)?;
+    }
+    if summary.run.matrix_junit {
+        write::matrix(&summary.run, to)?;
+    }
+    let runs = targets.iter().flat_map(|target| &target.parts).map(|part| part.run.to_owned());
+    let runs = BTreeSet::from_iter(runs).into_iter().collect();
+    write_json(&to.join(MERGED_JSON), &Merged { format: FORMAT, runs })?;
+    write_json(&to.join(TIMELINE), &summary.timeline)?;
+    write_whole(&to.join(RUN_JSON), |out| Ok(summary.run.write(out)?))?;
+    Ok((summary.run, warnings))
+}
+
+/// Adds durations to a file. Merges that end at the same time wait for each other.
+fn add_durations(path: &Path, durations: History) -> Result<(), Error> {
+    let _lock = lock(path).map_err(|error| unwritten(path, error))?;
+    let earlier = read_durations(path, &Notices::default())?;
+    write_durations(path, &Settings { shard: None, durations }.add_to(earlier))
+}
+
+/// Locks a file that is replaced by whoever has the lock. It is created empty if there is none.
+fn lock(path: &Path) -> io::Result<File> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    loop {
+        let file = File::options().create(true).append(true).open(path)?;
+        // Some network drives have no locks.
+        if file.lock().is_err() || file.metadata()?.ino() == fs::metadata(path)?.ino() {
+            return Ok(file);
+        }
+    }
+}
+
+fn write_durations(path: &Path, history: &History) -> Result<(), Error> {
+    write_whole(path, |out| Ok(file::write(out, history)?))
+}

@@ -1,0 +1,135 @@
+//! What all jobs of a sharded run share, and which shard this one is.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_history::file::{self, Origin};
+use multibeam_history::{Durations, History, Labels};
+use multibeam_shards::{Division, Shard};
+
+use super::names::ChangingNames;
+use crate::error::{Error, ErrorKind};
+use crate::files::read;
+use crate::history::history_of;
+use crate::notice::Notices;
+
+const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
+const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
+
+/// The largest file of durations.
+const MAX_DURATIONS: usize = 256 << 20;
+
+/// How a run is divided. What is `None` comes from `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
+#[derive(Clone, Debug, Default)]
+pub struct Sharding {
+    /// The part to run.
+    pub shard: Option<Shard>,
+    /// A file with the durations of specs. Without one, shards are divided by the built-in durations.
+    pub durations: Option<PathBuf>,
+}
+
+/// A [`Sharding`] after its variables and its file of durations were read.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The part to run.
+    pub shard: Option<Shard>,
+    /// The durations in the file.
+    pub durations: History,
+}
+
+impl Sharding {
+    /// The part to run, if one is named. [`Self::read`] refuses a variable that is wrong.
+    #[must_use]
+    pub fn shard(&self) -> Option<Shard> {
+        self.shard.or_else(|| variable(SHARD_VARIABLE)?.to_str()?.parse().ok())
+    }
+
+    /// Reads the variables and the file.
+    ///
+    /// # Errors
+    /// When one of them is wrong. A job that went on without the file would get another division than the others.
+    pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
+        let shard = match (self.shard, variable(SHARD_VARIABLE)) {
+            (None, Some(text)) => {
+                let shard = text.to_string_lossy().parse::<Shard>();
+                Some(shard.map_err(|error| Error::input(SHARD_VARIABLE).caused_by(error))?)
+            }
+            (shard, _) => shard,
+        };
+        let file =
+            self.durations.clone().or_else(|| variable(DURATIONS_VARIABLE).map(PathBuf::from));
+        let durations = file.map(|file| read_durations(&file, notices)).transpose()?;
+        Ok(Settings { shard, durations: durations.unwrap_or_default() })
+    }
+
+    /// The settings of a run. Only a fresh run reads the variables and the file; a resume or a rerun does not.
+    pub(crate) fn for_run(&self, is_fresh: bool, notices: &Notices) -> Result<Settings, Error> {
+        if is_fresh {
+            self.read(notices)
+        } else {
+            Ok(Settings { shard: self.shard, ..Settings::default() })
+        }
+    }
+}
+
+impl Settings {
+    /// Divides the selected specs of a suite. This uses nothing of this machine, and not its history.
+    #[must_use]
+    pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
+        self.divide_with(catalog, &ChangingNames::default(), count)
+    }
+
+    pub(super) fn divide_with(
+        &self,
+        catalog: &Catalog,
+        changing: &ChangingNames,
+        count: u32,
+    ) -> Division {
+        let durations = Durations::of(&self.durations, &Labels::new());
+        Division::with_changing_names(catalog, &changing.0, count, |spec| durations.expect(spec))
+    }
+
+    /// The catalog in which only the specs of this job are selected.
+    #[must_use]
+    pub fn narrow(&self, whole: Catalog) -> Catalog {
+        match self.shard {
+            Some(shard) => self.divide(&whole, shard.count()).catalog(&whole, shard),
+            None => whole,
+        }
+    }
+
+    /// Adds the durations of the file to a history.
+    #[must_use]
+    pub fn add_to(&self, mut history: History) -> History {
+        for measurement in self.durations.measurements() {
+            history.learn(&measurement);
+        }
+        history
+    }
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// Reads a file of durations. An empty file has none, as in the first night.
+pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
+    let name = path.display();
+    let bytes = read(path, MAX_DURATIONS).map_err(|error| {
+        Error::input(format!("cannot read the durations in {name}"))
+            .caused_by(error)
+            .hint("until `multibeam merge --durations` has written the file, an empty one will do")
+    })?;
+    if bytes.trim_ascii().is_empty() {
+        return Ok(History::default());
+    }
+    let learned = file::read(&bytes[..], &Origin::default()).map_err(|error| {
+        Error::from_source(ErrorKind::Input, error).within(format!("in {name}"))
+    })?;
+    if let Some(first) = learned.problems.told.first() {
+        let lines = multibeam_text::count(learned.problems.count, "line");
+        notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first}"));
+    }
+    Ok(history_of(&learned.lessons))
+}

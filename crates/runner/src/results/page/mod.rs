@@ -1,0 +1,119 @@
+//! The HTML page of a run (`index.html`): collecting what it shows, and writing it.
+
+mod certificate;
+mod evidence;
+mod others;
+mod own;
+mod written;
+
+use std::path::{Path, PathBuf};
+
+use multibeam_reader::limits::SUMMARY;
+use multibeam_reader::own::is_foreign;
+use multibeam_report::page::page;
+use multibeam_results::layout::{PAGE, RUN_JSON};
+pub use written::{KnownCause, Written};
+
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{read, write_file};
+use crate::notice::Notices;
+use crate::runs::checksums::{is_sealed, seal};
+use crate::runs::paste::RunAt;
+use crate::runs::read::RunResults;
+use crate::triage::{repeat, stored};
+
+/// Writes the page of a run, or of another tool's results; without a name, of the newest run. Gives its path.
+///
+/// # Errors
+/// When there are no such results, or they cannot be read, or the page cannot be written.
+pub fn write(
+    results: &Path,
+    run: Option<&str>,
+    output: Option<&Path>,
+    notices: &Notices,
+) -> Result<PathBuf, Error> {
+    let (text, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
+        Some(path) => (page(&others::input(path, notices)?), beside(path)),
+        None => {
+            let found = RunResults::open(results, run)?;
+            let usual = found.directory.join(PAGE);
+            // A run that is named by its directory may lie elsewhere.
+            let at = found.directory.parent().filter(|at| !at.as_os_str().is_empty());
+            let place = at.unwrap_or(Path::new(".")).to_owned();
+            (text(&found.directory, &place, RunAt::Here(&place))?, usual)
+        }
+    };
+    let path = output.map_or(usual, Path::to_owned);
+    write_file(&path, text.as_bytes())?;
+    Ok(path)
+}
+
+/// Writes the page of a run that has just ended, and the checksums of its files. The run is not worse without them,
+/// so the user only gets a note if that fails. `place` is where commands find the run, and `results` has earlier
+/// runs.
+pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices) -> Written {
+    let path = directory.join(PAGE);
+    let Some(found) = RunResults::of(directory) else { return Written::default() };
+    if found.summary.is_repeated()
+        && let Err(error) = repeat::tallies(&found)
+            .and_then(|rates| stored::update(directory, |triage| triage.repeated = rates))
+    {
+        notices.warn(format_args!("cannot count the failures of the rounds: {error}"));
+    }
+    let input = own::input(found.clone(), results, place).and_then(|input| {
+        write_file(&path, own::page(&input, directory).as_bytes()).map(|()| input)
+    });
+    let is_sealed = is_sealed(directory);
+    let written = match input {
+        Ok(input) => {
+            let written = Written::new(input, path);
+            if !is_sealed && let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
+                tracing::warn!(%error, "the summary of the run lacks its causes");
+            }
+            written
+        }
+        Err(error) => {
+            let _ = notices.announce(error);
+            notices.note("the run has no page (hint: `multibeam report` writes it)");
+            Written::read(&found.clone().with_plugins(), None)
+        }
+    };
+    if !is_sealed
+        && found.summary.ended.is_some()
+        && let Err(error) = seal(&found)
+    {
+        notices.note(format_args!("the files of the run have no checksums: {error}"));
+    }
+    written
+}
+
+/// Adds the causes of failures to `run.json`. The aggregator cannot, because only the run's files show them.
+fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
+    if written.causes.is_empty() {
+        return Ok(());
+    }
+    let text = read(summary, SUMMARY as usize).or_fail(ErrorKind::Environment)?;
+    write_file(summary, written.with_causes(&String::from_utf8_lossy(&text)).as_bytes())
+}
+
+/// Reads the page's path, the causes, and the failures of a run that another program has finished.
+pub fn written(found: &RunResults) -> Written {
+    Written::read(found, Some(found.directory.join(PAGE)).filter(|path| path.is_file()))
+}
+
+/// The page of the run in a directory, without writing it.
+///
+/// # Errors
+/// When its results cannot be read.
+pub fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, Error> {
+    let found = RunResults::in_directory(directory.to_owned())?;
+    Ok(own::page(&own::input(found, results, place)?, directory))
+}
+
+/// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.
+pub fn beside(path: &Path) -> PathBuf {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let mut name = path.into_os_string();
+    name.push(".html");
+    name.into()
+}

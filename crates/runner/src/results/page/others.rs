@@ -1,0 +1,44 @@
+//! Collects the input of the HTML page for another tool's results, such as a Sonobuoy archive.
+
+use std::path::Path;
+
+use multibeam_conformance::input;
+use multibeam_images::release_of;
+use multibeam_report::foreign;
+use multibeam_report::input::{Run, Target};
+
+use super::certificate::verified;
+use crate::clock::now;
+use crate::error::Error;
+use crate::notice::Notices;
+use crate::runs::read::warn_of;
+
+/// Reads whatever `multibeam compare` can read.
+///
+/// # Errors
+/// When there are no results, or they cannot be read.
+pub(super) fn input(path: &Path, notices: &Notices) -> Result<Run, Error> {
+    let foreign::Read { mut run, directories, warnings, .. } = foreign::read(path, now())?;
+    warn_of(&warnings, notices);
+    // Whether results prove conformance depends on how `multibeam verify` reads them.
+    let proofs = if run.targets.iter().any(has_conformance_tests) {
+        input::collect(&[path.to_owned()]).unwrap_or_default()
+    } else {
+        Vec::new()
+    };
+    let is_alone = proofs.len() == 1 && run.targets.len() == 1;
+    for (target, directories) in run.targets.iter_mut().zip(directories) {
+        let is_own = |place: &str| {
+            is_alone || directories.iter().any(|dir| path.join(dir) == Path::new(place))
+        };
+        let proof = proofs.iter().find(|proof| proof.junit.is_some() && is_own(&proof.place));
+        target.certificate = proof.filter(|_| has_conformance_tests(target)).map(verified);
+        target.tag = target.version.as_deref().and_then(release_of);
+    }
+    Ok(run)
+}
+
+fn has_conformance_tests(target: &Target) -> bool {
+    let mut specs = target.reported.outcomes.specs.iter();
+    specs.any(|(name, outcome)| name.contains("[Conformance]") && outcome.failed().is_some())
+}

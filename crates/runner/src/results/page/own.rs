@@ -1,0 +1,85 @@
+//! Collects the input of the HTML page for one of Multibeam's own runs.
+
+use std::io::BufReader;
+use std::path::Path;
+
+use multibeam_evidence::record::FOLDER;
+use multibeam_images::release_of;
+use multibeam_reader::comparable;
+use multibeam_reader::plugins::{of_target, records};
+use multibeam_report::foreign::add_tests;
+use multibeam_report::input::{Commands, Run, Target};
+use multibeam_report::page::page_with_triage;
+use multibeam_report::reading::{Reported, read};
+use multibeam_results::TargetJson;
+use multibeam_results::layout::REPORT;
+
+use super::certificate::certificate;
+use super::evidence::collected;
+use crate::error::{Error, ErrorKind};
+use crate::runs::paste::{RunAt, command, rerun_words};
+use crate::runs::read::RunResults;
+use crate::runs::timeline;
+use crate::snapshot::SNAPSHOTS;
+use crate::triage;
+
+/// Reads the results of a run. `results` has earlier runs, which show since when something fails.
+///
+/// # Errors
+/// When the report of a target cannot be read.
+pub(super) fn input(found: RunResults, results: &Path, place: RunAt<'_>) -> Result<Run, Error> {
+    found.check(|name| !name.starts_with(SNAPSHOTS))?;
+    let (found, mut targets) = (found.with_plugins(), Vec::new());
+    for target in &found.summary.targets {
+        let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
+        // The files of a run under way are fetched to another directory than the one that its workers fill.
+        let places = [found.directory.clone(), results.join(&found.summary.run)]
+            .map(|run| run.join(&target.dir));
+        let place = places.iter().find(|place| place.join(FOLDER).is_dir()).unwrap_or(&places[0]);
+        targets.push(Target {
+            evidence: collected(place),
+            reported: reported(&found, target)?,
+            certificate: certificate(&found.directory.join(&target.dir))?,
+            tag: version.as_deref().and_then(release_of),
+            version,
+        });
+    }
+    let has_failed = targets.iter().any(|target| !target.reported.failures.is_empty());
+    // Earlier runs only add to what the run itself says, so a target that cannot be read just has no results.
+    let earlier = if has_failed { comparable(found.earlier(results)) } else { Vec::new() };
+    let run = &found.summary.run;
+    let of = |words: &[&str]| command(words, place) + " --spec";
+    let commands = Commands {
+        again: of(&rerun_words(&found.summary, &found.directory)),
+        log: of(&["logs", run]),
+    };
+    let timeline = timeline::read(&found.directory, run);
+    Ok(Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) })
+}
+
+/// The page of the run in a directory.
+pub(super) fn page(run: &Run, directory: &Path) -> String {
+    let targets = run.summary.targets.iter();
+    let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
+    page_with_triage(run, &Vec::from_iter(plugins), &triage::read(directory).unwrap_or_default())
+}
+
+/// Reads the report of a target, and the results of its plugins.
+pub(super) fn reported(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
+    let mut reported = of_suite(found, target)?;
+    add_tests(&mut reported, of_target(&found.summary, &found.directory.join(&target.dir))?.0);
+    Ok(reported)
+}
+
+fn of_suite(found: &RunResults, target: &TargetJson) -> Result<Reported, Error> {
+    let file = match found.file(target, REPORT) {
+        Ok((file, _)) => file,
+        // The target's suite never started, so it has no report.
+        Err(_) if target.suite.is_none() => return Ok(Reported::default()),
+        Err(error) => return Err(error.into()),
+    };
+    read(BufReader::new(file)).map_err(|error| {
+        let within = format!("in the report of target {}", target.name);
+        Error::from_source(ErrorKind::Input, error).within(within)
+    })
+}

@@ -1,0 +1,50 @@
+//! Reading the run that a command names, and warning of what is doubtful about it.
+
+use std::path::Path;
+
+pub use multibeam_reader::RunResults;
+#[doc(hidden)]
+pub use multibeam_reader::checksums::Checksums;
+use multibeam_reader::own::is_foreign;
+use multibeam_reader::{End, Run, Warning};
+
+use crate::clock::now;
+use crate::error::{Error, with_causes};
+use crate::notice::Notices;
+
+/// How many warnings are sent. The others are counted.
+const MAX_WARNINGS: usize = 20;
+
+/// Reads a run, or another tool's results; without a name, the newest run.
+///
+/// # Errors
+/// When there is none, or one of its files cannot be read.
+pub fn read(results: &Path, run: Option<&str>, notices: &Notices) -> Result<Run, Error> {
+    let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) else {
+        return Ok(RunResults::open(results, run)?.read().whole()?);
+    };
+    let run = multibeam_reader::read(path, now())?.whole()?;
+    warn_of(&run.warnings, notices);
+    for target in &run.targets {
+        match &target.end {
+            End::Incomplete(reason) => {
+                notices.warn(format_args!("{} is incomplete: {reason}", target.name))
+            }
+            End::Running => notices.warn(format_args!("{} has not ended", target.name)),
+            End::Passed | End::NoFailure | End::Failed => {}
+        }
+    }
+    Ok(run)
+}
+
+/// Sends the warnings of the reader as notices. Files that cannot be read come first.
+pub fn warn_of(warnings: &[Warning], notices: &Notices) {
+    let mut sorted = Vec::from_iter(warnings);
+    sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));
+    for warning in sorted.iter().take(MAX_WARNINGS) {
+        notices.warn(with_causes(*warning));
+    }
+    if warnings.len() > MAX_WARNINGS {
+        notices.warn(format_args!("and {} more like these", warnings.len() - MAX_WARNINGS));
+    }
+}

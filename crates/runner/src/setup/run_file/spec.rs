@@ -1,0 +1,160 @@
+//! Translating a run file to the model's types.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use multibeam_images::repo_list;
+use multibeam_model::run::{
+    ClusterSpec, Concurrency, ImageSource, Limits, PodSpec, RunMode, RunSpec, SpecTimeout,
+    SuiteSpec, TagLimit, TargetSpec,
+};
+use multibeam_runfile::{Cleanup, Cluster, HumanDuration, Images, Pods, RunFile, Suite};
+
+use super::paths::absolute;
+
+/// The path of the suite in the official conformance image.
+const IN_IMAGE: &str = "/usr/local/bin/e2e.test";
+
+/// The limit for rules that say `off`. The model always needs a limit, so this is one that no spec reaches.
+const NO_LIMIT: Duration = Duration::from_secs(100 * 365 * 86_400);
+
+/// The run that a run file describes. Its relative paths begin at `directory`, which is absolute.
+pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
+    let mut clusters = Clusters::default();
+    let mut targets = Vec::with_capacity(file.targets.len());
+    for target in &file.targets {
+        let indices = target.clusters.iter().map(|cluster| clusters.add(cluster, directory));
+        targets.push(TargetSpec {
+            name: target.name.clone(),
+            dir_name: target.dir_name.clone(),
+            labels: target.labels.clone(),
+            suite: suite(&target.suite, &file.images, directory),
+            suite_digest: target.suite.sha256.clone(),
+            clusters: indices.collect(),
+        });
+    }
+    RunSpec {
+        name: file.name.clone(),
+        certified: file.certified,
+        mode: file.mode.map(|mode| RunMode {
+            name: mode.name().to_owned(),
+            cannot_certify: mode.cannot_certify().map(str::to_owned),
+        }),
+        rerun_of: None,
+        fail_fast: file.fail_fast,
+        seed: file.seed.map(|seed| i64::try_from(seed).unwrap_or(i64::MAX)),
+        targets,
+        clusters: clusters.table,
+        limits: limits(file),
+        matrix_junit: file.results.matrix_junit,
+        pods: file.pods.as_ref().map(|pods| pod_spec(pods, directory)),
+    }
+}
+
+fn text(directory: &Path, path: &str) -> String {
+    absolute(directory, path).to_string_lossy().into_owned()
+}
+
+fn suite(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
+    SuiteSpec {
+        binary: match suite.binary.as_str() {
+            // The path in the official image, where workers have it. A release that is fetched replaces it.
+            "" => IN_IMAGE.to_owned(),
+            path => text(directory, path),
+        },
+        args: suite.args.clone(),
+        env: suite.env.clone(),
+        working_dir: suite.workdir.as_ref().map(|path| text(directory, path)),
+        focus: suite.focus.clone(),
+        skip: suite.skip.clone(),
+        label_filter: suite.label_filter.clone(),
+        timeout: duration(suite.timeout),
+        // The run file has no key for this. The flag can be given in `suite.args`.
+        flake_attempts: 1,
+        images: ImageSource {
+            repo_list: images.mirror.as_deref().map(repo_list),
+            docker_config: images.docker_config.as_ref().map(|path| text(directory, path)),
+        },
+    }
+}
+
+fn pod_spec(pods: &Pods, directory: &Path) -> PodSpec {
+    let default = PodSpec::default();
+    let or = |value: &Option<String>, default| value.clone().unwrap_or(default);
+    PodSpec {
+        image: or(&pods.image, default.image),
+        suite: or(&pods.suite, default.suite),
+        namespace: pods.namespace.clone(),
+        node_selector: pods.node_selector.clone(),
+        pull_secrets: pods.pull_secrets.clone(),
+        cpu: or(&pods.cpu, default.cpu),
+        memory: or(&pods.memory, default.memory),
+        program: pods.program.as_ref().map(|path| text(directory, path)),
+        patience: pods.patience.map_or(default.patience, duration),
+        ..default
+    }
+}
+
+fn limits(file: &RunFile) -> Limits {
+    let own = &file.limits;
+    let by_tag = file.concurrency.by_tag.iter();
+    let by_tag = by_tag.map(|rule| TagLimit { tag: rule.matches.clone(), at_once: rule.at_once });
+    let rules = file.spec_timeouts.by_tag.iter().map(|rule| SpecTimeout {
+        tag: Some(rule.matches.clone()),
+        limit: rule.timeout.map_or(NO_LIMIT, duration),
+    });
+    let default =
+        file.spec_timeouts.default.map(|limit| SpecTimeout { tag: None, limit: duration(limit) });
+    Limits {
+        attempts: own.attempts,
+        lease: duration(own.lease),
+        heartbeat: duration(own.heartbeat),
+        no_worker: duration(own.no_worker_give_up),
+        cluster_unready: duration(own.cluster_unready_give_up),
+        grace: duration(own.grace),
+        spec_timeouts: rules.chain(default).collect(),
+        spool: own.spool_limit.0,
+        cleanup: file.cleanup == Cleanup::Auto,
+        concurrency: Concurrency {
+            per_cluster: file.concurrency.per_cluster,
+            adaptive: file.concurrency.adaptive,
+            by_tag: by_tag.collect(),
+        },
+    }
+}
+
+fn duration(human: HumanDuration) -> Duration {
+    human.0
+}
+
+/// The table of clusters: each name once, in the order of the file. (The reader of run files makes sure that
+/// a name always means the same cluster.)
+#[derive(Default)]
+struct Clusters {
+    table: Vec<ClusterSpec>,
+    /// Index in the table.
+    known: BTreeMap<String, u32>,
+}
+
+impl Clusters {
+    fn add(&mut self, cluster: &Cluster, directory: &Path) -> u32 {
+        if let Some(index) = self.known.get(&cluster.name) {
+            return *index;
+        }
+        let index =
+            u32::try_from(self.table.len()).expect("a run file has a bounded number of clusters");
+        self.table.push(ClusterSpec {
+            name: cluster.name.clone(),
+            kubeconfig: cluster.kubeconfig.as_ref().map(|path| text(directory, path)),
+            context: cluster.context.clone(),
+            workers: cluster.workers,
+            processes: cluster.processes,
+        });
+        self.known.insert(cluster.name.clone(), index);
+        index
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,349 @@
+//! A run without a run file: a selection, and what the clusters say about themselves, become the text of one.
+
+mod overrides;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures::future::join_all;
+use multibeam_ginkgo::argv::given::take;
+use multibeam_images::{SuiteSource, release_of};
+use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
+use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
+use multibeam_text::count;
+use multibeam_worker::agent::check_binary;
+
+use super::arguments::{Arguments, replace_paths};
+use super::images::release;
+use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::files::{read, write_new};
+use crate::notice::Notices;
+use crate::run_file::clusters::{Chosen, Clusters, choose};
+use crate::run_file::disk::Extent;
+use crate::run_file::load::{Loaded, Source, load_source};
+use crate::run_file::written::{Described, Known, Settings, Suite};
+
+/// The name of the text in messages about it, if it is not saved.
+const NAME: &str = "flags";
+
+/// The focus of a run of earlier failures, until it gets their names.
+pub(crate) const FAILED_SPECS: &str = "^multibeam selects the failed specs$";
+
+/// How long a cluster may take to say which release it has.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What to run, and where, without a run file. By default, the conformance suite of each cluster's own release.
+#[derive(Clone, Debug, Default)]
+pub struct Selection {
+    /// The clusters. A suite other than Kubernetes' needs none.
+    pub clusters: Clusters,
+    /// The path of a Ginkgo test binary, or a release of Kubernetes such as `v1.36.2`.
+    pub suite: Option<String>,
+    /// A mirror of Kubernetes' images, or an image archive or directory with the suite.
+    pub registry: Option<String>,
+    /// Go regular expressions for the specs to run.
+    pub focus: Vec<String>,
+    /// Go regular expressions for the specs to leave out.
+    pub skip: Vec<String>,
+    /// Ginkgo's label filter.
+    pub label_filter: Option<String>,
+    /// Labels for every target.
+    pub labels: Vec<(String, String)>,
+    /// The name of the run and, if it has only one target, of that.
+    pub name: Option<String>,
+    /// How often Ginkgo runs a failing spec.
+    pub flake_attempts: Option<u32>,
+    /// The time limit of the suite.
+    pub timeout: Option<Duration>,
+    /// Whether a target stops at its first failed spec.
+    pub fail_fast: bool,
+    /// Environment variables of the suite.
+    pub env: Vec<(String, String)>,
+    /// Arguments of the suite, as people give them to `e2e.test`. Those that stand for a setting above, for a cluster,
+    /// or for the report directory are understood. Relative paths of files begin at the working directory.
+    pub args: Vec<String>,
+    /// Suite processes per cluster, or [`AUTO_PROCESSES`]. That is the default for Kubernetes' suite, and 4 for others.
+    pub processes: Option<u32>,
+    /// Plugins. If nothing here selects a suite or its specs, only they run. [`Run::plugins`](crate::Run::plugins)
+    /// adds to them.
+    pub plugins: Vec<PathBuf>,
+    /// How long each plugin may take.
+    pub plugin_timeout: Option<Duration>,
+    /// Where to save these settings as a run file.
+    pub save: Option<PathBuf>,
+}
+
+/// Loads a run file or, without one, what the flags describe.
+///
+/// # Errors
+/// When the file or a flag is wrong, or a cluster cannot be asked for its release.
+pub async fn load(
+    file: Option<&Path>,
+    selection: &Selection,
+    mode: Option<Mode>,
+    extent: Extent,
+    notices: &Notices,
+) -> Result<Loaded, Error> {
+    let Some(file) = file else {
+        let (text, mode) = describe(selection, mode, notices).await?;
+        let name = selection.save.as_ref().map(|path| path.display().to_string());
+        let source = Source::written(name.unwrap_or_else(|| NAME.to_owned()), text.clone())?;
+        let loaded = load_source(source, mode, extent, notices)?;
+        if let Some(path) = &selection.save {
+            save(path, &text)?;
+            notices.info(format_args!("saved as {}", path.display()));
+        }
+        return Ok(loaded);
+    };
+    load_source(Source::read(file)?, mode, extent, notices)
+}
+
+/// The error of `multibeam run` without a run file or flags. A conformance suite disrupts its cluster, so it does
+/// not start on whatever cluster is the current one.
+pub fn nothing_named() -> Error {
+    let current = choose(&Clusters::default()).ok().and_then(|found| found.into_iter().next());
+    let hint = match current {
+        Some(Chosen { name, context, .. }) => format!(
+            "`{}` certifies {name}, the current cluster of your kubeconfig; for a run file, use -f",
+            multibeam_text::shell::with_value("multibeam run --context", &context)
+        ),
+        None => {
+            "name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"
+                .to_owned()
+        }
+    };
+    Error::input("expected a cluster, a run file, or a suite").hint(hint)
+}
+
+/// Turns the flags into the text of a run file, and says what was understood. The mode is the one that the flags
+/// select in the end.
+///
+/// # Errors
+/// When a flag is wrong, or a cluster cannot be asked for its release.
+async fn describe(
+    args: &Selection,
+    mode: Option<Mode>,
+    notices: &Notices,
+) -> Result<(String, Option<Mode>), Error> {
+    let (args, settings) = &settled(args)?;
+    let suite = args.suite.as_deref().map(suite).transpose()?;
+    // Other suites than Kubernetes' need no cluster, unless the user names one.
+    let foreign = match &suite {
+        // Only `e2e.test` knows its release.
+        Some(Suite::Binary(path)) => release(Path::new(path)).await?.is_none(),
+        _ => false,
+    };
+    let named = args.names_clusters();
+    let clusters = if foreign && !named {
+        vec![Known { name: "local".to_owned(), ..Known::default() }]
+    } else {
+        known(args, choose(&args.clusters)?, notices).await?
+    };
+    let names_specs = !args.focus.is_empty() || settings.label_filter.is_some();
+    let selects = names_specs || !args.skip.is_empty();
+    if let Some(mode) = mode.filter(|_| selects) {
+        return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
+    }
+    let has_only_plugins =
+        !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !selects;
+    let may_certify = !foreign && !settings.env.contains_key(multibeam_model::idle_waits::VARIABLE);
+    let mode = mode.or_else(|| {
+        (may_certify && !selects && !has_only_plugins).then_some(Mode::CertifiedConformance)
+    });
+    let plugins = args
+        .plugins
+        .iter()
+        .map(|path| Ok(std::path::absolute(path)?.to_string_lossy().into_owned()));
+    if has_only_plugins && !(args.env.is_empty() && args.args.is_empty() && args.timeout.is_none())
+    {
+        notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
+    }
+    // Leaving some specs out of the conformance suite does not add the others.
+    let only_skips = !names_specs && !foreign && mode.is_none();
+    let focus = if only_skips { Mode::CertifiedConformance.focus() } else { args.focus.clone() };
+    let (registry, has_suites_only) =
+        match args.registry.as_deref().map(SuiteSource::parse).transpose()? {
+            Some(SuiteSource::Registry(registry)) => (Some(registry), false),
+            // The run file may be saved elsewhere.
+            Some(SuiteSource::Archive(path) | SuiteSource::Directory(path)) => {
+                let path = std::path::absolute(path).or_fail(ErrorKind::Input)?;
+                (Some(path.to_string_lossy().into_owned()), true)
+            }
+            None => (None, false),
+        };
+    let described = Described {
+        suite,
+        registry,
+        has_suites_only,
+        mode,
+        focus,
+        skip: args.skip.clone(),
+        settings: settings.clone(),
+        processes: args.processes.or((!foreign).then_some(AUTO_PROCESSES)),
+        plugins: plugins.collect::<io::Result<_>>().or_fail(ErrorKind::Input)?,
+        plugin_timeout: args.plugin_timeout.map(HumanDuration),
+        has_only_plugins,
+        clusters,
+    };
+    for (target, clusters) in described.targets() {
+        notices.info(understood(&described, &target, &clusters));
+    }
+    Ok((described.text(), mode))
+}
+
+/// Moves arguments of the suite to the settings that they stand for. As for Ginkgo, they come after the flags.
+fn settled(given: &Selection) -> Result<(Selection, Settings), Error> {
+    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
+        Arguments::of(&given.args)?;
+    let mut selection = given.clone();
+    let filled = |values: Vec<String>| values.into_iter().filter(|value| !value.is_empty());
+    selection.focus.extend(filled(focus));
+    selection.skip.extend(filled(skip));
+    let Clusters { kubeconfig, context } = &mut selection.clusters;
+    kubeconfig.extend(filled(take(&mut rest, &["kubeconfig"])).next_back().map(PathBuf::from));
+    context.extend(filled(take(&mut rest, &["context", "kube-context"])).next_back());
+    take(&mut rest, &["report-dir"]);
+    // The suite has another working directory.
+    replace_paths(&mut rest, Path::new("."), |given, path| given.is_relative().then_some(path));
+    let attempts = given.flake_attempts.filter(|attempts| *attempts > 1);
+    let attempts = attempts.map(|attempts| format!("--ginkgo.flake-attempts={attempts}"));
+    let settings = Settings {
+        name: given.name.clone(),
+        labels: given.labels.iter().cloned().collect(),
+        label_filter: filled(given.label_filter.iter().cloned().chain(label_filter).collect())
+            .next_back(),
+        timeout: timeout.or(given.timeout).filter(|timeout| !timeout.is_zero()),
+        seed,
+        fail_fast: fail_fast.unwrap_or(given.fail_fast),
+        env: given.env.iter().cloned().collect(),
+        args: attempts.into_iter().chain(rest).collect(),
+    };
+    Ok((selection, settings))
+}
+
+/// Reads the value of `--suite`: a path such as `./my.test`, or a release such as `v1.36.2`.
+fn suite(text: &str) -> Result<Suite, Error> {
+    let numbers = text.strip_prefix('v').unwrap_or(text);
+    let is_number = numbers.starts_with(|c: char| c.is_ascii_digit()) && !text.contains('/');
+    if is_number && !Path::new(text).exists() {
+        return Ok(Suite::Release(format!("v{numbers}")));
+    }
+    // Its working directory is that of the binary, so the path must not depend on that of this program.
+    let path = std::path::absolute(text).or_fail(ErrorKind::Input)?;
+    check_binary(&path).map_err(Error::input)?;
+    Ok(Suite::Binary(path.to_string_lossy().into_owned()))
+}
+
+/// Asks the clusters which release they have.
+async fn known(
+    args: &Selection,
+    chosen: Vec<Chosen>,
+    notices: &Notices,
+) -> Result<Vec<Known>, Error> {
+    // The timeout is short, because the user is waiting.
+    let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
+    let ask =
+        |access: Access| async move { Cluster::open(&access, timeouts).await?.identify().await };
+    let work = join_all(chosen.iter().map(Chosen::access).map(ask));
+    let what = format!("asking {} for the release", count(chosen.len(), "cluster"));
+    let answers = notices.while_waiting(&what, work).await;
+    let mut seen: Vec<(String, String)> = Vec::new();
+    let mut known = Vec::new();
+    for (one, answer) in chosen.into_iter().zip(answers) {
+        let Identity { uid, git_version, .. } = answer.or_fail(ErrorKind::Environment)?;
+        if let Some((_, other)) = seen.iter().find(|(known, _)| *known == uid) {
+            return Err(Error::input(format!(
+                "expected different clusters, but {other} and {} are the same one",
+                one.name
+            )));
+        }
+        seen.push((uid, one.name.clone()));
+        let found = release_of(&git_version).ok_or_else(|| {
+            let what = format!("cannot tell the release of {}: it is {git_version:?}", one.name);
+            Error::input(what).hint("name the suite with --suite, such as --suite v1.36.2")
+        });
+        // With a suite from the user, the release only names the target.
+        let release = if args.suite.is_some() { found.ok() } else { Some(found?) };
+        known.push(Known {
+            kubeconfig: Some(path_of(&one, args.save.as_deref())?),
+            context: Some(one.context),
+            name: one.name,
+            version: Some(git_version),
+            release,
+        });
+    }
+    Ok(known)
+}
+
+/// The path of a kubeconfig as a run file names it: relative if both are in the same directory.
+fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, Error> {
+    let Some(path) = &one.kubeconfig else {
+        let what =
+            format!("the context {} is spread over several files in $KUBECONFIG", one.context);
+        return Err(Error::input(what).hint(
+            "make one of them: `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
+        ));
+    };
+    let directory = saved.and_then(|saved| std::path::absolute(saved).ok());
+    let beside =
+        directory.as_deref().and_then(Path::parent).and_then(|dir| path.strip_prefix(dir).ok());
+    Ok(match beside {
+        Some(name) => format!("./{}", name.display()),
+        None => path.to_string_lossy().into_owned(),
+    })
+}
+
+/// Tells the user what a target will run, such as `v1.36.2: mode quick, on east and west`.
+fn understood(described: &Described, target: &str, clusters: &[&Known]) -> String {
+    let suite = match &described.suite {
+        Some(Suite::Binary(path)) => format!(" of {path}"),
+        Some(Suite::Release(release)) if release != target => format!(" of {release}"),
+        _ => String::new(),
+    };
+    let what = match described.mode {
+        _ if described.has_only_plugins => {
+            "only plugins (--mode or --focus adds the suite)".to_owned()
+        }
+        Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
+        Some(mode) => format!("mode {mode}{suite}"),
+        None if described.focus == [FAILED_SPECS] => format!("the failed specs{suite}"),
+        None if described.settings.label_filter.is_some() => {
+            format!("the specs{suite} that the filters select")
+        }
+        None if described.focus.is_empty() => format!("all specs{suite}"),
+        None if described.focus == Mode::CertifiedConformance.focus()
+            && described.skip.is_empty() =>
+        {
+            format!("all conformance tests{suite}")
+        }
+        None => format!("the specs{suite} that --focus and --skip select"),
+    };
+    let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();
+    let places = match names.split_last() {
+        _ if clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) => "no cluster".to_owned(),
+        Some((last, [])) => (*last).to_owned(),
+        Some((last, others)) => format!("{} and {last}", others.join(", ")),
+        None => String::new(),
+    };
+    format!("{target}: {what}, on {places}")
+}
+
+/// Writes the run file. One with other content is not replaced.
+fn save(path: &Path, text: &str) -> Result<(), Error> {
+    if path.is_file() && read(path, text.len()).is_ok_and(|there| there == text.as_bytes()) {
+        return Ok(());
+    }
+    write_new(path, text.as_bytes()).map_err(|error| {
+        let what = format!("cannot write {}", path.display());
+        match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                Error::input(what).caused_by(error).hint("use it with -f, or save to another name")
+            }
+            _ => Error::environment(what).caused_by(error),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,360 @@
+//! Why something failed, in words for the user.
+
+use std::error::Error as StdError;
+use std::panic::AssertUnwindSafe;
+use std::{fmt, io};
+
+use multibeam_conformance::input::InputError;
+use multibeam_coverage::StoreError;
+use multibeam_images::ImageError;
+use multibeam_reader::ReadError;
+use multibeam_results::ExportError;
+use multibeam_runfile::{Diagnostics, Severity, Styles};
+use multibeam_text::clean;
+pub use multibeam_text::with_causes;
+use multibeam_webhook::WebhookError;
+use tonic::{Code, Status};
+
+/// Something failed. It is shown as one line with its causes; [`Error::hints`] say what to do.
+/// [`source`](StdError::source) gives the underlying error, for callers that need its type.
+#[derive(Debug)]
+pub struct Error(Box<Inner>);
+
+/// Whose fault an error is: the input's, the environment's, or nobody's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The input is wrong, and nothing was started.
+    Input,
+    /// A disk, a network, or a cluster failed.
+    Environment,
+    /// The run was stopped or left.
+    Interrupted,
+}
+
+/// Mistakes in what the user wrote, or warnings about it.
+#[derive(Debug)]
+pub struct Findings {
+    /// The findings that have no place in a file.
+    pub unplaced: Vec<(Severity, String)>,
+    /// The findings in a file, each with its line.
+    pub in_file: Option<Diagnostics>,
+}
+
+#[derive(Debug)]
+struct Inner {
+    kind: ErrorKind,
+    message: String,
+    /// Nothing changes the source, so it does not keep an `Error` from being unwind safe.
+    source: Option<AssertUnwindSafe<Box<dyn StdError + Send + Sync>>>,
+    place: Option<String>,
+    hints: Vec<String>,
+    findings: Option<Findings>,
+    later: Vec<Error>,
+    is_announced: bool,
+}
+
+/// Turns errors of other crates into an [`Error`].
+pub trait OrFail<T> {
+    /// Fails with this kind, and with the error and its causes as the message.
+    ///
+    /// # Errors
+    /// When `self` is an error.
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
+}
+
+/// Like [`OrFail`], but keeps the error as the source. `OrFail` cannot, because it also takes borrowed errors.
+#[doc(hidden)]
+pub trait OrFailWithSource<T> {
+    /// Turns an error into an [`Error`] of this kind.
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
+}
+
+// === impl Error ===
+
+impl Error {
+    /// An error of this kind.
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        let (source, place, hints, findings, later, is_announced) = Default::default();
+        let message = message.into();
+        Self(Box::new(Inner { kind, message, source, place, hints, findings, later, is_announced }))
+    }
+
+    /// The input is wrong.
+    pub fn input(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Input, message)
+    }
+
+    /// A disk, a network, or a cluster failed.
+    pub fn environment(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Environment, message)
+    }
+
+    /// An error with the text of a borrowed error and of its causes. It has no source.
+    #[must_use]
+    pub fn of(kind: ErrorKind, error: &dyn StdError) -> Self {
+        let message = with_causes(error);
+        Self::new(kind, message.strip_suffix('\n').unwrap_or(&message))
+    }
+
+    /// An error that has the text of `source` and of its causes, and keeps `source`.
+    #[doc(hidden)]
+    pub fn from_source(kind: ErrorKind, source: impl StdError + Send + Sync + 'static) -> Self {
+        let mut error = Self::of(kind, &source);
+        error.0.source = Some(AssertUnwindSafe(Box::new(source)));
+        error
+    }
+
+    /// Keeps `source`, and adds its text to the message after a colon.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caused_by(mut self, source: impl StdError + Send + Sync + 'static) -> Self {
+        self.0.message += &format!(": {source}");
+        self.0.source = Some(AssertUnwindSafe(Box::new(source)));
+        self
+    }
+
+    /// Adds advice for the user, after the earlier hints.
+    #[must_use]
+    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.0.hints.push(hint.into());
+        self
+    }
+
+    /// Adds where the error happened, such as `in results/junit_01.xml`.
+    #[must_use]
+    pub fn within(mut self, place: impl Into<String>) -> Self {
+        self.0.place = Some(place.into());
+        self
+    }
+
+    /// Adds an error that happened after this one.
+    #[must_use]
+    pub fn and(mut self, later: Self) -> Self {
+        self.0.later.push(later);
+        self
+    }
+
+    /// Whose fault an error is: the input's, the environment's, or nobody's.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        self.0.kind
+    }
+
+    /// What went wrong, with its causes.
+    #[must_use]
+    pub fn message(&self) -> &str {
+        &self.0.message
+    }
+
+    /// Where the error happened.
+    #[must_use]
+    pub fn place(&self) -> Option<&str> {
+        self.0.place.as_deref()
+    }
+
+    /// Advice for the user, the most specific first.
+    #[must_use]
+    pub fn hints(&self) -> &[String] {
+        &self.0.hints
+    }
+
+    /// The mistakes in what the user wrote, if that is what is wrong. The message has them without colours.
+    #[must_use]
+    pub fn findings(&self) -> Option<&Findings> {
+        self.0.findings.as_ref()
+    }
+
+    /// The errors that happened after this one.
+    #[must_use]
+    pub fn later(&self) -> &[Self] {
+        &self.0.later
+    }
+
+    /// Whether the error came as a [`Notice::Failure`](crate::Notice::Failure) before, so that it need not be shown again.
+    #[must_use]
+    pub fn is_announced(&self) -> bool {
+        self.0.is_announced
+    }
+
+    pub(crate) fn announced(mut self) -> Self {
+        self.0.is_announced = true;
+        self
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(place) = self.place() {
+            write!(f, "{place}: ")?;
+        }
+        f.write_str(self.message())?;
+        self.hints().iter().try_for_each(|hint| write!(f, " (hint: {hint})"))?;
+        self.later().iter().try_for_each(|later| write!(f, "; {later}"))
+    }
+}
+
+impl StdError for Error {
+    fn source(&self) -> Option<&(dyn StdError + 'static)> {
+        Some(&*self.0.source.as_ref()?.0)
+    }
+}
+
+impl From<Findings> for Error {
+    fn from(findings: Findings) -> Self {
+        let mut error = Self::input(findings.render(&Styles::PLAIN).trim_end());
+        error.0.findings = Some(findings);
+        error
+    }
+}
+
+/// An error from a service.
+impl From<Status> for Error {
+    fn from(status: Status) -> Self {
+        Self::new(ErrorKind::of_answer(status.code()), status.message())
+    }
+}
+
+/// A missing file is wrong input; a failing disk is not.
+impl From<InputError> for Error {
+    fn from(error: InputError) -> Self {
+        let is_input = match &error {
+            InputError::Io { source, .. } => {
+                matches!(source.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied)
+            }
+            _ => true,
+        };
+        Self::from_source(ErrorKind::input_if(is_input), error)
+    }
+}
+
+/// Results that cannot be exported are wrong input, unless the disk failed.
+impl From<ExportError> for Error {
+    fn from(error: ExportError) -> Self {
+        Self::from_source(ErrorKind::input_if(!matches!(error, ExportError::Io(_))), error)
+    }
+}
+
+impl From<ReadError> for Error {
+    fn from(error: ReadError) -> Self {
+        match (error.hint(), error) {
+            (_, ReadError::Archive(error)) => error.into(),
+            (_, ReadError::Target { run, target, source }) => Self::from(*source)
+                .within(format!("in the results of target {target} of run {run}")),
+            (Some(hint), error) => Self::from_source(ErrorKind::Input, error).hint(hint),
+            (None, error) => Self::from_source(ErrorKind::Input, error),
+        }
+    }
+}
+
+impl From<WebhookError> for Error {
+    fn from(error: WebhookError) -> Self {
+        match error {
+            WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
+                .hint("`multibeam coverage policy --for webhook` says how to make them"),
+            WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
+        }
+    }
+}
+
+impl From<ImageError> for Error {
+    fn from(error: ImageError) -> Self {
+        Self::from_source(ErrorKind::input_if(error.is_input()), error)
+    }
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        Self::from_source(ErrorKind::input_if(error.is_input()), error)
+    }
+}
+
+// === impl ErrorKind ===
+
+impl ErrorKind {
+    /// Wrong input, or else the environment.
+    #[must_use]
+    pub fn input_if(is_input: bool) -> Self {
+        if is_input { Self::Input } else { Self::Environment }
+    }
+
+    /// Classifies a failure to make a directory. If there is a file in its place, the user gave the wrong path.
+    #[must_use]
+    pub fn of_directory(error: &io::Error) -> Self {
+        use io::ErrorKind::{AlreadyExists, NotADirectory};
+        Self::input_if(matches!(error.kind(), NotADirectory | AlreadyExists))
+    }
+
+    /// Classifies an error from a service. `PermissionDenied` means that the certificate is for another role.
+    #[must_use]
+    pub fn of_answer(code: Code) -> Self {
+        use Code::{
+            AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
+        };
+        Self::input_if(matches!(
+            code,
+            InvalidArgument | NotFound | FailedPrecondition | AlreadyExists | PermissionDenied
+        ))
+    }
+}
+
+// === impl Findings ===
+
+impl Findings {
+    /// All findings as lines of text. Control characters are escaped, except for those of the styles.
+    #[must_use]
+    pub fn render(&self, styles: &Styles) -> String {
+        let unplaced = self.unplaced.iter().map(|(severity, text)| {
+            // The text may contain output of a suite.
+            let lines: Vec<String> = text.lines().map(clean).collect();
+            format!("{severity}: {}\n", lines.join("\n"))
+        });
+        unplaced.chain(self.in_file.iter().map(|found| found.render(styles))).collect()
+    }
+}
+
+impl From<Diagnostics> for Findings {
+    fn from(found: Diagnostics) -> Self {
+        Self { unplaced: Vec::new(), in_file: Some(found) }
+    }
+}
+
+impl<T, E: StdError> OrFail<T> for Result<T, E> {
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error> {
+        self.map_err(|error| Error::of(kind, &error))
+    }
+}
+
+impl<T, E: StdError + Send + Sync + 'static> OrFailWithSource<T> for Result<T, E> {
+    fn or_fail(self, kind: ErrorKind) -> Result<T, Error> {
+        self.map_err(|error| Error::from_source(kind, error))
+    }
+}
+
+/// The result of some work and of what had to follow it in any case. No error is dropped.
+///
+/// # Errors
+/// When either has failed. If both have, the second error follows the first.
+pub fn both<T>(work: Result<T, Error>, after: Result<(), Error>) -> Result<T, Error> {
+    match (work, after) {
+        (Err(first), Err(later)) => Err(first.and(later)),
+        (work, after) => after.and(work),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_keeps_its_type_and_is_told_once() {
+        let error = Error::input("cannot read x").caused_by(io::Error::other("gone")).hint("look");
+        assert!(error.source().unwrap().is::<io::Error>());
+        assert_eq!(with_causes(&error), "cannot read x: gone (hint: look)");
+    }
+
+    #[test]
+    fn a_hint_does_not_replace_another() {
+        let error = Error::environment("no space").hint("free some").hint("then resume");
+        assert_eq!(error.to_string(), "no space (hint: free some) (hint: then resume)");
+    }
+}
