@@ -15,7 +15,7 @@ use crate::scene::{ClusterScenario, Conditions, Costs, Scenario};
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
 /// [`GROUPS`] groups are simulated in total, but never fewer than [`FEWEST`].
 const SAMPLES: usize = 40;
-const GROUPS: usize = 200_000;
+const GROUPS: usize = 20_000;
 const FEWEST: usize = 3;
 
 /// How much durations differ from run to run if nothing better is known: the standard deviation of their

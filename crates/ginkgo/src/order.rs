@@ -7,6 +7,7 @@
 //! right if it results in the two lists that were reported.
 
 mod choices;
+mod ranks;
 mod shuffle;
 mod timings;
 
@@ -17,6 +18,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use self::choices::choices;
+use self::ranks::ranks;
 pub use self::shuffle::permutation;
 #[doc(hidden)]
 pub use self::timings::Timings;
@@ -57,7 +59,7 @@ impl Group {
 }
 
 /// What a probe reveals about the order of a suite.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Order<'a> {
     seed: i64,
     randomize_all: bool,
@@ -89,15 +91,20 @@ impl<'a> Order<'a> {
     pub fn of(probe: &'a ProbeOutcome) -> Self {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
         let fits = |order: &Self| explanations(std::slice::from_ref(order)).is_ok();
-        let reported = Self::with_priorities(probe, |spec| spec.spec_priority);
+        let reported = Self::as_reported(probe);
         if !probe.specs().any(|listed| is_slow(&listed.header)) || fits(&reported) {
             return reported;
         }
-        let slow_first = Self::with_priorities(probe, |spec| is_slow(spec).into());
+        let mut slow_first = reported.clone();
+        let Self { listed, parallel, serial, containers, .. } = &mut slow_first;
+        for group in parallel.iter_mut().chain(serial).chain(containers.values_mut()) {
+            let specs = listed[group.specs()].iter();
+            group.priority = specs.map(|listed| is_slow(&listed.header).into()).max();
+        }
         if fits(&slow_first) { slow_first } else { reported }
     }
 
-    fn with_priorities(probe: &'a ProbeOutcome, priority: impl Fn(&SpecHeader) -> i64) -> Self {
+    fn as_reported(probe: &'a ProbeOutcome) -> Self {
         let config = &probe.suite.header.suite_config;
         let listed: Vec<&ListedSpec> = probe.specs().collect();
         let serial_from = listed.len() - probe.serial.len();
@@ -116,17 +123,15 @@ impl<'a> Order<'a> {
         let serial: Vec<_> = (serial_from..listed.len()).map(|at| (whole(at), at, 1)).collect();
         let containers = serial_containers(&listed, serial_from);
 
-        let mut nodes: BTreeSet<Node<'_>> = BTreeSet::new();
-        for (node, ..) in parallel.iter().chain(&serial).chain(&containers) {
-            nodes.extend([*node, node.outermost()]);
-        }
-        let ranks: BTreeMap<Node<'_>, usize> = nodes.into_iter().zip(0..).collect();
-        let group = |(node, first, length): (Node<'a>, usize, usize)| Group {
-            rank: ranks[&node],
-            outermost: ranks[&node.outermost()],
+        let all = parallel.iter().chain(&serial).chain(&containers);
+        let ranks = ranks(&Vec::from_iter(all.flat_map(|(node, ..)| [*node, node.outermost()])));
+        let mut ranks = ranks.into_iter();
+        let mut group = |(_, first, length): (Node<'a>, usize, usize)| Group {
+            rank: ranks.next().unwrap_or_default(),
+            outermost: ranks.next().unwrap_or_default(),
             priority: listed[first..first + length]
                 .iter()
-                .map(|listed| priority(&listed.header))
+                .map(|listed| listed.header.spec_priority)
                 .max(),
             serial: first >= serial_from,
             first,
@@ -135,8 +140,8 @@ impl<'a> Order<'a> {
         Self {
             seed: config.random_seed,
             randomize_all: config.randomize_all_specs,
-            parallel: parallel.into_iter().map(group).collect(),
-            serial: serial.into_iter().map(group).collect(),
+            parallel: parallel.into_iter().map(&mut group).collect(),
+            serial: serial.into_iter().map(&mut group).collect(),
             containers: containers.into_iter().map(|found| (found.0, group(found))).collect(),
             listed,
         }

@@ -58,6 +58,14 @@ pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
     Ok(())
 }
 
+/// Takes out of a spec's report what [`infer`] has written there.
+pub(crate) fn forget_inferred(listed: &mut ListedSpec) {
+    let marked = listed.raw.strip_prefix(format!("{{\"{INFERRED}\":").as_bytes());
+    if let Some(fields) = marked.and_then(|rest| rest.splitn(2, |byte| *byte == b',').nth(1)) {
+        listed.raw = [b"{", fields].concat().into();
+    }
+}
+
 fn priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbes> {
     let Some(first) = probes.first().filter(|first| first.parallel.len() > 1) else {
         return Ok(Vec::new());

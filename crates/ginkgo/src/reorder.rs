@@ -17,10 +17,10 @@ use crate::catalog::{Catalog, Discovered, SpecIndex};
 use crate::conclude::conclude;
 use crate::dryrun::{DryRun, Selection, made_of};
 use crate::order::{Order, explanations};
-use crate::priority::inferred;
+use crate::priority::{self, inferred};
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::{PreRunStats, SuiteReport};
-use crate::report::SpecState;
+use crate::spec::SpecState;
 
 /// The catalog and the report of the dry run with another seed. `known` and `report` are those of an earlier
 /// discovery with the same binary, and with options that differ at most in focus and skip.
@@ -67,11 +67,8 @@ pub fn has_same_options(known: &Catalog, options: &SuiteOptions) -> bool {
 
 /// Selects the specs of a probe by the focus and the skip of `options`, as Ginkgo does.
 fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -> Option<()> {
-    // Priorities are only inferred for selected specs.
-    let has_priorities =
-        probe.specs().any(|listed| listed.selected && inferred(&listed.raw).is_some());
     let has_own_filters = known.programmatic_focus || !known.filters.label_filter.is_empty();
-    if has_priorities || has_own_filters || !options.selects_by_text() {
+    if has_own_filters || !options.selects_by_text() {
         return None;
     }
     let [focus, skip] =
@@ -83,6 +80,7 @@ fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -
         let is_skipped = !skip.as_str().is_empty() && skip.is_match(&text);
         listed.selected =
             listed.header.state != SpecState::Pending && focus.is_match(&text) && !is_skipped;
+        priority::forget_inferred(listed);
         stats.specs_that_will_run += u32::from(listed.selected);
     }
     // Go writes a list that was never set as `null`.
@@ -90,6 +88,9 @@ fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -
         |patterns: &[String]| if patterns.is_empty() { Value::Null } else { patterns.into() };
     let config = [("FocusStrings", list(&options.focus)), ("SkipStrings", list(&options.skip))];
     probe.suite = changed(&probe.suite, config, stats)?;
+    if known.ginkgo.exact.is_some_and(priority::is_hidden) {
+        priority::infer(std::slice::from_mut(probe)).ok()?;
+    }
     // A real discovery explains an empty selection.
     (stats.specs_that_will_run > 0).then_some(())
 }

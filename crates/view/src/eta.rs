@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
+use multibeam_pages::short;
 
-use crate::time::{between, short};
+use crate::time::between;
 
 /// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
 const RANGE: [f64; 2] = [0.72, 1.38];

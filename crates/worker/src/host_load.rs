@@ -22,6 +22,10 @@ const WORK: Duration = Duration::from_millis(20);
 /// A measurement of one worker serves the others for this long.
 const FRESH: Duration = Duration::from_secs(1);
 
+/// A slowdown below this is far from overload, and is measured less often.
+const CALM_PERCENT: u32 = 800;
+const FRESH_IF_CALM: Duration = Duration::from_secs(10);
+
 /// The host of all workers of a program.
 #[derive(Debug)]
 pub(crate) struct Host {
@@ -53,7 +57,9 @@ impl Host {
     /// kernel covers other programs, quotas of control groups, and a hypervisor at once. It blocks.
     pub(crate) fn slowdown(&self) -> u32 {
         let mut last = self.slowdown.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|(at, _)| at.elapsed() > FRESH);
+        last.take_if(|(at, percent)| {
+            at.elapsed() > if *percent < CALM_PERCENT { FRESH_IF_CALM } else { FRESH }
+        });
         last.get_or_insert_with(|| {
             let percent = work().unwrap_or(0);
             (Instant::now(), percent)

@@ -12,7 +12,7 @@ use multibeam_view::eta;
 use multibeam_view::narrator::{Narrator, Note, queued, tally};
 
 use super::watch::{View, stopping};
-use crate::terminal::{Line, Role, Style, between, clean, offset, short, width};
+use crate::terminal::{Line, Role, Style, between, clean, offset, width};
 
 /// How often the progress of a target is printed.
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);

@@ -20,7 +20,7 @@ impl Timings {
     /// The timings of a run in which every spec has a report. A group that did not run keeps its `earlier` duration.
     #[must_use]
     pub fn from_run(run: &ProbeOutcome, earlier: &Self) -> Self {
-        let order = Order::with_priorities(run, |spec| spec.spec_priority);
+        let order = Order::as_reported(run);
         let guesses = explanations(std::slice::from_ref(&order)).unwrap_or_default();
         let ordered = guesses.into_iter().next().unwrap_or_default();
         let total_specs = run.suite.header.pre_run_stats.total_specs;

@@ -13,7 +13,7 @@ use kube::{Api, Client, Resource, ResourceExt as _};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::namespace::MANAGED_BY;
+use super::objects::MANAGED_BY;
 use crate::client::{Cluster, ClusterError, Patience, each};
 use crate::doctor::node::NodeView;
 

@@ -147,7 +147,6 @@ impl Run {
     }
 
     /// Ends the idle waits of Kubernetes' serial specs with placeholder pods. A certified run refuses this.
-    #[must_use]
     pub fn skip_idle_waits(mut self, skips_idle_waits: bool) -> Self {
         // So a run of flags is not certified by default, and `--save` keeps the option.
         if skips_idle_waits && let Source::Described(None, selection) = &mut self.source {

@@ -80,6 +80,8 @@ pub(super) struct Probes {
 /// What is asked of a probe that is under way.
 #[derive(Clone, Copy, Debug, Default)]
 struct Asked {
+    /// Whether the suite process has built its specs. Until then it needs the processors.
+    go: bool,
     /// Whether the probe should end its checks now.
     stop: bool,
     /// Whether the probe should not wait until its namespace is gone.
@@ -104,6 +106,11 @@ impl Probes {
             return;
         };
         self.start(job, true, |last| last.is_none());
+    }
+
+    /// Lets probes ask the suite for its images, now that the process has built its specs.
+    pub(super) fn suite_has_begun(&self) {
+        self.asked.send_modify(|asked| asked.go = true);
     }
 
     /// Records that a spec has failed. So a probe that is under way is no longer stopped when the last parallel spec
@@ -175,8 +182,12 @@ impl Job {
             async |is_asked: fn(&Asked) -> bool| drop(asked.clone().wait_for(is_asked).await);
         // The cluster is read while the suite starts, before specs can change it.
         let read = read_needs(&self.cluster, self.target.catalog.suite_version.clone(), is_start);
+        let settings = async {
+            until(|asked| asked.go || asked.hurry).await;
+            self.settings().await
+        };
         let (settings, read) = tokio::select! {
-            both = join(self.settings(), read) => both,
+            both = join(settings, read) => both,
             () = until(|asked| asked.stop) => return,
         };
         let Some(settings) = settings else {

@@ -152,7 +152,8 @@ async fn the_order_with_another_seed_can_be_computed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
+    // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
+    let mut options = large(&suite("2.28.0", "shaped.test"), &dir);
     let cases: [(&[&str], &[&str], bool); 5] = [
         (&["sig-node"], &[], false),
         (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], true),

@@ -32,6 +32,7 @@ impl Shell {
     /// Sends an interrupt that was ordered before the suite began. It would have ended the process in the middle of its
     /// `TestMain`, without any clean-up.
     pub(super) async fn begin(&mut self) {
+        self.context.probes.suite_has_begun();
         if !std::mem::replace(&mut self.has_begun, true) && self.interrupted && !self.aborts {
             self.control.signal(Signal::Interrupt).await;
         }
