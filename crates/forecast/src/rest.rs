@@ -57,7 +57,14 @@ pub fn rest_at(
         let parallel = play.course.bars.iter().filter(|bar| bar.target == target && !bar.serial);
         let parallel_end = parallel.map(|bar| bar.to).max().unwrap_or(begun);
         let longest = scheduler.longest_left(target, now).min(parallel_end.saturating_sub(begun));
-        waiting.max(longest) + end.saturating_sub(parallel_end)
+        // Another cluster may run its serial specs meanwhile.
+        let mut serial = BTreeMap::<_, Duration>::new();
+        for bar in play.course.bars.iter().filter(|bar| bar.target == target && bar.serial) {
+            *serial.entry(bar.cluster).or_default() += bar.length();
+        }
+        serial
+            .into_values()
+            .fold(waiting.max(longest) + end.saturating_sub(parallel_end), Duration::max)
     };
     Some(ends.map(|(target, end)| (*target, left(*target, *end))).collect())
 }

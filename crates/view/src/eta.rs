@@ -25,12 +25,13 @@ const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
 #[doc(hidden)]
 #[must_use]
 pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp) -> Option<String> {
-    let each =
-        targets.map(|target| Some((remaining(status, target, now)?, &status.targets[target])));
-    let (left, slowest) =
-        each.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(left, _)| *left)?;
-    let unsure = uncertain_part(slowest, left);
-    let [low, high] = RANGE.map(|factor| left - unsure + unsure.mul_f64(factor));
+    let [mut low, mut left, mut high] = [Duration::ZERO; 3];
+    for target in Some(targets).filter(|targets| !targets.is_empty())? {
+        let own = remaining(status, target, now)?;
+        let unsure = uncertain_part(&status.targets[target], own);
+        let [least, most] = RANGE.map(|factor| own - unsure + unsure.mul_f64(factor));
+        [low, left, high] = [low.max(least), left.max(own), high.max(most)];
+    }
     Some(if high - low < MIN_RANGE {
         format!("about {}", short(left))
     } else {

@@ -40,7 +40,7 @@ pub(super) struct NotesArgs {
 #[derive(Args, Debug)]
 pub(super) struct IdleWaitArgs {
     /// Save six minutes of Kubernetes' serial specs with placeholder pods. The run cannot be used for certification.
-    #[arg(long)]
+    #[arg(long, display_order = 100)]
     skip_idle_waits: bool,
 }
 

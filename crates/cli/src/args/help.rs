@@ -80,7 +80,18 @@ const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
 
 /// The other flags of `run`, by their headings.
 const RUN_FLAGS: &[(&str, &[&str])] = &[
-    ("The suite", &["label_filter", "flake_attempts", "timeout", "fail_fast", "env", "args"]),
+    (
+        "The suite",
+        &[
+            "label_filter",
+            "flake_attempts",
+            "timeout",
+            "fail_fast",
+            "skip_idle_waits",
+            "env",
+            "args",
+        ],
+    ),
     ("Results", &["name", "label", "report_dir", "report_prefix"]),
     ("Probe of the clusters", &["require_ready", "no_probe"]),
     ("Follow", &["detach", "web", "json", "plain"]),

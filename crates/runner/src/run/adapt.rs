@@ -6,7 +6,7 @@ use std::path::Path;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_kubernetes::pods::objects::docker_config;
 use multibeam_model::idle_waits;
-use multibeam_model::run::{PodSpec, RunSpec};
+use multibeam_model::run::{PodSpec, RunMode, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::describe::InCluster;
@@ -34,10 +34,16 @@ pub(super) fn set_idle_waits(spec: &mut RunSpec, is_wanted: bool) -> Result<(), 
     if is_wanted {
         spec.targets.iter_mut().for_each(|target| idle_waits::skip(&mut target.suite));
     }
-    if spec.certified && spec.targets.iter().any(|target| idle_waits::are_skipped(&target.suite)) {
+    if !spec.targets.iter().any(|target| idle_waits::are_skipped(&target.suite)) {
+        return Ok(());
+    }
+    if spec.certified {
         return Err(Error::input("a certified run cannot skip idle waits")
             .hint("leave out --skip-idle-waits, or the mode or key that asks for a certificate"));
     }
+    // Older services do not know the option, but they write the warning of a mode into `run.json`.
+    let cannot_certify = Some(idle_waits::NOT_CERTIFIABLE.to_owned());
+    spec.mode.get_or_insert(RunMode { name: "skip-idle-waits".to_owned(), cannot_certify });
     Ok(())
 }
 

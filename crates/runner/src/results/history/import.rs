@@ -100,8 +100,7 @@ impl Imported {
         if summary.as_ref().is_some_and(|run| run.is_repeated()) {
             return Ok(());
         }
-        // An export or a copied file does not say whether its run has skipped idle waits.
-        let may_skip_waits = summary.is_none_or(|run| run.skips_idle_waits());
+        let skips_waits = summary.map(|run| run.skips_idle_waits());
         let run = place.read(now())?;
         self.warnings.extend(run.warnings);
         self.failed.extend(run.errors.into_iter().map(|error| (place.path.clone(), error.into())));
@@ -116,7 +115,11 @@ impl Imported {
             if passed.iter().all(|test| test.took == Some(Duration::ZERO)) {
                 passed.clear();
             }
-            passed.retain(|test| !(may_skip_waits && idle_waits::has_wait(&test.name)));
+            passed.retain(|test| {
+                // Without a summary, only the time shows that an idle wait was skipped.
+                let is_shortened = skips_waits.unwrap_or(test.took < Some(idle_waits::WAIT));
+                !(is_shortened && idle_waits::has_wait(&test.name))
+            });
             passed.sort_by_key(|test| test.line);
             let durations =
                 passed.into_iter().filter_map(|test| took(test, &mut problems)).collect();
