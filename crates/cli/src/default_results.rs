@@ -31,6 +31,7 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
         Command::Run(args) if args.resume.is_some() || args.rerun_failed.is_some() => {
             if let (Some(file), None) = (&args.file, &args.location.endpoint)
                 && args.rerun_failed.is_some()
+                && can_be_read_twice(file)
             {
                 args.location.results = args.location.results.take().or(results_of(file));
             }
@@ -69,6 +70,11 @@ fn results_of(file: &Path) -> Option<PathBuf> {
     Some(loaded?.results_at(&Default::default()).to_owned())
 }
 
+/// Whether a file keeps its content for the run after a first read. Standard input and pipes do not.
+fn can_be_read_twice(file: &Path) -> bool {
+    file != Path::new("-") && file.is_file()
+}
+
 fn settle_one(location: &mut RunLocation) {
     if location.endpoint.is_none() {
         location.results.get_or_insert_with(|| found(Path::new("")));
@@ -95,6 +101,12 @@ fn found(here: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn standard_input_is_left_for_the_run() {
+        assert!(!can_be_read_twice(Path::new("-")));
+        assert!(can_be_read_twice(tempfile::NamedTempFile::new().unwrap().path()));
+    }
 
     #[test]
     fn the_run_file_decides_when_the_usual_directory_is_missing() {
