@@ -10,3 +10,24 @@ where
 {
     Ok(Option::<T>::deserialize(deserializer)?.unwrap_or_default())
 }
+
+/// Declares structs that are read as Go reads them: keys are in PascalCase, and a field that is missing or `null`
+/// has its default value. Derives `Default` and `Deserialize`.
+macro_rules! go_structs {
+    ($(
+        $(#[$meta:meta])*
+        $vis:vis struct $name:ident {
+            $($(#[$field_meta:meta])* $field_vis:vis $field:ident: $field_type:ty,)+
+        }
+    )+) => {$(
+        $(#[$meta])*
+        #[derive(Default, serde::Deserialize)]
+        #[serde(rename_all = "PascalCase", default)]
+        $vis struct $name {$(
+            $(#[$field_meta])*
+            #[serde(deserialize_with = "crate::go_json::null_is_default")]
+            $field_vis $field: $field_type,
+        )+}
+    )+};
+}
+pub(crate) use go_structs;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::go_json::null_is_default;
+use crate::go_json::{go_structs, null_is_default};
 use crate::version::Version;
 
 /// A line of the suite's source.
@@ -83,63 +83,48 @@ impl fmt::Display for SpecState {
     }
 }
 
-/// The part of `types.Failure` that a run needs.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Failure {
-    /// The message of Fail() or Skip().
-    #[serde(deserialize_with = "null_is_default")]
-    pub message: String,
-}
+go_structs! {
+    /// The part of `types.Failure` that a run needs.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct Failure {
+        /// The message of Fail() or Skip().
+        pub message: String,
+    }
 
-/// The part of `types.SpecReport` that a run needs. Everything else stays in the raw report.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct SpecHeader {
-    /// Texts of the containers, outermost first.
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_texts: Vec<String>,
-    /// Locations of the containers, outermost first.
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_locations: Vec<CodeLocation>,
-    /// Labels of the containers, outermost first. They can be `null` if a container has none.
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_labels: Vec<Option<Vec<String>>>,
-    /// `It` for a spec, something else for a suite node.
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_type: String,
-    /// Location of the leaf.
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_location: CodeLocation,
-    /// Labels of the leaf itself.
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_labels: Vec<String>,
-    /// Text of the leaf.
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_text: String,
-    /// Groups with a higher priority run first. Reported since Ginkgo 2.34.
-    #[serde(deserialize_with = "null_is_default")]
-    pub spec_priority: i64,
-    /// How the spec ended.
-    #[serde(deserialize_with = "null_is_default")]
-    pub state: SpecState,
-    /// When the spec began: RFC 3339 with nanoseconds, as Go writes it.
-    #[serde(deserialize_with = "null_is_default")]
-    pub start_time: String,
-    /// When the spec ended: RFC 3339 with nanoseconds, as Go writes it.
-    #[serde(deserialize_with = "null_is_default")]
-    pub end_time: String,
-    /// How long the spec ran, in nanoseconds.
-    #[serde(deserialize_with = "null_is_default")]
-    pub run_time: i64,
-    /// Number of the process that reported the spec.
-    #[serde(deserialize_with = "null_is_default")]
-    pub parallel_process: u32,
-    /// How often the spec can run until it passes, according to its own decorator.
-    #[serde(deserialize_with = "null_is_default")]
-    pub max_flake_attempts: i64,
-    /// Set for a failure and for Skip().
-    pub failure: Option<Failure>,
+    /// The part of `types.SpecReport` that a run needs. Everything else stays in the raw report.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct SpecHeader {
+        /// Texts of the containers, outermost first.
+        pub container_hierarchy_texts: Vec<String>,
+        /// Locations of the containers, outermost first.
+        pub container_hierarchy_locations: Vec<CodeLocation>,
+        /// Labels of the containers, outermost first. They can be `null` if a container has none.
+        pub container_hierarchy_labels: Vec<Option<Vec<String>>>,
+        /// `It` for a spec, something else for a suite node.
+        pub leaf_node_type: String,
+        /// Location of the leaf.
+        pub leaf_node_location: CodeLocation,
+        /// Labels of the leaf itself.
+        pub leaf_node_labels: Vec<String>,
+        /// Text of the leaf.
+        pub leaf_node_text: String,
+        /// Groups with a higher priority run first. Reported since Ginkgo 2.34.
+        pub spec_priority: i64,
+        /// How the spec ended.
+        pub state: SpecState,
+        /// When the spec began: RFC 3339 with nanoseconds, as Go writes it.
+        pub start_time: String,
+        /// When the spec ended: RFC 3339 with nanoseconds, as Go writes it.
+        pub end_time: String,
+        /// How long the spec ran, in nanoseconds.
+        pub run_time: i64,
+        /// Number of the process that reported the spec.
+        pub parallel_process: u32,
+        /// How often the spec can run until it passes, according to its own decorator.
+        pub max_flake_attempts: i64,
+        /// Set for a failure and for Skip().
+        pub failure: Option<Failure>,
+    }
 }
 
 impl SpecHeader {

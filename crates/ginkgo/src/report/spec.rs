@@ -3,256 +3,168 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::Deserialize;
-
 use super::{EntryVisibility, FailureContext, GoTime, NodeType, ReportError, SpecEventType};
-use crate::go_json::null_is_default;
+use crate::go_json::go_structs;
 use crate::spec::SpecState;
 
 /// The semantic version constraints of each component, by its name.
 type Components = BTreeMap<String, Option<Vec<String>>>;
 
-/// `types.SpecReport`. Times are absolute, durations are nanoseconds.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct SpecReport {
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_texts: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_locations: Vec<Location>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_labels: Vec<Option<Vec<String>>>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_sem_ver_constraints: Vec<Option<Vec<String>>>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_component_sem_ver_constraints: Vec<Option<Components>>,
-    pub leaf_node_type: NodeType,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_labels: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_sem_ver_constraints: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_component_sem_ver_constraints: Components,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_text: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub state: SpecState,
-    #[serde(deserialize_with = "null_is_default")]
-    pub start_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    pub end_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    pub run_time: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub parallel_process: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub running_in_parallel: bool,
-    #[serde(deserialize_with = "null_is_default")]
-    pub failure: Failure,
-    #[serde(deserialize_with = "null_is_default")]
-    pub num_attempts: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub max_flake_attempts: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub max_must_pass_repeatedly: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub captured_ginkgo_writer_output: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub captured_std_out_err: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub report_entries: Vec<ReportEntry>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub progress_reports: Vec<ProgressReport>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub additional_failures: Vec<AdditionalFailure>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub spec_events: Vec<SpecEvent>,
-}
+go_structs! {
+    /// `types.SpecReport`. Times are absolute, durations are nanoseconds.
+    #[derive(Debug, Clone, PartialEq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct SpecReport {
+        pub container_hierarchy_texts: Vec<String>,
+        pub container_hierarchy_locations: Vec<Location>,
+        pub container_hierarchy_labels: Vec<Option<Vec<String>>>,
+        pub container_hierarchy_sem_ver_constraints: Vec<Option<Vec<String>>>,
+        pub container_hierarchy_component_sem_ver_constraints: Vec<Option<Components>>,
+        pub leaf_node_type: NodeType,
+        pub leaf_node_location: Location,
+        pub leaf_node_labels: Vec<String>,
+        pub leaf_node_sem_ver_constraints: Vec<String>,
+        pub leaf_node_component_sem_ver_constraints: Components,
+        pub leaf_node_text: String,
+        pub state: SpecState,
+        pub start_time: GoTime,
+        pub end_time: GoTime,
+        pub run_time: i64,
+        pub parallel_process: i64,
+        pub running_in_parallel: bool,
+        pub failure: Failure,
+        pub num_attempts: i64,
+        pub max_flake_attempts: i64,
+        pub max_must_pass_repeatedly: i64,
+        pub captured_ginkgo_writer_output: String,
+        pub captured_std_out_err: String,
+        pub report_entries: Vec<ReportEntry>,
+        pub progress_reports: Vec<ProgressReport>,
+        pub additional_failures: Vec<AdditionalFailure>,
+        pub spec_events: Vec<SpecEvent>,
+    }
 
-/// `types.CodeLocation`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct Location {
-    #[serde(deserialize_with = "null_is_default")]
-    pub file_name: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub line_number: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub full_stack_trace: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub custom_message: String,
-}
+    /// `types.CodeLocation`.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct Location {
+        pub file_name: String,
+        pub line_number: i64,
+        pub full_stack_trace: String,
+        pub custom_message: String,
+    }
 
-/// `types.TimelineLocation`: a position in the spec's writer output, and a time.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct TimelineLocation {
-    #[serde(deserialize_with = "null_is_default")]
-    pub offset: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub order: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub time: GoTime,
-}
+    /// `types.TimelineLocation`: a position in the spec's writer output, and a time.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct TimelineLocation {
+        pub offset: i64,
+        pub order: i64,
+        pub time: GoTime,
+    }
 
-/// `types.Failure`.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct Failure {
-    #[serde(deserialize_with = "null_is_default")]
-    pub message: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub timeline_location: TimelineLocation,
-    #[serde(deserialize_with = "null_is_default")]
-    pub forwarded_panic: String,
-    pub failure_node_context: FailureContext,
-    pub failure_node_type: NodeType,
-    #[serde(deserialize_with = "null_is_default")]
-    pub failure_node_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub failure_node_container_index: usize,
-    #[serde(deserialize_with = "null_is_default")]
-    pub progress_report: ProgressReport,
-    pub additional_failure: Option<Box<AdditionalFailure>>,
-}
+    /// `types.Failure`.
+    #[derive(Debug, Clone, PartialEq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct Failure {
+        pub message: String,
+        pub location: Location,
+        pub timeline_location: TimelineLocation,
+        pub forwarded_panic: String,
+        pub failure_node_context: FailureContext,
+        pub failure_node_type: NodeType,
+        pub failure_node_location: Location,
+        pub failure_node_container_index: usize,
+        pub progress_report: ProgressReport,
+        pub additional_failure: Option<Box<AdditionalFailure>>,
+    }
 
-/// `types.AdditionalFailure`: a failure that followed the first one.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct AdditionalFailure {
-    #[serde(deserialize_with = "null_is_default")]
-    pub state: SpecState,
-    #[serde(deserialize_with = "null_is_default")]
-    pub failure: Failure,
-}
+    /// `types.AdditionalFailure`: a failure that followed the first one.
+    #[derive(Debug, Clone, PartialEq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct AdditionalFailure {
+        pub state: SpecState,
+        pub failure: Failure,
+    }
 
-/// `types.ReportEntry`.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct ReportEntry {
-    pub visibility: EntryVisibility,
-    #[serde(deserialize_with = "null_is_default")]
-    pub location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    pub timeline_location: TimelineLocation,
-    #[serde(deserialize_with = "null_is_default")]
-    pub name: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub value: EntryValue,
-}
+    /// `types.ReportEntry`.
+    #[derive(Debug, Clone, PartialEq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct ReportEntry {
+        pub visibility: EntryVisibility,
+        pub location: Location,
+        pub time: GoTime,
+        pub timeline_location: TimelineLocation,
+        pub name: String,
+        pub value: EntryValue,
+    }
 
-/// `types.ReportEntryValue`: the value as JSON, and as the suite prints it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct EntryValue {
-    #[serde(rename = "AsJSON", deserialize_with = "null_is_default")]
-    pub as_json: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub representation: String,
-}
+    /// `types.ReportEntryValue`: the value as JSON, and as the suite prints it.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct EntryValue {
+        #[serde(rename = "AsJSON")]
+        pub as_json: String,
+        pub representation: String,
+    }
 
-/// `types.SpecEvent`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct SpecEvent {
-    pub spec_event_type: SpecEventType,
-    #[serde(deserialize_with = "null_is_default")]
-    pub code_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub timeline_location: TimelineLocation,
-    #[serde(deserialize_with = "null_is_default")]
-    pub message: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub duration: i64,
-    pub node_type: NodeType,
-    #[serde(deserialize_with = "null_is_default")]
-    pub attempt: i64,
-}
+    /// `types.SpecEvent`.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct SpecEvent {
+        pub spec_event_type: SpecEventType,
+        pub code_location: Location,
+        pub timeline_location: TimelineLocation,
+        pub message: String,
+        pub duration: i64,
+        pub node_type: NodeType,
+        pub attempt: i64,
+    }
 
-/// `types.ProgressReport`: what a node was doing at a certain time.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct ProgressReport {
-    #[serde(deserialize_with = "null_is_default")]
-    pub message: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub container_hierarchy_texts: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_text: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub leaf_node_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub spec_start_time: GoTime,
-    pub current_node_type: NodeType,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_node_text: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_node_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_node_start_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_step_text: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_step_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    pub current_step_start_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    pub additional_reports: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub captured_ginkgo_writer_output: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub timeline_location: TimelineLocation,
-    #[serde(deserialize_with = "null_is_default")]
-    pub goroutines: Vec<Goroutine>,
-}
+    /// `types.ProgressReport`: what a node was doing at a certain time.
+    #[derive(Debug, Clone, PartialEq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct ProgressReport {
+        pub message: String,
+        pub container_hierarchy_texts: Vec<String>,
+        pub leaf_node_text: String,
+        pub leaf_node_location: Location,
+        pub spec_start_time: GoTime,
+        pub current_node_type: NodeType,
+        pub current_node_text: String,
+        pub current_node_location: Location,
+        pub current_node_start_time: GoTime,
+        pub current_step_text: String,
+        pub current_step_location: Location,
+        pub current_step_start_time: GoTime,
+        pub additional_reports: Vec<String>,
+        pub captured_ginkgo_writer_output: String,
+        pub timeline_location: TimelineLocation,
+        pub goroutines: Vec<Goroutine>,
+    }
 
-/// `types.Goroutine`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct Goroutine {
-    #[serde(rename = "ID", deserialize_with = "null_is_default")]
-    pub id: u64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub state: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub stack: Vec<FunctionCall>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub is_spec_goroutine: bool,
-}
+    /// `types.Goroutine`.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct Goroutine {
+        #[serde(rename = "ID")]
+        pub id: u64,
+        pub state: String,
+        pub stack: Vec<FunctionCall>,
+        pub is_spec_goroutine: bool,
+    }
 
-/// `types.FunctionCall`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-#[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
-pub struct FunctionCall {
-    #[serde(deserialize_with = "null_is_default")]
-    pub function: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub filename: String,
-    #[serde(deserialize_with = "null_is_default")]
-    pub line: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    pub highlight: bool,
-    #[serde(deserialize_with = "null_is_default")]
-    pub source: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    pub source_highlight: i64,
+    /// `types.FunctionCall`.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
+    pub struct FunctionCall {
+        pub function: String,
+        pub filename: String,
+        pub line: i64,
+        pub highlight: bool,
+        pub source: Vec<String>,
+        pub source_highlight: i64,
+    }
 }
 
 // === impl SpecReport ===

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::{GoTime, Location, NodeType, ReportError};
-use crate::go_json::null_is_default;
+use crate::go_json::go_structs;
 use crate::spec::{SpecState, full_text};
 use crate::version::Version;
 
@@ -46,46 +46,29 @@ pub struct SpecSummary {
     pub failure_message: Option<String>,
 }
 
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "PascalCase", default)]
-struct Wire {
-    #[serde(deserialize_with = "null_is_default")]
-    state: SpecState,
-    leaf_node_type: NodeType,
-    #[serde(deserialize_with = "null_is_default")]
-    container_hierarchy_texts: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    container_hierarchy_labels: Vec<Option<Vec<String>>>,
-    #[serde(deserialize_with = "null_is_default")]
-    leaf_node_text: String,
-    #[serde(deserialize_with = "null_is_default")]
-    leaf_node_location: Location,
-    #[serde(deserialize_with = "null_is_default")]
-    leaf_node_labels: Vec<String>,
-    #[serde(deserialize_with = "null_is_default")]
-    start_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    end_time: GoTime,
-    #[serde(deserialize_with = "null_is_default")]
-    run_time: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    parallel_process: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    running_in_parallel: bool,
-    #[serde(deserialize_with = "null_is_default")]
-    num_attempts: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    max_flake_attempts: i64,
-    #[serde(deserialize_with = "null_is_default")]
-    max_must_pass_repeatedly: i64,
-    failure: Option<WireFailure>,
-}
+go_structs! {
+    struct Wire {
+        state: SpecState,
+        leaf_node_type: NodeType,
+        container_hierarchy_texts: Vec<String>,
+        container_hierarchy_labels: Vec<Option<Vec<String>>>,
+        leaf_node_text: String,
+        leaf_node_location: Location,
+        leaf_node_labels: Vec<String>,
+        start_time: GoTime,
+        end_time: GoTime,
+        run_time: i64,
+        parallel_process: i64,
+        running_in_parallel: bool,
+        num_attempts: i64,
+        max_flake_attempts: i64,
+        max_must_pass_repeatedly: i64,
+        failure: Option<WireFailure>,
+    }
 
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "PascalCase", default)]
-struct WireFailure {
-    #[serde(deserialize_with = "null_is_default")]
-    message: String,
+    struct WireFailure {
+        message: String,
+    }
 }
 
 // === impl SpecSummary ===
