@@ -154,15 +154,7 @@ impl fmt::Display for Identity {
 
 /// Percent-encodes all but RFC 3986's unreserved characters.
 pub(crate) fn encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    encoded
+    multibeam_text::internal::percent_encode(text, b"-._~")
 }
 
 fn decode(text: &str) -> Option<String> {

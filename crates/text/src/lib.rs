@@ -18,6 +18,8 @@
 mod causes;
 pub mod ci;
 pub mod csv;
+#[doc(hidden)]
+pub mod internal;
 pub mod junit;
 pub mod release;
 mod safe;

@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use multibeam_pages::{
     Column, Page, State, badge, card, cell, code, facts, filter, more, table, verdict, visible,
 };
+use multibeam_text::internal::sentence;
 
 use super::words::{self, count, list};
 use crate::compare::{Comparison, FailingSpec, Group};
@@ -30,13 +31,6 @@ pub fn page(comparison: &Comparison) -> String {
         .section("uneven", "Not run everywhere", uneven(comparison))
         .section("legend", "How to read this", legend(comparison))
         .render()
-}
-
-/// A line of the other formats as a sentence.
-fn sentence(line: &str) -> String {
-    let mut chars = line.chars();
-    let first: String = chars.next().into_iter().flat_map(char::to_uppercase).collect();
-    format!("{first}{}.", chars.as_str())
 }
 
 /// The table of all groups and targets.

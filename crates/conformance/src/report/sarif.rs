@@ -79,15 +79,7 @@ fn level(level: Level) -> &'static str {
 
 /// A path as a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
-    let mut out = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    multibeam_text::internal::percent_encode(path, b"-._~/")
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use multibeam_model::markdown::{block, cell, code};
+use multibeam_text::internal::capital;
 
 use super::words::{self, count};
 use crate::digest::{Cause, Digest, Kind, TargetNews};
@@ -72,9 +73,4 @@ fn targets(out: &mut String, targets: &[TargetNews]) {
         let _ = writeln!(out, "| {name} | {status} | {newest} | {good} | {changes} |");
     }
     out.push('\n');
-}
-
-fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -3,6 +3,7 @@
 use std::io::SeekFrom;
 use std::path::Path;
 
+use multibeam_text::internal::root_cause;
 use oci_spec::distribution::Reference;
 use reqwest::header::{CONTENT_RANGE, RANGE};
 use reqwest::{Method, RequestBuilder, StatusCode};
@@ -11,7 +12,7 @@ use tokio::fs::File;
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::fault::{Fault, Kind, Tries, innermost};
+use super::fault::{Fault, Kind, Tries};
 use super::http::{header, redirected};
 use super::session::Scope;
 use super::{Registry, SILENCE, blob_path};
@@ -95,7 +96,7 @@ impl Registry {
                 Ok(Ok(Some(bytes))) => bytes,
                 Ok(Ok(None)) => return Err(stop(Fault::new(Kind::Cut, "the answer ends early"))),
                 Ok(Err(error)) => {
-                    return Err(stop(Fault::new(Kind::Cut, innermost(&error.without_url()))));
+                    return Err(stop(Fault::new(Kind::Cut, root_cause(&error.without_url()))));
                 }
                 Err(_) => return Err(stop(Fault::silent(Kind::Cut, SILENCE))),
             };

@@ -1,8 +1,8 @@
 //! Why a registry does not do what it is asked, and whether asking again helps.
 
-use std::error::Error;
 use std::time::Duration;
 
+use multibeam_text::internal::root_cause;
 use serde::Deserialize;
 
 use super::access::{EXTRA_CA, PLAIN_HTTP};
@@ -82,7 +82,7 @@ impl Fault {
 
     /// A request that got no answer, from a registry or from a host that it named.
     pub(super) fn unanswered(error: &reqwest::Error, registry: &str) -> Self {
-        let why = innermost(error);
+        let why = root_cause(error);
         // The errors of TLS come wrapped in those of I/O, which do not give them away as causes.
         if why.contains("InvalidContentType") {
             let hint = format!("set {PLAIN_HTTP}={registry} to allow plain HTTP for this registry");
@@ -159,15 +159,6 @@ impl Tries {
         self.paused = self.paused.saturating_add(pause);
         (self.paused <= PAUSES).then_some(pause)
     }
-}
-
-/// The text of the last cause. Those above it tell of the client's parts, and contain URLs.
-pub(super) fn innermost(error: &dyn Error) -> String {
-    let mut last = error;
-    while let Some(cause) = last.source() {
-        last = cause;
-    }
-    last.to_string()
 }
 
 /// What a registry says in the body of an error, on one line. Of a web page, nothing.

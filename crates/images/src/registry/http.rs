@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use multibeam_text::internal::root_cause;
 use reqwest::header::{AUTHORIZATION, HeaderName, HeaderValue, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, RequestBuilder, Response, Url};
 
 use super::access::RegistryAccess;
-use super::fault::{Fault, Kind, innermost};
+use super::fault::{Fault, Kind};
 use super::host::{host_of, is_loopback};
 use super::tls;
 use crate::error::ImageError;
@@ -41,7 +42,7 @@ impl Http {
         };
         let failed = |error: reqwest::Error| ImageError::Unreachable {
             registry: registry.to_owned(),
-            why: innermost(&error),
+            why: root_cause(&error),
         };
         Ok(Self {
             registry: registry.to_owned(),
@@ -102,7 +103,7 @@ pub(super) fn location(response: &Response) -> Option<Url> {
 /// Reads the body of an answer. One of more than `most` bytes is an error.
 pub(super) async fn body(mut response: Response, most: u64) -> Result<Bytes, Fault> {
     let mut all = Vec::new();
-    let cut = |error: reqwest::Error| Fault::new(Kind::Cut, innermost(&error.without_url()));
+    let cut = |error: reqwest::Error| Fault::new(Kind::Cut, root_cause(&error.without_url()));
     while let Some(bytes) = response.chunk().await.map_err(cut)? {
         if (all.len() + bytes.len()) as u64 > most {
             let why = format!("expected an answer of at most {} KiB, got more", most >> 10);

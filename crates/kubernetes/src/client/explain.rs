@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::StatusCode;
 use jiff::Timestamp;
+use multibeam_text::internal::root_cause;
 use rustls::{AlertDescription, CertificateError};
 use serde::Deserialize;
 use tower::BoxError;
@@ -194,14 +195,6 @@ fn visit(
         }
     }
     look(error) || error.source().is_some_and(|source| visit(source, look))
-}
-
-/// The message of an error's root cause.
-fn root_cause(mut error: &(dyn Error + 'static)) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error.to_string()
 }
 
 /// The message of an error without the cluster's name, with which every message begins.

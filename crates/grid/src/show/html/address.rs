@@ -1,7 +1,5 @@
 //! Addresses of other pages.
 
-use std::fmt::Write as _;
-
 /// How a page in one directory links to a file, both given by their absolute paths.
 #[must_use]
 pub fn address(from: &str, to: &str) -> String {
@@ -17,15 +15,7 @@ pub fn address(from: &str, to: &str) -> String {
 /// A text as a part of an address.
 #[must_use]
 pub fn encoded(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
-    out
+    multibeam_text::internal::percent_encode(text, b"-._~")
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use multibeam_pages::{
     Column as Heading, Markup, Page, State as Look, badge, card, cell, code, filter, html, more,
     short, sparkline, table, verdict, visible,
 };
+use multibeam_text::internal::sentence;
 
 use super::words::{self, count, date};
 use crate::digest::{Cause, Digest, TargetNews, Verdict};
@@ -64,12 +65,6 @@ pub fn page(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> String {
         .section("tests", "Tests", rows::tests(grid, digest, link))
         .section("legend", "How to read this", legend(grid))
         .render()
-}
-
-fn sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    first.chain(letters).chain(['.']).collect()
 }
 
 fn news(grid: &Grid<'_>, causes: &[Cause], link: Link<'_>) -> Markup {

@@ -4,6 +4,7 @@ use multibeam_evidence::cause::Seen;
 use multibeam_evidence::record::{FILE, Incident, Obstacle, Pod, Service};
 use multibeam_pages::{Markup, facts, html, visible};
 use multibeam_text::count;
+use multibeam_text::internal::percent_encode;
 
 use crate::evidence::Found;
 use crate::page::words::clock;
@@ -59,9 +60,5 @@ pub(super) fn summary(
 
 /// A relative address that leads to this path and nowhere else.
 fn address(path: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._".contains(&byte);
-    let escaped = path.bytes().map(|byte| {
-        if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-    });
-    format!("./{}", escaped.collect::<String>().replace("../", "_/"))
+    format!("./{}", percent_encode(path, b"/-._").replace("../", "_/"))
 }
