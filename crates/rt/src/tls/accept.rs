@@ -18,12 +18,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Sleep;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::server::TlsStream;
 use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
 use super::Credentials;
 use crate::limits;
+use crate::reverse::Io;
 
 /// How long to wait after a failed accept, for example when no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -55,7 +55,7 @@ impl Drop for Cutter {
 
 /// One connection to a server.
 pub struct Connection {
-    stream: Secured,
+    stream: Box<dyn Io>,
     info: ConnectInfo,
     trust: Option<Trust>,
     cut: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -74,12 +74,6 @@ impl fmt::Debug for Connection {
 struct Trust {
     credentials: Credentials,
     renewals: u64,
-}
-
-#[derive(Debug)]
-enum Secured {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
 }
 
 /// Where a connection comes from. [`crate::access`] turns it into a [`crate::access::Peer`].
@@ -215,7 +209,7 @@ async fn handshake(
     let certificates = stream.get_ref().1.peer_certificates();
     let certificates = Some(Arc::new(certificates.unwrap_or_default().to_vec()));
     Ok(Connection {
-        stream: Secured::Tls(Box::new(stream)),
+        stream: Box::new(stream),
         info: ConnectInfo { remote, certificates },
         trust: Some(Trust { credentials, renewals }),
         cut: Box::pin(is_cut(cut)),
@@ -245,7 +239,7 @@ impl Connection {
         stream.set_nodelay(true)?;
         Ok(Self {
             info: ConnectInfo { remote: stream.peer_addr().ok(), certificates: None },
-            stream: Secured::Plain(stream),
+            stream: Box::new(stream),
             trust: None,
             cut: Box::pin(is_cut(cut)),
             _place: place,
@@ -294,10 +288,7 @@ impl AsyncRead for Connection {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.check(cx)?;
-        match &mut self.stream {
-            Secured::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
-            Secured::Tls(stream) => Pin::new(stream).poll_read(cx, buf),
-        }
+        Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 
@@ -307,24 +298,15 @@ impl AsyncWrite for Connection {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.stream {
-            Secured::Plain(stream) => Pin::new(stream).poll_write(cx, buf),
-            Secured::Tls(stream) => Pin::new(stream).poll_write(cx, buf),
-        }
+        Pin::new(&mut self.stream).poll_write(cx, buf)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Secured::Plain(stream) => Pin::new(stream).poll_flush(cx),
-            Secured::Tls(stream) => Pin::new(stream).poll_flush(cx),
-        }
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Secured::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Secured::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -332,16 +314,10 @@ impl AsyncWrite for Connection {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.stream {
-            Secured::Plain(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
-            Secured::Tls(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
-        }
+        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
-        match &self.stream {
-            Secured::Plain(stream) => stream.is_write_vectored(),
-            Secured::Tls(stream) => stream.is_write_vectored(),
-        }
+        self.stream.is_write_vectored()
     }
 }

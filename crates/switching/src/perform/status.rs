@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{Read as _, Write};
+use std::io::Write;
 use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
@@ -15,7 +15,6 @@ use multibeam_runner::{Error, ErrorKind};
 use multibeam_text::clean;
 use serde::Serialize;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 
 use super::archive::Summaries;
 use super::call::say;
@@ -166,14 +165,9 @@ fn ended(found: &RunResults) -> Result<Status, Error> {
     Ok(Status { plugins, status: if is_whole { COMPLETE } else { FAILED }, tar_info })
 }
 
-fn digest(path: &Path) -> std::io::Result<(String, usize)> {
-    let (mut file, mut digest, mut size) = (File::open(path)?, Sha256::new(), 0);
-    let mut buffer = vec![0; 64 << 10];
-    while let read @ 1.. = file.read(&mut buffer)? {
-        digest.update(&buffer[..read]);
-        size += read;
-    }
-    Ok((hex::encode(digest.finalize()), size))
+fn digest(path: &Path) -> std::io::Result<(String, u64)> {
+    let file = File::open(path)?;
+    Ok((multibeam_reader::checksums::sha256(&file)?, file.metadata()?.len()))
 }
 
 fn table(status: &Status, show_all: bool) -> String {

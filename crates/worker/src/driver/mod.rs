@@ -308,11 +308,7 @@ impl Driver {
                     self.journal.tell(ProcessNews::GivenBack { attempt }, out);
                 }
             }
-            ProcessOrder::NoMoreGroups => {
-                if let Some((ticket, answer)) = self.parallel.no_more() {
-                    out.push(Output::Answer(ticket, answer));
-                }
-            }
+            ProcessOrder::NoMoreGroups => out.extend(self.parallel.no_more()),
             ProcessOrder::SerialPhase { attempts } => self.serial.begin(attempts),
             ProcessOrder::Stop(StopHow::Recall) => {
                 if self.stop.is_none() {
@@ -338,9 +334,7 @@ impl Driver {
     /// Answers an interrupted process so that it comes to its end.
     fn end_by_answers(&mut self, out: &mut Vec<Output>) {
         self.let_go(out);
-        if let Some((ticket, answer)) = self.parallel.no_more() {
-            out.push(Output::Answer(ticket, answer));
-        }
+        out.extend(self.parallel.no_more());
     }
 
     fn fact(&mut self, fact: SessionFact) {

@@ -9,7 +9,7 @@ use multibeam_model::{AttemptId, GroupId};
 
 use super::convert::is_own_failure;
 use super::reports::{Placed, Running};
-use super::{Expected, SuiteMap, Ticket};
+use super::{Expected, Output, SuiteMap, Ticket};
 
 /// How `/counter` is answered.
 #[derive(Debug)]
@@ -148,11 +148,11 @@ impl Parallel {
     }
 
     /// There are no more groups: the process is told so once its queue is empty.
-    pub(super) fn no_more(&mut self) -> Option<(Ticket, Answer)> {
+    pub(super) fn no_more(&mut self) -> Option<Output> {
         self.no_more = true;
         let ticket = self.held.take()?;
         self.current = None;
-        Some((ticket, self.next_unselected()))
+        Some(Output::Answer(ticket, self.next_unselected()))
     }
 
     fn next_unselected(&mut self) -> Answer {

@@ -35,9 +35,7 @@ impl Driver {
         for attempt in self.parallel.drop_queue() {
             self.journal.tell(ProcessNews::NotRun { attempt }, out);
         }
-        if let Some((ticket, answer)) = self.parallel.no_more() {
-            out.push(Output::Answer(ticket, answer));
-        }
+        out.extend(self.parallel.no_more());
     }
 
     /// The spec that the process runs, or is about to.
