@@ -21,7 +21,8 @@ const MAX_DIGITS: usize = 9;
 const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 /// Why a text is not a duration.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("not a duration (hint: {hint})")]
 pub struct ParseDurationError {
     hint: String,
 }
@@ -117,14 +118,6 @@ impl ParseDurationError {
         &self.hint
     }
 }
-
-impl fmt::Display for ParseDurationError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not a duration (hint: {})", self.hint)
-    }
-}
-
-impl std::error::Error for ParseDurationError {}
 
 #[cfg(test)]
 mod tests {

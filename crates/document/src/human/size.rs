@@ -19,7 +19,8 @@ const MAX_DIGITS: usize = 9;
 const UNITS: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
 /// Why a text is not a size.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("not a size (hint: {hint})")]
 pub struct ParseSizeError {
     hint: String,
 }
@@ -93,14 +94,6 @@ impl ParseSizeError {
         &self.hint
     }
 }
-
-impl fmt::Display for ParseSizeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not a size (hint: {})", self.hint)
-    }
-}
-
-impl std::error::Error for ParseSizeError {}
 
 #[cfg(test)]
 mod tests {

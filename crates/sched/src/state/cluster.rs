@@ -9,7 +9,7 @@ use multibeam_model::{
 use crate::policy::limit::{Bounds, Limit};
 
 /// One cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Cluster {
     pub(crate) name: String,
     /// Since when the cluster's API server has not answered, if it does not.
@@ -58,18 +58,7 @@ pub(crate) struct Worker {
 
 impl Cluster {
     pub(crate) fn new(name: String) -> Self {
-        Self {
-            name,
-            unready_since: None,
-            given_up: false,
-            workers: BTreeSet::new(),
-            expected_slots: 0,
-            session: None,
-            served: BTreeMap::new(),
-            cleaning: BTreeMap::new(),
-            limit: Limit::default(),
-            auto: None,
-        }
+        Self { name, ..Self::default() }
     }
 
     /// Whether the cluster's API server answers.

@@ -22,7 +22,7 @@ use crate::state::passes::Passes;
 use crate::{Input, Order, Output, RunShape};
 
 /// The state of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Run {
     pub(crate) limits: Limits,
     pub(crate) fail_fast: bool,
@@ -84,22 +84,10 @@ impl Run {
                 })
                 .collect(),
             clusters: clusters.map(|(id, name)| (id, Cluster::new(name))).collect(),
-            workers: BTreeMap::new(),
-            loads: BTreeMap::new(),
-            sessions: BTreeMap::new(),
             next_session: past.next_session.max(1),
-            cancelled: None,
-            fenced: false,
-            over: false,
-            now: Moment::default(),
             takeover: past.takeover,
             uncleaned: past.uncleaned,
-            adoption: None,
-            deferred: VecDeque::new(),
-            unconfirmed: Unconfirmed::default(),
-            fixed_concurrency: false,
-            passes: Passes::default(),
-            out: Vec::new(),
+            ..Self::default()
         }
     }
 

@@ -36,7 +36,7 @@ struct Current {
 }
 
 /// The groups of one process.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Parallel {
     map: Arc<SuiteMap>,
     queue: VecDeque<AttemptId>,
@@ -52,16 +52,7 @@ pub(super) struct Parallel {
 
 impl Parallel {
     pub(super) fn new(map: Arc<SuiteMap>) -> Self {
-        Self {
-            map,
-            queue: VecDeque::new(),
-            current: None,
-            held: None,
-            no_more: false,
-            asked: false,
-            unselected: VecDeque::new(),
-            is_at_unselected: false,
-        }
+        Self { map, ..Self::default() }
     }
 
     /// Whether another group may be queued.
