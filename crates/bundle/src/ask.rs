@@ -4,6 +4,15 @@ use std::io::{self, BufRead, Write};
 
 use crate::product_file::{Changes, FIELDS, ProductFile, directory_hint, is_directory};
 
+/// Why a question is asked again.
+#[derive(Debug, thiserror::Error)]
+enum WrongAnswer {
+    #[error("{0}")]
+    Field(String),
+    #[error("expected {}", directory_hint())]
+    Directory,
+}
+
 /// Asks for everything that a product file needs, one question at a time, and repeats a question after a
 /// wrong answer. Gives `None` if the input ends before the last question.
 ///
@@ -17,7 +26,7 @@ pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<
         writeln!(out, "{}{note}", info.doc)?;
         let check = |answer: &str| match answer {
             "" if !info.needed => Ok(()),
-            answer => info.check(answer),
+            answer => info.check(answer).map_err(WrongAnswer::Field),
         };
         let Some(answer) = question(input, out, info.name, check)? else { return Ok(None) };
         if !answer.is_empty() {
@@ -25,9 +34,7 @@ pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<
         }
     }
     writeln!(out, "Directory of the product. Its submissions are vX.Y/DIRECTORY.")?;
-    let check = |answer: &str| {
-        if is_directory(answer) { Ok(()) } else { Err(format!("expected {}", directory_hint())) }
-    };
+    let check = |answer: &str| is_directory(answer).then_some(()).ok_or(WrongAnswer::Directory);
     let Some(directory) = question(input, out, "directory", check)? else { return Ok(None) };
     common.directory = Some(directory);
     writeln!(
@@ -43,7 +50,7 @@ fn question(
     input: &mut impl BufRead,
     out: &mut impl Write,
     name: &str,
-    check: impl Fn(&str) -> Result<(), String>,
+    check: impl Fn(&str) -> Result<(), WrongAnswer>,
 ) -> io::Result<Option<String>> {
     loop {
         write!(out, "{name}: ")?;

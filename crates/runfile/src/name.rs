@@ -23,36 +23,55 @@ const RESERVED_DIRS: [&str; 9] =
 /// Endings of files that a run writes beside the directories of its targets.
 const RESERVED_ENDINGS: [&str; 6] = [".json", ".xml", ".sock", ".log", ".lock", ".tmp"];
 
+/// Why a target cannot have a name.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum NameError {
+    #[error("it is empty")]
+    Empty,
+    #[error("it has {0} characters")]
+    TooLong(usize),
+    #[error("it contains {}", multibeam_document::render::quote(.0))]
+    Contains(String),
+    #[error("it does not begin with a letter or digit")]
+    BadStart,
+    #[error("it ends with a space")]
+    TrailingSpace,
+    #[error("it contains \"..\"")]
+    TwoDots,
+    #[error("the results directory uses {0:?} for something else")]
+    Reserved(String),
+}
+
 /// Checks the name of a target, and returns the name of its directory.
 ///
 /// # Errors
 /// Returns why the name cannot be used.
-pub(crate) fn target_dir(name: &str) -> Result<String, String> {
+pub(crate) fn target_dir(name: &str) -> Result<String, NameError> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || " ._-/+=:@,()".contains(c);
     if name.is_empty() {
-        return Err("it is empty".into());
+        return Err(NameError::Empty);
     }
     if name.chars().count() > MAX_TARGET_NAME {
-        return Err(format!("it has {} characters", name.chars().count()));
+        return Err(NameError::TooLong(name.chars().count()));
     }
     if let Some(bad) = name.chars().find(|c| !allowed(*c)) {
-        return Err(format!("it contains {}", multibeam_document::render::quote(&bad.to_string())));
+        return Err(NameError::Contains(bad.to_string()));
     }
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
-        return Err("it does not begin with a letter or digit".into());
+        return Err(NameError::BadStart);
     }
     if name.ends_with(' ') {
-        return Err("it ends with a space".into());
+        return Err(NameError::TrailingSpace);
     }
     if name.contains("..") {
-        return Err("it contains \"..\"".into());
+        return Err(NameError::TwoDots);
     }
     let dir = slug(name);
     let lower = dir.to_ascii_lowercase();
     if RESERVED_DIRS.contains(&lower.as_str())
         || RESERVED_ENDINGS.iter().any(|e| lower.ends_with(e))
     {
-        return Err(format!("the results directory uses {dir:?} for something else"));
+        return Err(NameError::Reserved(dir));
     }
     Ok(dir)
 }

@@ -130,12 +130,17 @@ pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 
+/// A value of `--processes` that is refused, with the largest number allowed.
+#[derive(Debug, thiserror::Error)]
+#[error("expected a number from 1 to {0}, or auto")]
+pub(super) struct BadProcessCount(u32);
+
 /// Reads a number of processes up to `MAX`, or `auto`.
-pub(super) fn processes<const MAX: u32>(text: &str) -> Result<u32, String> {
+pub(super) fn processes<const MAX: u32>(text: &str) -> Result<u32, BadProcessCount> {
     match text.parse() {
         Ok(number) if (1..=MAX).contains(&number) => Ok(number),
         _ if text == "auto" => Ok(multibeam_model::load::AUTO),
-        _ => Err(format!("expected a number from 1 to {MAX}, or auto")),
+        _ => Err(BadProcessCount(MAX)),
     }
 }
 

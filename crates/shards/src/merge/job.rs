@@ -46,7 +46,32 @@ pub struct Part<'a> {
     pub(super) started: GoTime,
     pub(super) divided: Option<&'a Divided>,
     /// The summaries of its run and its target, or why they are missing.
-    pub(super) summary: Result<(&'a RunJson, &'a TargetJson), String>,
+    pub(super) summary: Result<(&'a RunJson, &'a TargetJson), Unusable>,
+}
+
+/// Why the results of a part cannot be merged. `Stated` is a reason that the job or its reader gave.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Unusable {
+    #[error("{0}")]
+    Stated(String),
+    #[error("its {SHARD_JSON} is missing")]
+    NoRecord,
+    #[error("its run.json does not belong to its {SHARD_JSON}")]
+    OtherSummary,
+    #[error("its run.json has no specs")]
+    NoSpecs,
+    #[error("its report.json has {found} specs, not {expected}")]
+    SpecCount { found: usize, expected: usize },
+    #[error("its report.json does not belong to its run.json")]
+    OtherReport,
+    #[error("it has not divided its specs")]
+    Undivided,
+    #[error("it ran a spec that is not its own: {0}")]
+    ForeignSpec(String),
+    #[error("it has too many results for a spec: {0}")]
+    ExtraResult(String),
+    #[error("it has no result for a spec: {0}")]
+    NoResult(String),
 }
 
 impl Job {
@@ -57,7 +82,7 @@ impl Job {
             (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
                 let (shard, mut labels) = (Shard::of(&target.labels), target.labels.clone());
                 let summary = match labels.remove(LABEL) {
-                    Some(_) => Err(format!("its {SHARD_JSON} is missing")),
+                    Some(_) => Err(Unusable::NoRecord),
                     None => Ok((run, target)),
                 };
                 Part {
@@ -79,12 +104,13 @@ impl Job {
 
     fn parts_of_shard<'a>(&'a self, job: usize, record: &'a Record) -> Vec<Part<'a>> {
         let parts = record.targets.iter().map(|target| {
-            let summary = self.summary.as_ref().map_err(String::clone).and_then(|run| {
+            let run = self.summary.as_ref().map_err(|why| Unusable::Stated(why.clone()));
+            let summary = run.and_then(|run| {
                 let own = run.targets.iter().find(|own| own.name == target.name);
                 let own = own.filter(|own| {
                     run.run == record.run && Shard::of(&own.labels) == Some(record.shard)
                 });
-                Ok((run, own.ok_or(format!("its run.json does not belong to its {SHARD_JSON}"))?))
+                Ok((run, own.ok_or(Unusable::OtherSummary)?))
             });
             Part {
                 job,

@@ -8,7 +8,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_results::TargetJson;
 use multibeam_text::list;
 
-use super::job::Part;
+use super::job::{Part, Unusable};
 use super::proof::{Report, check, text};
 use super::sort::Target;
 use crate::Shard;
@@ -67,11 +67,13 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
             of_plugins = Some(at);
             continue;
         }
-        let checked = part.summary.as_ref().map_err(String::clone).and_then(|(_, target)| {
+        let checked = part.summary.clone().and_then(|(_, target)| {
             if target.suite.is_none() {
-                return Err(cause.unwrap_or("its suite did not start").to_owned());
+                return Err(Unusable::Stated(
+                    cause.unwrap_or("its suite did not start").to_owned(),
+                ));
             }
-            let report = report.as_ref().map_err(String::clone)?;
+            let report = report.as_ref().map_err(|why| Unusable::Stated(why.clone()))?;
             check(part, target, report).map(|()| Used { at, part, target, report })
         });
         match checked {

@@ -8,7 +8,7 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_results::TargetJson;
 
-use super::job::Part;
+use super::job::{Part, Unusable};
 
 /// What Ginkgo says about a suite whose before-suite calls `Skip()`.
 const SKIPPED_ITSELF: &str = "Suite skipped in BeforeSuite";
@@ -42,11 +42,14 @@ pub(super) fn text(part: &Part<'_>, spec: &SpecSummary) -> String {
 ///
 /// # Errors
 /// What is wrong with it.
-pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Result<(), String> {
+pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Result<(), Unusable> {
     let specs = || report.specs.iter().filter(|spec| spec.is_spec());
-    let counts = target.specs.as_ref().ok_or("its run.json has no specs")?;
+    let counts = target.specs.as_ref().ok_or(Unusable::NoSpecs)?;
     if specs().count() != counts.total as usize {
-        return Err(format!("its report.json has {} specs, not {}", specs().count(), counts.total));
+        return Err(Unusable::SpecCount {
+            found: specs().count(),
+            expected: counts.total as usize,
+        });
     }
     let mut states = counts.states.clone();
     states.retain(|state, count| {
@@ -61,10 +64,10 @@ pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Re
     if found != states
         || target.started.is_none_or(|at| at.cmp_instant(&report.suite.start_time).is_ne())
     {
-        return Err("its report.json does not belong to its run.json".to_owned());
+        return Err(Unusable::OtherReport);
     }
     let Some(shard) = part.shard else { return Ok(()) };
-    let divided = part.divided.ok_or("it has not divided its specs")?;
+    let divided = part.divided.ok_or(Unusable::Undivided)?;
     // For each text: how many specs are selected, how many are in the report, and how many have a result.
     let mut own: BTreeMap<&str, [usize; 3]> = BTreeMap::new();
     for text in divided.division.part(shard) {
@@ -77,7 +80,7 @@ pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Re
                 *reports += 1;
                 *results += usize::from(has_result);
             }
-            None if has_result => return Err(format!("it ran a spec that is not its own: {text}")),
+            None if has_result => return Err(Unusable::ForeignSpec(text)),
             None => {}
         }
     }
@@ -85,9 +88,9 @@ pub(super) fn check(part: &Part<'_>, target: &TargetJson, report: &Report) -> Re
     let needs_all = target.verdict == Some(Verdict::Passed) && !report.has_skipped_itself();
     for (text, [selected, reports, results]) in own {
         if results > selected {
-            return Err(format!("it has too many results for a spec: {text}"));
+            return Err(Unusable::ExtraResult(text.to_owned()));
         } else if reports < selected || needs_all && results < selected {
-            return Err(format!("it has no result for a spec: {text}"));
+            return Err(Unusable::NoResult(text.to_owned()));
         }
     }
     Ok(())
