@@ -82,6 +82,7 @@ impl Fault {
 
     /// A request that got no answer, from a registry or from a host that it named.
     pub(super) fn unanswered(error: &reqwest::Error, registry: &str) -> Self {
+        // The outer causes tell of the client's parts, and contain URLs.
         let why = root_cause(error);
         // The errors of TLS come wrapped in those of I/O, which do not give them away as causes.
         if why.contains("InvalidContentType") {
