@@ -9,7 +9,7 @@ use multibeam_model::{AttemptId, GroupId};
 
 use super::convert::is_own_failure;
 use super::reports::{Placed, Running};
-use super::{Expected, SuiteMap, Ticket};
+use super::{Expected, Output, SuiteMap, Ticket};
 
 /// How `/counter` is answered.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ struct Current {
 }
 
 /// The groups of one process.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Parallel {
     map: Arc<SuiteMap>,
     queue: VecDeque<AttemptId>,
@@ -52,16 +52,7 @@ pub(super) struct Parallel {
 
 impl Parallel {
     pub(super) fn new(map: Arc<SuiteMap>) -> Self {
-        Self {
-            map,
-            queue: VecDeque::new(),
-            current: None,
-            held: None,
-            no_more: false,
-            asked: false,
-            unselected: VecDeque::new(),
-            is_at_unselected: false,
-        }
+        Self { map, ..Self::default() }
     }
 
     /// Whether another group may be queued.
@@ -148,11 +139,11 @@ impl Parallel {
     }
 
     /// There are no more groups: the process is told so once its queue is empty.
-    pub(super) fn no_more(&mut self) -> Option<(Ticket, Answer)> {
+    pub(super) fn no_more(&mut self) -> Option<Output> {
         self.no_more = true;
         let ticket = self.held.take()?;
         self.current = None;
-        Some((ticket, self.next_unselected()))
+        Some(Output::Answer(ticket, self.next_unselected()))
     }
 
     fn next_unselected(&mut self) -> Answer {
