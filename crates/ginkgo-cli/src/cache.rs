@@ -21,6 +21,7 @@ pub(crate) fn directory_for(section: &str, path: &Path, notices: &Notices) -> Pa
 pub(crate) fn remove_old_runs(directory: &Path, is_over: impl Fn(&Path) -> bool) {
     let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut runs = Vec::from_iter(paths.filter(|path| path.is_dir()));
+    // The names begin with their time.
     runs.sort();
     for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_over(run)) {
         // Another command may remove it at the same time.

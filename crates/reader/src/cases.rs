@@ -15,7 +15,7 @@ use crate::model::{Role, Test};
 use crate::outcome::Outcome;
 
 /// How many cases may lie between the end of a subtest and that of the test above it.
-const NEWEST: usize = 1000;
+const MAX_LOOKBACK: usize = 1000;
 
 /// What a file says, as far as it could be read.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ impl Content {
 
     /// Gives a message to the newest cases whose names have this beginning, and that failed without one.
     pub(crate) fn explain(&mut self, start: &str, text: &str) {
-        let newest = self.cases.iter_mut().rev().take(NEWEST);
+        let newest = self.cases.iter_mut().rev().take(MAX_LOOKBACK);
         for (test, _) in newest.filter(|(test, _)| test.name.starts_with(start)) {
             if let Outcome::Failed { message, .. } = &mut test.outcome
                 && message.is_empty()

@@ -2,7 +2,7 @@
 //!
 //! An engine is an ordered map of small values, [`KeyValues`]. Everything else (records, frames of entries,
 //! large parts, what counts and what is left over) belongs to the store, so another engine only needs one
-//! more file next to `engine/sled.rs`.
+//! more file next to `engine/sled.rs`. [`layout`] explains records, generations, and parts.
 
 mod sled;
 
@@ -176,7 +176,7 @@ impl Writer {
             }
             self.apply(batch)?;
             // Between two syncs, sled may reuse space whose content it has moved, although the disk's cache
-            // was not flushed. So little should happen in between.
+            // was not flushed. Therefore each batch is small, and is synced.
             if chunks.peek().is_some() {
                 self.sync()?;
             }

@@ -21,7 +21,7 @@ const MAX_RUNS: usize = 20;
 const MESSAGE_LINES: usize = 3;
 
 /// The width of what is said about a test.
-const SAID: usize = 11;
+const LABEL_WIDTH: usize = 11;
 
 /// Writes all targets with the tests that do not just pass, and what is new.
 pub(crate) fn write(
@@ -91,7 +91,7 @@ fn target(series: &Series<'_>, names: usize, now: i64) -> Line {
 fn tests(series: &Series<'_>, news: &TargetNews, columns: usize, lines: &mut Vec<Line>) {
     let shown = &news.tests[..news.tests.len().min(MAX_TESTS)];
     let runs = series.runs.len().min(MAX_RUNS);
-    let room = columns.saturating_sub(2 + runs + 2 + SAID + 1);
+    let room = columns.saturating_sub(2 + runs + 2 + LABEL_WIDTH + 1);
     let names: Vec<String> = shown.iter().map(|test| clean(&test.test)).collect();
     for (test, name) in shown.iter().zip(fit_apart(&names, room)) {
         let Some(row) = series.tests.iter().find(|row| row.name == test.test) else { continue };
@@ -108,7 +108,7 @@ fn tests(series: &Series<'_>, news: &TargetNews, columns: usize, lines: &mut Vec
             line.push(role, sign);
         }
         let (role, said) = said(test);
-        line.push(role, &format!("  {}", pad(&said, SAID)));
+        line.push(role, &format!("  {}", pad(&said, LABEL_WIDTH)));
         line.push(Role::Plain, &format!(" {name}"));
         lines.push(line);
     }

@@ -15,7 +15,7 @@ use crate::state::session::{Number, Session};
 
 impl Run {
     /// The process to add to an open session, with its worker, if there is work and room for it.
-    pub(crate) fn addition(&self, id: SessionId) -> Option<(ProcessNumber, WorkerId)> {
+    pub(crate) fn process_to_add(&self, id: SessionId) -> Option<(ProcessNumber, WorkerId)> {
         let session = self.sessions.get(&id)?;
         // A process 1 whose inventory has not come may be at its serial groups.
         let first_goes_on = |first: &Process| {

@@ -110,7 +110,7 @@ impl Run {
             .all(|process| process.is_empty() && (process.wants_group() || process.is_released()))
             && horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
             && state.waiting_up_to(longest).next().is_none()
-            && !self.open_share(session).is_empty()
+            && !self.serial_groups_left(session).is_empty()
     }
 
     /// The sessions that have left a pool and have to work on it again: their serial share is done, or nobody
@@ -124,7 +124,8 @@ impl Run {
             })
         };
         let sessions = self.sessions.values().filter(|session| session.left_pool);
-        let back = sessions.filter(|other| self.open_share(other).is_empty() || !has_help(other));
+        let back =
+            sessions.filter(|other| self.serial_groups_left(other).is_empty() || !has_help(other));
         back.map(|session| session.id).collect()
     }
 }

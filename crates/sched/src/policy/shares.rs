@@ -99,6 +99,6 @@ impl Run {
     /// Whether the process 1 of a session was started with a group that is done by now: it would run that
     /// again. A coordinator of another version may have started it so.
     pub(crate) fn would_repeat(&self, session: &Session) -> bool {
-        self.open_share(session).len() < session.share.len()
+        self.serial_groups_left(session).len() < session.share.len()
     }
 }

@@ -152,7 +152,7 @@ impl Run {
     }
 
     /// The serial groups of a session that are not done.
-    pub(crate) fn open_share(&self, session: &Session) -> BTreeSet<GroupId> {
+    pub(crate) fn serial_groups_left(&self, session: &Session) -> BTreeSet<GroupId> {
         let is_open =
             |id: &&GroupId| self.group(session.target, **id).is_some_and(|group| !group.is_done());
         session.share.iter().filter(is_open).copied().collect()

@@ -98,7 +98,7 @@ impl Run {
     /// worker joined late, or work came back.
     pub(super) fn add_processes(&mut self) {
         for id in self.session_ids() {
-            while let Some((number, worker)) = self.addition(id) {
+            while let Some((number, worker)) = self.process_to_add(id) {
                 if !self.start(id, number, &worker) {
                     break;
                 }
@@ -127,7 +127,7 @@ impl Run {
         number: ProcessNumber,
         worker: &WorkerId,
     ) -> Option<(Decision, Order)> {
-        let (now, share) = (self.now, self.open_share(self.sessions.get(&session)?));
+        let (now, share) = (self.now, self.serial_groups_left(self.sessions.get(&session)?));
         let session = self.sessions.get_mut(&session)?;
         let entry = session.numbers.entry(number).or_default();
         entry.incarnations += 1;

@@ -1,5 +1,7 @@
-//! How a session goes on: process 1 goes serial when the others have ended, starts again when it died, and the
-//! session closes when nothing is left.
+//! Advances a session: the suite processes that run one target on one cluster.
+//!
+//! Ginkgo runs serial specs only in process 1, and only when the others have ended. So process 1 gets its serial groups
+//! then, and starts again if it has died. The session closes when nothing is left.
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Phase, What};
@@ -54,11 +56,12 @@ impl Run {
         let (process, worker) = (first.id, first.worker.clone());
         let (target, cluster) = (session.target, session.cluster);
         let is_stopped = first.stopping().is_some();
+        // Process 1 may still get parallel groups.
         if !is_stopped && !first.is_released() {
             return;
         }
         // Groups that process 1 cannot run need another process before that.
-        if !is_stopped && self.addition(id).is_some() {
+        if !is_stopped && self.process_to_add(id).is_some() {
             return;
         }
         let goes_on =
@@ -71,7 +74,7 @@ impl Run {
         let mut attempts = Vec::new();
         let mut decisions = Vec::new();
         if runs {
-            let share = self.open_share(session);
+            let share = self.serial_groups_left(session);
             let Some(state) = self.clusters.get(&cluster) else {
                 return;
             };
@@ -124,7 +127,7 @@ impl Run {
             return;
         };
         let (target, cluster) = (session.target, session.cluster);
-        let share = self.open_share(session);
+        let share = self.serial_groups_left(session);
         let first = session.numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
         let has_work = !share.is_empty() || self.unclaimed(target, cluster) > 0;
         let is_open = self
@@ -167,6 +170,7 @@ impl Run {
                     group.session.take_if(|owner| *owner == id);
                 }
             }
+            // Count the sessions in a row whose processes ended without getting anything done.
             let fruitless = target.fruitless.entry(session.cluster).or_default();
             if session.progress > 0 {
                 *fruitless = 0;

@@ -26,7 +26,7 @@ impl RemarkSender {
         Self { client, run, target }
     }
 
-    /// Shows a warning, unless the run has it already.
+    /// Sends a warning. The coordinator drops those that the run has already.
     pub(super) async fn warn(&self, message: String) {
         self.tell(&Remark::Warning { message }).await;
     }

@@ -1,4 +1,4 @@
-//! Which operations of the Kubernetes API tests use, for people.
+//! Renders API coverage as text and as JUnit.
 
 mod gate;
 mod text;

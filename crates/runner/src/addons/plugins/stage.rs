@@ -23,7 +23,7 @@ use multibeam_rt::uds;
 use tokio::sync::{Mutex, watch};
 
 use super::plan::{self, Plan};
-use super::records::{all, concluded, write, write_json};
+use super::records::{all as records_of_run, concluded, write, write_json};
 use super::target::{self, Shared};
 use crate::clock::go_now;
 use crate::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -63,7 +63,7 @@ pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result
     if !plan::path(directory).exists() {
         return Ok(watched);
     }
-    // Between the suite and the plugins, there is no socket.
+    // Between the suite and the plugins, there is no socket to watch. But the run locks this file until it ends.
     while File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err()) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -138,13 +138,13 @@ impl Stage {
             return Ok(None);
         }
         let summary = found?.summary;
-        let plugins = all(&summary, self.directory.path());
+        let plugins = records_of_run(&summary, self.directory.path());
         let is_open = summary.ended.is_none() || !plugins.iter().all(PluginJson::is_whole);
         if !self.plan.has_suite && !is_open {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
         let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
-            .is_some_and(|verdict| verdict <= Verdict::Failed);
+            .is_some_and(|verdict| matches!(verdict, Verdict::Passed | Verdict::Failed));
         // A suite that is incomplete must not go on beside the pods of plugins.
         let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
         let plugins_are_next = !self.plan.has_suite
@@ -227,7 +227,9 @@ impl Stage {
     fn write_summary(&self, mut summary: RunJson, removed: bool) -> Result<RunJson, Error> {
         let path = self.directory.path();
         summary.resumable = false;
-        for at in (0..summary.targets.len()).filter(|_| !self.plan.has_suite) {
+        // Without a suite, the plugins give each target its verdict and its times.
+        let without_suite = if self.plan.has_suite { 0 } else { summary.targets.len() };
+        for at in 0..without_suite {
             let plugins = records(&path.join(&summary.targets[at].dir))?;
             let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
             let target = &mut summary.targets[at];
