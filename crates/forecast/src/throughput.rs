@@ -10,7 +10,7 @@ use multibeam_model::{Moment, TargetId};
 use multibeam_sched::Scheduler;
 
 /// The work of a spec besides its expected time, in seconds. The cluster makes and deletes a namespace for each.
-const OVERHEAD: f64 = 1.0;
+const OVERHEAD: f64 = 0.7;
 
 /// After how many seconds a measurement counts half.
 const HALF_LIFE: f64 = 150.0;

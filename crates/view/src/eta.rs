@@ -13,10 +13,10 @@ use multibeam_pages::short;
 use crate::time::between;
 
 /// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
-const RANGE: [f64; 2] = [0.72, 1.38];
+const RANGE: [f64; 2] = [0.68, 1.3];
 
 /// A narrower range is shown as one time.
-const MIN_RANGE: Duration = Duration::from_secs(15);
+const MIN_RANGE: Duration = Duration::from_secs(10);
 
 /// Specs are on time if their durations add up to this part of what was expected.
 const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
@@ -130,7 +130,7 @@ mod tests {
         let target = &mut status.targets[0];
         (target.done, target.left.parallel) = (50, Duration::from_secs(300));
         (target.ran, target.ran_expected) = (Duration::from_secs(90), Duration::from_secs(60));
-        assert_eq!(shown(&status), "11m12s to 12m18s");
+        assert_eq!(shown(&status), "11m08s to 12m10s");
         status.targets[0].ran = Duration::from_secs(62);
         assert_eq!(shown(&status), "about 11m40s");
     }

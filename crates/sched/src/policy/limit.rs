@@ -42,6 +42,9 @@ const MAX_HOST_SLOWDOWN: f64 = 16.0;
 /// How long it takes until readings show the effect of a new limit.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
+/// How long an overload has to last before users are warned. A burst of pods is over sooner.
+const WARNING_DELAY: Duration = Duration::from_secs(40);
+
 /// The limit for a cluster of unknown capacity. Only severe overload lowers a limit below it.
 const USUAL_LIMIT: u32 = 4;
 
@@ -82,6 +85,8 @@ pub(crate) struct Limit {
     since: Option<Moment>,
     /// Whether the last change lowered the limit, and the cluster has not been calm since.
     fell: bool,
+    /// When the cluster became overloaded, if it has not been calm since.
+    overloaded_since: Option<Moment>,
     /// The lowest limit that users were warned of; `None` once the cluster has recovered.
     announced: Option<u32>,
     /// How many groups have begun and finished since the limit was set.
@@ -188,13 +193,21 @@ impl Limit {
             _ => limit,
         };
         self.fell &= *state != State::Calm;
-        if next == limit {
-            return None;
+        if next != limit {
+            self.set(now, limit, next, bounds);
         }
-        self.set(now, limit, next, bounds);
+        self.overloaded_since = match state {
+            State::Overloaded { .. } => self.overloaded_since.or(Some(now)),
+            State::Busy => self.overloaded_since,
+            State::Calm => None,
+        };
+        let has_lasted =
+            self.overloaded_since.is_some_and(|since| now.since(since) >= WARNING_DELAY);
         match state {
             // Steps down to the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. } if next < self.announced.unwrap_or(USUAL_LIMIT) => {
+            State::Overloaded { why, .. }
+                if has_lasted && next < self.announced.unwrap_or(USUAL_LIMIT) =>
+            {
                 self.announced = Some(next);
                 Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
             }
@@ -241,7 +254,14 @@ impl Limit {
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
         let (since, fell, announced) = (Some(now), next < before, self.announced);
-        *self = Self { limit, since, fell, announced, ..Self::default() };
+        *self = Self {
+            limit,
+            since,
+            fell,
+            announced,
+            overloaded_since: self.overloaded_since,
+            ..Self::default()
+        };
     }
 }
 
@@ -343,6 +363,7 @@ mod tests {
         assert_eq!([46, 56, 66].map(|at| read(at, 30, 9)), [3, 2, 2], "severe");
         assert_eq!(read(76, 4, 9), 2, "busy");
         assert_eq!((8..18).map(|at| read(at * 10, 1, 12)).last(), Some(12));
+        assert_eq!([read(180, 30, 3), read(190, 30, 3)], [2, 2], "a short burst gives no warning");
         assert_eq!(said.len(), 3, "{said:?}");
         assert!(said[0].starts_with("its pods take over 30 s to start: down to 3 specs"));
         assert_eq!(said[2], "it has recovered: 12 specs at once");

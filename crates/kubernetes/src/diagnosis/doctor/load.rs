@@ -13,6 +13,7 @@ use multibeam_model::load::Capacity;
 use super::node::NodeView;
 use super::pod::PodView;
 use crate::client::{Cluster, ClusterError, Patience, each, server_now};
+use crate::pods::namespace::Purpose;
 
 /// The pods that have not started, from the API server's cache.
 const PENDING: &str = "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
@@ -113,7 +114,9 @@ pub async fn pod_wait(cluster: &Cluster, deadline: Duration) -> Option<Duration>
 fn median_wait(pods: &[Pod], now: Timestamp) -> Duration {
     let age =
         |pod: &Pod| now.duration_since(pod.metadata.creation_timestamp.as_ref()?.0).try_into().ok();
-    let ages = pods.iter().filter(|pod| is_starting(pod)).filter_map(age);
+    // The probe starts many pods at once, and some of them are slow on purpose.
+    let is_ours = |pod: &Pod| pod.metadata.namespace.as_deref().is_some_and(Purpose::has_named);
+    let ages = pods.iter().filter(|pod| is_starting(pod) && !is_ours(pod)).filter_map(age);
     let mut ages: Vec<Duration> = ages.filter(|age| *age < STUCK).collect();
     ages.sort_unstable();
     if ages.len() < FEWEST { Duration::ZERO } else { ages[(ages.len() - 1) / 2] }
