@@ -27,8 +27,8 @@ use crate::plan::{target_hints, target_spread};
 const EVERY: Duration = Duration::from_secs(5);
 
 /// The pause after a forecast is at least this many times as long as the forecast took, so all of them
-/// together take at most 2 % of one CPU.
-const PAUSE: u32 = 50;
+/// together take at most 0.5 % of one CPU.
+const PAUSE: u32 = 200;
 
 /// With this many groups, a forecast takes seconds: about 0.15 ms for each group of a large run.
 const MANY: usize = 50_000;
@@ -305,6 +305,6 @@ mod tests {
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
         let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Conditions::default());
         assert_eq!(plan_of(446).priority(), Priority::SmallShare);
-        assert_eq!(plan_of(7_000).priority(), Priority::Leftovers);
+        assert_eq!(plan_of(10_000).priority(), Priority::Leftovers);
     }
 }

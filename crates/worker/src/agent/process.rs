@@ -166,8 +166,7 @@ impl Shell {
     async fn live(&mut self, mut driver: Driver, mut started: Started, inbox: &mut Inbox) {
         let mut out = Vec::new();
         let mut open = true;
-        let mut ticks = tokio::time::interval(hung::TICK);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticks = hung::ticks();
         let mut loss = started.handle.loss();
         let mut memory = self.context.memory.add(started.handle.pid());
         loop {

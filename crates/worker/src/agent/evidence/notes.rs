@@ -33,10 +33,13 @@ pub(super) async fn warn_of_gaps(context: Arc<Context>) {
 /// the coordinator may ignore it until the spec is late, and another coordinator may take over.
 pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Running>) {
     let Context { watcher, run, owner, process, remarks, .. } = &*context;
-    let mut had_note = false;
+    let (mut had_note, mut checks) = (false, 0_u32);
     loop {
-        match timeout(CHECK_INTERVAL, running.changed()).await {
-            Ok(Ok(())) => had_note = false, // The next spec has begun.
+        // Each check copies the spec's objects, and most specs that get this old only sleep.
+        let is_asleep = !had_note && running.borrow().attempt.is_some() && checks > 8;
+        checks += 1;
+        match timeout(CHECK_INTERVAL * if is_asleep { 4 } else { 1 }, running.changed()).await {
+            Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has begun.
             Ok(Err(_process_ended)) => return,
             Err(_elapsed) => {}
         }

@@ -3,19 +3,20 @@
 //! The coordinator orders that, but it judges by news that may be old. So the worker keeps the time of the running spec too,
 //! and interrupts it only when it has itself seen it run for longer than its limit.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::Request;
 use multibeam_model::link::{ProcessOrder, StopHow};
 use multibeam_rt::clock::Stopwatch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::Shell;
 use crate::driver::{Driver, Input, Ticket};
 use crate::guard::wire::Signal;
 
 /// How often the time of the running spec is looked at.
-pub(super) const TICK: Duration = Duration::from_millis(500);
+const TICK: Duration = Duration::from_millis(500);
 
 /// How long before the interrupt of a hung spec a progress report is requested.
 const PROGRESS_REPORT_TIME: Duration = Duration::from_secs(2);
@@ -40,6 +41,14 @@ enum Stage {
     /// The spec was asked for its progress after it had run for this long.
     Asked(Duration),
     Interrupted(Instant),
+}
+
+/// When to look at the running spec. All processes tick at the same moments, so the worker wakes up only once for them.
+pub(super) fn ticks() -> Interval {
+    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let mut ticks = interval_at(*FIRST, TICK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    ticks
 }
 
 impl HungWatch {
