@@ -4,7 +4,10 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Component, Path};
 
-use crate::files::{create_with_parents, each_in_archive};
+use multibeam_reader::archive_files;
+
+use crate::error::with_causes;
+use crate::files::create_with_parents;
 
 /// How many bytes all archives of one merge may have when they are unpacked.
 const MAX_UNPACKED: u64 = 16 << 30;
@@ -22,9 +25,14 @@ pub(super) struct Unpacker {
 impl Unpacker {
     /// Unpacks the visible regular files of an archive into a directory.
     pub(super) fn unpack(&mut self, archive: &Path, to: &Path) -> io::Result<()> {
-        let file = File::open(archive)?;
-        if each_in_archive(file, "it", |name, content| self.write(name, content, to))? {
-            Ok(())
+        let mut written = Ok(());
+        let read = archive_files(File::open(archive)?, "it", &mut |name, content| {
+            if written.is_ok() {
+                written = self.write(name, content, to);
+            }
+        });
+        if read.map_err(|error| io::Error::other(with_causes(&error)))? {
+            written
         } else {
             Err(io::Error::other("expected a directory, or a zip or tar archive"))
         }
