@@ -27,8 +27,11 @@ use crate::plan::{target_hints, target_spread};
 const EVERY: Duration = Duration::from_secs(5);
 
 /// The pause after a forecast is at least this many times as long as the forecast took, so all of them
-/// together take at most 0.5 % of one CPU.
-const PAUSE: u32 = 200;
+/// together take at most 2 % of one CPU.
+const PAUSE: u32 = 50;
+
+/// Up to this length, a pause is four times as long as that.
+const SHORT_PAUSE: Duration = Duration::from_secs(15);
 
 /// With this many groups, a forecast takes seconds: about 0.15 ms for each group of a large run.
 const MANY: usize = 50_000;
@@ -233,7 +236,8 @@ impl ActiveRun {
         let (forecast, took) = forecast.unzip();
         // What is made only once needs no pause, however long it takes.
         if !matches!(forecast, Some(Forecast::Course(_) | Forecast::Plan(_))) {
-            self.forecasts.next = now + EVERY.max(took.unwrap_or_default() * PAUSE);
+            let pause = took.unwrap_or_default() * PAUSE;
+            self.forecasts.next = now + (pause * 4).clamp(EVERY, SHORT_PAUSE).max(pause);
         }
         // No event may follow the end of the run.
         match forecast.filter(|_| !self.has_shown_end()) {

@@ -63,7 +63,7 @@ fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence()
         !cluster.server.objects(|objects| objects.all.keys().any(|path| path.starts_with(JOBS)))
     );
 
-    let refusal = scratch.run(["bundle"]).expect(2).stderr;
+    let refusal = scratch.run(["bundle"]).expect(3).stderr;
     assert!(refusal.contains("it had --skip-idle-waits"), "{refusal}");
     let results = scratch.results();
     for file in ["e2e.log", "junit_01.xml"] {
@@ -97,10 +97,10 @@ fn without_the_right_to_make_placeholders_the_run_says_so_once_and_goes_on() {
     assert_eq!(tries(), 1);
 
     scratch.write("run.yaml", &(file + "certified: true\n"));
-    let refusal = scratch.run(["run", "-f", "run.yaml"]).expect(2).stderr;
+    let refusal = scratch.run(["run", "-f", "run.yaml"]).expect(3).stderr;
     assert!(refusal.contains("skipIdleWaits is not allowed"), "{refusal}");
     let refusal = multibeam(&scratch, &cluster, &["run", "--mode=certified-conformance", FLAG])
-        .expect(2)
+        .expect(3)
         .stderr;
     assert!(refusal.contains("a certified run cannot skip idle waits"), "{refusal}");
 }

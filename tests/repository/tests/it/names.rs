@@ -22,7 +22,9 @@ fn vague_names(source: &str) -> Vec<String> {
     let mut words = Vec::new();
     flatten(source.parse().unwrap(), &mut words);
     let advice = words.windows(3).filter_map(|three| match [0, 1, 2].map(|at| &*three[at]) {
-        ["|", "it", _] | [_, "it", "|"] => Some("`it`: say what the argument is".to_owned()),
+        ["|", "it", "," | ":"] | [_, "it", "|"] => {
+            Some("`it`: say what the argument is".to_owned())
+        }
         ["pub", "const", _] => None,
         [_, "const", name] if name.contains("PATIENCE") => {
             Some(format!("`{name}`: name the timeout after what it waits for"))

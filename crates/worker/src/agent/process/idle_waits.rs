@@ -17,8 +17,8 @@ use super::{Done, Shell};
 use crate::agent::probe::Job;
 use crate::driver::{Driver, Output, Ticket};
 
-/// How long placeholders may take to start.
-const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long placeholders may take to start. A node may still be busy with a hundred pods of the last spec.
+const START_TIMEOUT: Duration = WAIT;
 
 /// How long the end of a process waits for their removal.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
