@@ -18,6 +18,7 @@ pub fn read_at_most(input: impl Read, max: u64) -> io::Result<Option<Vec<u8>>> {
 
 /// A reader that adds the bytes it reads to a counter. Below a decompressor, it shows the ratio of compression.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Counted<'a, R>(pub R, pub &'a Cell<u64>);
 
 impl<R: Read> Read for Counted<'_, R> {
