@@ -9,7 +9,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use tar::{Archive, Entries, EntryType};
 
 /// An entry of a tar archive.
-#[doc(hidden)]
+#[non_exhaustive]
 pub struct Entry<'a> {
     /// Whether the entry is a file, a directory, a link, or something else.
     pub kind: EntryType,
