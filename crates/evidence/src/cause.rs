@@ -115,6 +115,19 @@ pub fn explain(
         .or_else(|| needed::cause(failed, seen, least_fit))
         .or(stated)
         .or_else(|| repeated_refusal(name, failed))
+        .or_else(|| vanished_pod(failed, seen.spec))
+}
+
+/// Finds a pod that the watch has seen, and that its spec then missed. Conformance specs do not miss the pods that they
+/// have deleted themselves.
+fn vanished_pod(failed: Failed<'_>, spec: &Spec) -> Option<Proven> {
+    let is_missed = |name| failed.message.contains(&format!("pods \"{name}\" not found"));
+    let pod = spec.pods.iter().find(|pod| is_missed(&pod.name))?;
+    let proof = format!("pod {} was there ({}), and then gone", pod.name, pod.state);
+    // A kubelet or a proxy that does not know the pod uses the same words.
+    let is_gone = !probed::is_about_network(failed.message);
+    (is_gone && spec.name.contains("[Conformance]") && !STRAINS_NODES.is_match(&spec.name))
+        .then(|| proven(titles::PODS_DELETED, proof, ""))
 }
 
 /// Finds refusals by admission in the log: a spec that tries again until it gives up has the reason only there.

@@ -40,7 +40,7 @@ const ETCD: &str = "etcd did not answer";
 const API_SERVER: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
-static SIGNS: [Sign; 22] = [
+static SIGNS: [Sign; 25] = [
     Sign {
         title: "A webhook did not answer",
         advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
@@ -108,6 +108,28 @@ static SIGNS: [Sign; 22] = [
         title: "An image is for another architecture than its node",
         advice: "Check that the mirror has the images for all architectures.",
         message: r#"(?:^|[\s"])exec (?:/\S+|user process caused): exec format error"#,
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "The API server did not accept the credentials of the suite",
+        advice: "Check that the token or certificate in the kubeconfig lasts for the whole run.",
+        message: r"(?m)(?:^\s*|: )Unauthorized$|must be logged in to the server",
+        event: NOWHERE,
+        // A kubelet or a registry has refused somebody else, or the spec has other credentials.
+        unless: r"(?i)upgrade|pods/log|\blogs?\b|\bexec\b|pull|\[sig-auth\]|Aggregator|webhook",
+    },
+    Sign {
+        title: "A proxy in front of the API server answered in its place",
+        advice: "Look at the log, the timeouts, and the size limits of that proxy or load balancer.",
+        message: r#"an error on the server \(\\?"<html>[^\n]{0,60}(?:50[234]|413) "#,
+        event: NOWHERE,
+        unless: r"(?i)proxy|\(get (?:pods|services) ",
+    },
+    Sign {
+        title: "The suite cannot start kubectl",
+        advice: "Put a kubectl for this machine on the PATH, or name it with `--kubectl-path`.",
+        message: r#"kubectl\\?": executable file not found|fork/exec \S*kubectl: "#,
         event: NOWHERE,
         unless: NOWHERE,
     },

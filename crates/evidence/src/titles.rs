@@ -69,3 +69,8 @@ pub(crate) const CONTROLLER_RIGHTS: Title = (
     "A controller lacks the right to create its objects",
     "Look at its ClusterRole and binding, whose names begin with `system:controller:`.",
 );
+/// Pods went away while their specs needed them.
+pub(crate) const PODS_DELETED: Title = (
+    "Something deleted pods that specs still needed",
+    "Look at `--terminated-pod-gc-threshold` of kube-controller-manager, and at programs that clean up pods.",
+);

@@ -13,7 +13,7 @@ use multibeam_text::{clean, shorten};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-pub use step::{Request, Step, Variables, Verdict};
+pub use step::{BROKEN_OFF, Request, Step, Variables, Verdict};
 
 /// The most characters of a proof.
 const MAX_PROOF: usize = 400;

@@ -8,7 +8,7 @@ use futures::future::{join_all, join3};
 use http_body_util::BodyExt as _;
 use kube::Api;
 use kube::api::ListParams;
-use multibeam_probe::needs::{
+use multibeam_probe::needs::{BROKEN_OFF, 
     Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
 };
 use tokio::sync::Semaphore;
@@ -292,7 +292,14 @@ impl<'a> Trials<'a> {
         let request = request.body(body.into_bytes().into()).ok()?;
         let response = self.cluster.connection.client(Patience::None).send(request).await.ok()?;
         let status = response.status().as_u16();
-        let body = response.into_body().collect().await.ok()?.to_bytes();
+        let mut body = response.into_body();
+        // A watch without a time limit has no end, so its first part is the answer.
+        let body = if path.ends_with("watch=true") {
+            body.frame().await?.map(|frame| frame.into_data().unwrap_or_default())
+        } else {
+            body.collect().await.map(http_body_util::Collected::to_bytes)
+        };
+        let Ok(body) = body else { return Some((BROKEN_OFF, "the answer broke off".into())) };
         let text = if status < 300 {
             String::from_utf8_lossy(&body).into()
         } else {

@@ -148,6 +148,40 @@
   specs: \] Watchers should
   symptom: (?i)failed to (see|observe|locate) .*(event|watch)
   expect: [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"', otherwise: "a watch gives: $GOT"}]
+# Specs leave a watch idle for 10 s.
+- id: lasting-watches
+  fault: the connections of watches are closed early
+  advice: raise the timeouts of load balancers and proxies in front of the API server
+  specs: Watchers should observe|watch on custom resource
+  symptom: (?i)watch (channel )?(was )?closed|closed unexpectedly|unexpected EOF|connection reset by peer
+  only-explains: true
+  expect:
+  - ask: GET v1/~/configmaps?watch=true&timeoutSeconds=11&fieldSelector=metadata.name=absent
+    must-last: true
+    otherwise: an idle watch does not last for 11 s
+- id: prompt-watches
+  fault: the events of watches are held back
+  advice: turn off the buffering of responses in proxies in front of the API server
+  specs: '\] Watchers should|watch on custom resource|API operations'
+  symptom: (?i)failed to (see|observe|locate|find) |watch notification
+  only-explains: true
+  given: [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"'}]
+  expect: [{ask: "GET v1/~/configmaps?fieldSelector=metadata.name=data&watch=true", must-answer: true, otherwise: an open watch gives $GOT}]
+- id: version
+  fault: the API server does not report its version in the usual form
+  advice: look at the version that was set when it was built, and at proxies that answer /version
+  specs: find the server version|Kubectl version
+  only-explains: true
+  expect:
+  - {ask: GET /version, at: /major, like: ^\d+$, is-final: true, otherwise: the major version is $GOT}
+  - {ask: GET /version, at: /minor, like: ^\d+\+?$, is-final: true, otherwise: the minor version is $GOT}
+  - {ask: GET /version, at: /gitVersion, like: '^v\d+\.\d+\.\d+', is-final: true, otherwise: the version is $GOT}
+- id: api-port
+  fault: the Service kubernetes lacks the port 443 with the name https
+  advice: look at programs that write this Service
+  specs: secure master service
+  only-explains: true
+  expect: [{ask: GET v1/namespaces/default/services/kubernetes, has: {spec: {ports: [{name: https, port: 443}]}}}]
 - id: openapi
   fault: the API server does not publish OpenAPI
   advice: look at proxies in front of it
@@ -163,6 +197,19 @@
   - {ask: POST v1/~/services, with: {metadata: {name: node-port}, spec: {type: NodePort, ports: [{port: 80}]}}}
   expect:
   - {ask: GET v1/~/services/node-port, at: /spec/ports/0/nodePort, like: '^3[012]\d{3}$', is-final: true, otherwise: a new Service gets the port $GOT}
+
+- id: quota-release
+  fault: quotas go on counting objects that are deleted
+  advice: look for `resource quota` and for errors of discovery in the log of kube-controller-manager
+  specs: ResourceQuota should (verify|.*capture the life)
+  only-explains: true
+  given:
+  - {ask: POST v1/~/resourcequotas, with: {metadata: {name: leases}, spec: {hard: {count/leases.coordination.k8s.io: "9"}}}}
+  - &no-leases {ask: GET v1/~/resourcequotas/leases, at: /status/used, like: '"0"', is-queued: true, otherwise: a quota has $GOT}
+  - {ask: POST coordination.k8s.io/v1/~/leases, with: {metadata: {name: counted}}}
+  - {ask: GET v1/~/resourcequotas/leases, at: /status/used, like: '"1"'}
+  - {ask: DELETE coordination.k8s.io/v1/~/leases/counted}
+  expect: [*no-leases]
 
 - id: controller-$EACH
   fault: the controller `$EACH` does not act

@@ -24,6 +24,8 @@
             printf bye >/dev/termination-custom-log
             echo "user `id -u` `id -g`"
             echo "read `cat /try/config/file`"
+            echo "below `cat /try/config/in/file`"
+            echo 'expanded $(PART)'
             touch /try/disk/file /try/part/file && echo "wrote `ls /try/disk/part`"
             echo end
           terminationMessagePath: /dev/termination-custom-log
@@ -33,7 +35,9 @@
           - {name: config, mountPath: /try/config}
           - {name: disk, mountPath: /try/disk}
           - {name: disk, mountPath: /try/part, subPathExpr: $(PART)}
-        volumes: [{name: config, configMap: {name: data}}, {name: disk, emptyDir: {}}]
+        volumes:
+        - {name: config, configMap: {name: data, items: [{key: file, path: file}, {key: file, path: in/file}]}}
+        - {name: disk, emptyDir: {}}
   - {ask: GET v1/~/pods/ends, at: /status/containerStatuses, like: '"terminated".*"terminated"', may-be-slow: true, otherwise: the containers have not ended}
   - {ask: GET v1/~/pods/ends, unlike: StartError|ContainerCannotRun|ContainerStatusUnknown, otherwise: the containers have not run}
   - {ask: "GET v1/~/pods/ends/log?container=passes", like: '(?m)^end$'}
@@ -68,6 +72,15 @@
       fault: only root can read the files in volumes
       specs: in volume .*as non-root
       expect: [{ask: "GET v1/~/pods/ends/log?container=passes", like: read content}]
+    folders:
+      fault: only root can enter the folders in volumes
+      advice: set the umask of the kubelet to 0022
+      specs: with mappings as non-root
+      expect: [{ask: "GET v1/~/pods/ends/log?container=passes", like: below content}]
+    arguments:
+      fault: variables are not expanded in the commands of containers
+      specs: substituting values in a container's
+      expect: [{ask: "GET v1/~/pods/ends/log?container=passes", like: expanded part}]
     writing:
       fault: users other than root cannot write to emptyDir volumes
       specs: EmptyDir volumes should support .non-root

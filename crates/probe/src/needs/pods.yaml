@@ -145,6 +145,19 @@
   - run: cd /sys/fs/cgroup; echo $(cat cpu.max cpu/cpu.cfs_quota_us memory.max memory/memory.limit_in_bytes 2>/dev/null)
     like: ^100000 (100000 )?536870912$
     otherwise: "for 1 CPU and 512 MiB, the cgroup has: $GOT"
+# Runtimes turn 10 shares into the weight 1 or 4.
+- id: cpu-requests
+  scope: each-node
+  since: 35
+  fault: the requests of containers do not become their CPU weight and OOM score
+  advice: look at the release and the cgroup settings of the container runtime
+  specs: InPlace Resize Container (burstable|guaranteed)
+  only-explains: true
+  given: [{ask: GET v1/~/pods/pod-$INDEX, at: /spec/containers/0/resources/requests, like: '"cpu":"10m".*"8Mi"'}]
+  expect:
+  - run: cd /sys/fs/cgroup; echo $(cat cpu.weight cpu/cpu.shares /proc/1/oom_score_adj 2>/dev/null)
+    like: ^(1|4|10) 99\d$
+    otherwise: "for 0.01 CPUs and 8 MiB, they are: $GOT"
 # A kubelet looks at the volumes of a pod every minute, and whenever the pod changes.
 - id: volume-changes
   scope: each-node

@@ -8,6 +8,9 @@ use serde_json::Value;
 use super::Pattern;
 use crate::state::items;
 
+/// Stands for the status of an answer whose connection was closed before its end.
+pub const BROKEN_OFF: u16 = 599;
+
 /// A request with its right answer. Its texts may have variables, such as `$NS`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -44,6 +47,8 @@ pub struct Step {
     pub is_queued: bool,
     /// Whether silence counts as a wrong answer, because that is how a firewall shows.
     pub must_answer: bool,
+    /// Whether an answer that breaks off counts as a wrong one.
+    must_last: bool,
 }
 
 /// What a step asks of a cluster.
@@ -144,6 +149,7 @@ impl Step {
             // Something has deleted the pod of the trial.
             404 if body.starts_with("pods \"") => return Verdict::Impossible(body.to_owned()),
             503 if body.contains("error trying to reach") => return wrong(body.trim()),
+            BROKEN_OFF if self.must_last => return wrong(body),
             401 | 409 | 429 | 500.. => return Verdict::Unknown(body.to_owned()),
             ..300 => return wrong("no error"),
             _ => return wrong(body.trim()),

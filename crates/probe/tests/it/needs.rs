@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use multibeam_probe::needs::{NEEDS, Request, SETUP, Step, Variables, Verdict};
+use multibeam_probe::needs::{BROKEN_OFF, NEEDS, Request, SETUP, Step, Variables, Verdict};
 use serde_json::{Value, from_value, json};
 
 fn steps() -> impl Iterator<Item = &'static Step> {
@@ -67,10 +67,12 @@ fn only_a_wrong_answer_counts_against_a_cluster() {
     assert_eq!(judge(step(), 200, r#"{"port": 30001}"#), Verdict::Right);
     assert_eq!(judge(step(), 200, r#"{"port": 20001}"#), Verdict::Wrong("it has 20001".into()));
     assert_eq!(judge(step(), 200, "{}"), Verdict::Wrong("it has nothing".into()));
-    for status in [401, 429, 500, 503] {
+    for status in [401, 429, 500, 503, BROKEN_OFF] {
         assert!(matches!(judge(step(), status, "later"), Verdict::Unknown(_)), "{status}");
     }
     assert!(matches!(judge(step(), 403, r#"User "u" cannot get"#), Verdict::Impossible(_)));
+    let watch = json!({"ask": "GET /x", "must-last": true});
+    assert_eq!(judge(watch, BROKEN_OFF, "cut"), Verdict::Wrong("cut".into()));
     let script = json!({"run": "dig", "like": "1"});
     assert!(matches!(judge(script, 200, "/bin/sh: dig: not found\n"), Verdict::Impossible(_)));
 }
