@@ -8,8 +8,8 @@ use futures::future::{join_all, join3};
 use http_body_util::BodyExt as _;
 use kube::Api;
 use kube::api::ListParams;
-use multibeam_probe::needs::{BROKEN_OFF, 
-    Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
+use multibeam_probe::needs::{
+    BROKEN_OFF, Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
 };
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
@@ -260,6 +260,9 @@ impl<'a> Trials<'a> {
         if !last.as_ref().is_some_and(is_valid) {
             let answer = match request {
                 Request::Exec { pod, script } => self.exec(&pod, &script).await,
+                Request::Api { path, .. } if path.ends_with("watch=true") => {
+                    self.first_event(&path).await
+                }
                 Request::Api { method, path, headers, body } => {
                     self.send(&method, &path, headers, body).await
                 }
@@ -292,20 +295,25 @@ impl<'a> Trials<'a> {
         let request = request.body(body.into_bytes().into()).ok()?;
         let response = self.cluster.connection.client(Patience::None).send(request).await.ok()?;
         let status = response.status().as_u16();
-        let mut body = response.into_body();
-        // A watch without a time limit has no end, so its first part is the answer.
-        let body = if path.ends_with("watch=true") {
-            body.frame().await?.map(|frame| frame.into_data().unwrap_or_default())
-        } else {
-            body.collect().await.map(http_body_util::Collected::to_bytes)
-        };
-        let Ok(body) = body else { return Some((BROKEN_OFF, "the answer broke off".into())) };
+        let body = response.into_body().collect().await.ok()?.to_bytes();
         let text = if status < 300 {
             String::from_utf8_lossy(&body).into()
         } else {
             message(&body).into()
         };
         Some((status, text))
+    }
+
+    /// Opens a watch, and answers with its first event, or with nothing if the server ends the watch before one.
+    async fn first_event(&self, path: &str) -> Option<Answer> {
+        let mut body = self.cluster.connection.stream(path).await.ok()?;
+        Some(match body.frame().await {
+            Some(Ok(frame)) => {
+                (200, String::from_utf8_lossy(&frame.into_data().unwrap_or_default()).into())
+            }
+            Some(Err(_)) => (BROKEN_OFF, "the watch broke off".into()),
+            None => (200, "".into()),
+        })
     }
 
     async fn exec(&self, pod: &str, script: &str) -> Option<Answer> {

@@ -155,8 +155,9 @@
   specs: Watchers should observe|watch on custom resource
   symptom: (?i)watch (channel )?(was )?closed|closed unexpectedly|unexpected EOF|connection reset by peer
   only-explains: true
+  given: &watches-work [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"'}]
   expect:
-  - ask: GET v1/~/configmaps?watch=true&timeoutSeconds=11&fieldSelector=metadata.name=absent
+  - ask: GET v1/~/configmaps?timeoutSeconds=11&fieldSelector=metadata.name=absent&watch=true
     must-last: true
     otherwise: an idle watch does not last for 11 s
 - id: prompt-watches
@@ -165,7 +166,7 @@
   specs: '\] Watchers should|watch on custom resource|API operations'
   symptom: (?i)failed to (see|observe|locate|find) |watch notification
   only-explains: true
-  given: [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"'}]
+  given: *watches-work
   expect: [{ask: "GET v1/~/configmaps?fieldSelector=metadata.name=data&watch=true", must-answer: true, otherwise: an open watch gives $GOT}]
 - id: version
   fault: the API server does not report its version in the usual form

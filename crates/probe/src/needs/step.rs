@@ -15,7 +15,8 @@ pub const BROKEN_OFF: u16 = 599;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Step {
-    /// A method and a path. A path such as `apps/v1/~/deployments` is in the namespace of the trial.
+    /// A method and a path. A path such as `apps/v1/~/deployments` is in the namespace of the trial. If the path ends in
+    /// `watch=true`, the first event is the answer.
     ask: String,
     /// The body of the request.
     with: Value,
