@@ -12,7 +12,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
-pub(crate) use scratch::{Purpose, Scratch};
+pub(crate) use scratch::{Purpose, Scratch, restricted_pod_spec};
 
 use super::objects::{MANAGED_BY, RUN};
 use crate::client::{Cluster, ClusterError, Patience, read};

@@ -13,6 +13,7 @@ use kube::{Api, Client, Resource, ResourceExt as _};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
 use crate::client::{Cluster, ClusterError, Patience, each};
 use crate::doctor::node::NodeView;
@@ -142,14 +143,11 @@ impl Placeholders {
     }
 }
 
-/// A pod that fits the strictest level of Pod Security, requests nothing, and bears the taints of specs.
+/// A pod that requests nothing, and bears the taints of specs.
 fn pod_spec(image: &str) -> Value {
-    json!({
-        "restartPolicy": "OnFailure",
-        "terminationGracePeriodSeconds": 0,
-        "automountServiceAccountToken": false,
-        "tolerations": [{"operator": "Exists"}],
-        "securityContext": {"runAsNonRoot": true, "runAsUser": 65_534, "seccompProfile": {"type": "RuntimeDefault"}},
-        "containers": [{"name": "pause", "image": image,
-            "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}]})
+    let mut spec = restricted_pod_spec(json!({"name": "pause", "image": image}));
+    spec["restartPolicy"] = json!("OnFailure");
+    spec["terminationGracePeriodSeconds"] = json!(0);
+    spec["tolerations"] = json!([{"operator": "Exists"}]);
+    spec
 }

@@ -71,6 +71,19 @@ impl Purpose {
     }
 }
 
+/// The spec of a pod that fits the strictest level of Pod Security.
+pub(crate) fn restricted_pod_spec(mut container: Value) -> Value {
+    container["securityContext"] =
+        json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+    json!({
+        "automountServiceAccountToken": false,
+        "enableServiceLinks": false,
+        "securityContext": {
+            "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY,
+            "seccompProfile": {"type": "RuntimeDefault"}},
+        "containers": [container]})
+}
+
 impl Scratch {
     /// Names a namespace, and creates nothing yet. Its pods pull their images with `secret`.
     pub(crate) fn new(cluster: &Cluster, purpose: Purpose, secret: Option<PullSecret>) -> Self {
@@ -168,22 +181,13 @@ impl Scratch {
         &self,
         name: &str,
         node: Option<&str>,
-        mut container: Value,
+        container: Value,
         needed: Duration,
     ) -> Value {
-        container["securityContext"] =
-            json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
-        let mut pod = json!({
-            "metadata": self.metadata(name),
-            "spec": {
-                "nodeName": node,
-                "automountServiceAccountToken": false,
-                "enableServiceLinks": false,
-                "tolerations": node.map(|_| json!([{"operator": "Exists"}])),
-                "securityContext": {
-                    "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY,
-                    "seccompProfile": {"type": "RuntimeDefault"}},
-                "containers": [container]}});
+        let mut pod =
+            json!({"metadata": self.metadata(name), "spec": restricted_pod_spec(container)});
+        pod["spec"]["nodeName"] = json!(node);
+        pod["spec"]["tolerations"] = json!(node.map(|_| json!([{"operator": "Exists"}])));
         self.complete_pod(&mut pod, needed);
         pod
     }
