@@ -37,6 +37,9 @@ pub use watchdog::{Looks, STANDSTILL};
 /// The step of the election clock ([`multibeam_ledger::node::NodeConfig`] counts in these).
 const TICK: Duration = Duration::from_millis(50);
 
+/// The pause between the ticks of a leader without a network. It has no heartbeats to send, and no election to fear.
+const LONE_TICK: Duration = Duration::from_millis(500);
+
 /// How many events of other members are handled at once, before the results are written.
 const EVENTS: usize = 1024;
 
@@ -147,6 +150,9 @@ impl<D: Disk> Owner<D> {
             tokio::select! {
                 biased;
                 _ = ticks.tick() => {
+                    if self.peers.is_none() && self.shared.read_node().leads() {
+                        ticks.reset_after(LONE_TICK);
+                    }
                     self.handle(Input::Tick)?;
                     self.look_at_room()?;
                 }

@@ -3,16 +3,17 @@
 //! have the same size. When there is space again, it continues by itself.
 
 use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use multibeam_ledger::node::io::Input;
 use multibeam_model::command::{Change, Command, Decision};
 
-use super::{Owner, TICK};
+use super::Owner;
 use crate::LedgerError;
 use crate::store::{Disk, DiskSpace};
 
-/// Ticks between two checks of the disk: one second.
-const TICKS: u32 = (1000 / TICK.as_millis()) as u32;
+/// The time between two checks of the disk.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many checks there are before a member hands over the lead again because of its disk. If all disks are
 /// nearly full, each member leads for a while.
@@ -23,20 +24,22 @@ const LEADS: u32 = 120;
 pub(super) struct Space {
     /// Whether to check at all.
     reserve: bool,
-    /// Ticks since the last check.
-    ticks: u32,
+    /// When the next check is due.
+    next: Instant,
     /// How many checks remain until this member may hand over its leadership again.
     leads: u32,
 }
 
 impl Space {
     pub(super) fn new(reserve: bool) -> Self {
-        Self { reserve, ticks: 0, leads: 0 }
+        Self { reserve, next: Instant::now(), leads: 0 }
     }
 
     fn is_due(&mut self) -> bool {
-        let due = self.reserve && self.ticks == 0;
-        self.ticks = (self.ticks + 1) % TICKS;
+        let due = self.reserve && self.next <= Instant::now();
+        if due {
+            self.next = Instant::now() + CHECK_INTERVAL;
+        }
         due
     }
 }

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// How long the owner may take from one turn, or one sync of its disk, to the next. It takes a turn every 50
-/// ms even without requests, and only a state of hundreds of megabytes takes many syncs.
+/// How long the owner may take from one turn, or one sync of its disk, to the next. It takes at least two turns
+/// a second even without requests, and only a state of hundreds of megabytes takes many syncs.
 pub const STANDSTILL: Duration = Duration::from_secs(30);
 
 /// How often the watchdog checks.
