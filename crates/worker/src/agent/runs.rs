@@ -240,7 +240,10 @@ impl Runs {
     fn give(&mut self, to: &(RunId, ProcessId), message: ToProcess) {
         let Some(inbox) = self.processes.get(to) else { return };
         if inbox.try_send(message).is_err() {
-            tracing::error!(process = %to.1, "killing a suite process that no longer responds");
+            // An order may cross the news that its process has ended.
+            if !inbox.is_closed() {
+                tracing::error!(process = %to.1, "killing a suite process that no longer responds");
+            }
             self.processes.remove(to);
         }
     }
