@@ -13,6 +13,7 @@ mod remembered;
 mod required;
 mod shared;
 mod steps;
+mod unchanged;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

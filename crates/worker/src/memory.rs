@@ -14,11 +14,15 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
+use crate::guard::tree;
 use cgroup::{Memory, WholeGroup};
+
+/// How long readings of the load reuse the tree of processes. Reading it takes one file for each process of the host.
+const TREE_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How often the memory use is read: normally, and when more than half of the memory is in use.
 const SELDOM: Duration = Duration::from_secs(1);
@@ -41,6 +45,8 @@ pub(crate) struct MemoryWatch {
 struct Processes {
     next: u64,
     all: BTreeMap<u64, (i32, oneshot::Sender<String>)>,
+    /// The parent of each process of the host, and when that was read.
+    tree: Option<(Instant, BTreeMap<i32, i32>)>,
 }
 
 /// A suite process. It is watched until this is dropped.
@@ -82,7 +88,11 @@ impl MemoryWatch {
     /// The bytes that each suite process uses, and those that this program could use besides.
     pub(crate) fn used_and_available(&self) -> (Vec<u64>, Option<u64>) {
         let pids: Vec<i32> = self.processes().all.values().map(|(pid, _)| *pid).collect();
-        (usage::of_trees(pids.into_iter()), available::below(Path::new("/")))
+        let known = self.processes().tree.take().filter(|(at, _)| at.elapsed() < TREE_LIFETIME);
+        let (at, parents) = known.unwrap_or_else(|| (Instant::now(), tree::parents()));
+        let used = usage::of_trees(pids.into_iter(), &parents);
+        self.processes().tree = Some((at, parents));
+        (used, available::below(Path::new("/")))
     }
 
     /// Kills processes that would use up the memory, until this is dropped.
@@ -104,7 +114,7 @@ impl MemoryWatch {
     /// Tells the task of the process that uses the most memory to kill it.
     fn end_greediest(&self, memory: Memory) -> Option<i32> {
         let mut processes = self.processes();
-        let used = usage::of_trees(processes.all.values().map(|(pid, _)| *pid));
+        let used = usage::of_trees(processes.all.values().map(|(pid, _)| *pid), &tree::parents());
         let (used, number) = used.into_iter().zip(processes.all.keys().copied()).max()?;
         let (pid, verdict) = processes.all.remove(&number)?;
         let (used, limit) = (used >> 20, memory.limit >> 20);

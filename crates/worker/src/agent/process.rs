@@ -4,6 +4,7 @@
 mod hung;
 pub(super) mod idle_waits;
 mod observe;
+mod polls;
 mod stop;
 
 use std::collections::BTreeMap;
@@ -94,6 +95,7 @@ pub(super) async fn run(
         aborts: false,
         has_begun: false,
         hung: HungWatch::new(),
+        polls: polls::IdlePolls::default(),
         errors: ErrorPipe::default(),
         greedy: None,
         loss_told: None,
@@ -149,6 +151,7 @@ pub(super) struct Shell {
     /// Whether Ginkgo has begun its suite, and so handles signals.
     has_begun: bool,
     hung: HungWatch,
+    polls: polls::IdlePolls,
     pub(super) errors: ErrorPipe,
     /// The message if the worker had to kill it because of its memory use.
     pub(super) greedy: Option<String>,
@@ -174,6 +177,7 @@ impl Shell {
                 // Requests come before the end, because the last requests of a process still count.
                 biased;
                 Some(incoming) = started.requests.recv() => {
+                    let Some(incoming) = self.polls.filter(incoming) else { continue };
                     match &incoming.request {
                         Request::DidRun(report) => self.observe(report),
                         Request::SuiteWillBegin(_) => self.begin().await,
@@ -282,6 +286,7 @@ impl Shell {
             tracing::trace!(process = %self.context.process, request = request.name());
         }
         self.hung.asked(ticket, &request).await;
+        self.polls.asked(ticket, &request);
         self.replies.insert(ticket, reply);
         Input::Request { ticket, request }
     }
@@ -322,6 +327,7 @@ impl Shell {
             match output {
                 Output::Answer(ticket, answer) => {
                     self.hung.answered(ticket);
+                    self.polls.answered(ticket);
                     // The process may be gone.
                     let _ = self.replies.remove(&ticket).map(|reply| reply.send(answer));
                 }

@@ -1,5 +1,7 @@
 //! Makes reports durable: sends them to the aggregators until they are in the ledger.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 use multibeam_model::RunId;
 use multibeam_model::command::{Change, Command, PART_BYTES, Part, PartOf, Reply};
@@ -8,12 +10,18 @@ use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::trace::Inject;
+use zstd::bulk::Compressor;
 
 use crate::driver::Shipment;
 use crate::metrics::WorkerMetrics;
 
 /// The zstd level: fast, and good enough for reports, which are text.
 const COMPRESSION: i32 = 1;
+
+thread_local! {
+    /// Making a compressor takes longer than compressing a small report.
+    static COMPRESSOR: Cell<Option<Compressor<'static>>> = const { Cell::new(None) };
+}
 
 /// Sends shipments of one run.
 #[derive(Clone, Debug)]
@@ -110,7 +118,8 @@ impl Shipper {
 async fn compress(payload: Vec<u8>) -> std::io::Result<Vec<u8>> {
     const LARGE: usize = 128 << 10;
     if payload.len() < LARGE {
-        return zstd::bulk::compress(&payload, COMPRESSION);
+        let mut compressor = COMPRESSOR.take().map_or_else(|| Compressor::new(COMPRESSION), Ok)?;
+        return compressor.compress(&payload).inspect(|_| COMPRESSOR.set(Some(compressor)));
     }
     tokio::task::spawn_blocking(move || zstd::bulk::compress(&payload, COMPRESSION))
         .await

@@ -4,11 +4,13 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use multibeam_ginkgo::protocol::rpc::NewerFields;
 use sha2::{Digest as _, Sha256};
 
 use super::DiscoverError;
+use super::unchanged::LastRead;
 use crate::suite::server::Protocol;
 
 /// A suite binary on disk.
@@ -62,12 +64,19 @@ fn open(path: &Path) -> Result<(File, PathBuf), DiscoverError> {
     Ok((file, absolute))
 }
 
-/// The same for callers that may block.
+/// [`inspect`] for callers that may block.
 ///
 /// # Errors
 /// See [`inspect`].
 pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
-    let (mut file, absolute) = open(path)?;
+    static DIGEST: LastRead<String> = LastRead::new();
+    let (file, absolute) = open(path)?;
+    let digest =
+        DIGEST.get(file, SystemTime::now(), sha256).map_err(|error| unreadable(path, error))?;
+    Ok(Binary { path: absolute, digest })
+}
+
+fn sha256(mut file: File) -> io::Result<String> {
     let mut digest = Sha256::new();
     let mut buffer = vec![0; 1 << 20];
     loop {
@@ -75,10 +84,10 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
             Ok(0) => break,
             Ok(length) => digest.update(&buffer[..length]),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(unreadable(path, error)),
+            Err(error) => return Err(error),
         }
     }
-    Ok(Binary { path: absolute, digest: hex::encode(digest.finalize()) })
+    Ok(hex::encode(digest.finalize()))
 }
 
 /// The description that Kubernetes' suite and its copies have.
@@ -96,6 +105,7 @@ pub(crate) struct Traits {
 
 impl Traits {
     pub(crate) async fn read(path: &Path) -> Self {
+        static FOUND: LastRead<[bool; 4]> = LastRead::new();
         let words = [
             ".TestMain\0",
             KUBERNETES_SUITE,
@@ -103,7 +113,9 @@ impl Traits {
             // A part of the type that Ginkgo before 2.33.1 makes the JSON of a spec report from.
             "LeafNodeText string; State types.SpecState",
         ];
-        let [has_main, is_kubernetes, has_version_flag, has_old_json] = contains(path, words).await;
+        let search = move |file| FOUND.get(file, SystemTime::now(), |file| find(file, words));
+        let [has_main, is_kubernetes, has_version_flag, has_old_json] =
+            search_file(path, search).await;
         let wants_http = std::env::var_os(Protocol::VARIABLE).is_some_and(|name| name == "HTTP");
         let wants_version =
             std::env::var_os("MULTIBEAM_ASK_VERSION").is_some_and(|value| value == "1");
@@ -130,17 +142,27 @@ pub async fn may_be_asked(path: &Path) -> bool {
 /// For each of some words, whether a program has it. One that cannot be read has none.
 #[doc(hidden)]
 pub async fn contains<const N: usize>(path: &Path, words: [&'static str; N]) -> [bool; N] {
+    search_file(path, move |file| find(file, words)).await
+}
+
+/// Searches a file on a thread that may block. Nothing is found in a file that cannot be read.
+async fn search_file<const N: usize>(
+    path: &Path,
+    search: impl FnOnce(File) -> io::Result<[bool; N]> + Send + 'static,
+) -> [bool; N] {
     let path = path.to_owned();
-    let search = move || -> io::Result<[bool; N]> {
-        let overlap = words.iter().map(|word| word.len()).max().unwrap_or(0);
-        let (mut file, mut window, mut found) = (File::open(path)?, Vec::new(), [false; N]);
-        while (&mut file).take(1 << 20).read_to_end(&mut window)? > 0 {
-            for (found, word) in found.iter_mut().zip(words) {
-                *found = *found || memchr::memmem::find(&window, word.as_bytes()).is_some();
-            }
-            window.drain(..window.len().saturating_sub(overlap));
+    let found = tokio::task::spawn_blocking(move || search(File::open(path)?)).await;
+    found.ok().and_then(Result::ok).unwrap_or([false; N])
+}
+
+fn find<const N: usize>(mut file: File, words: [&str; N]) -> io::Result<[bool; N]> {
+    let overlap = words.iter().map(|word| word.len()).max().unwrap_or(0);
+    let (mut window, mut found) = (Vec::new(), [false; N]);
+    while (&mut file).take(1 << 20).read_to_end(&mut window)? > 0 {
+        for (found, word) in found.iter_mut().zip(words) {
+            *found = *found || memchr::memmem::find(&window, word.as_bytes()).is_some();
         }
-        Ok(found)
-    };
-    tokio::task::spawn_blocking(search).await.ok().and_then(Result::ok).unwrap_or([false; N])
+        window.drain(..window.len().saturating_sub(overlap));
+    }
+    Ok(found)
 }

@@ -1,14 +1,14 @@
 //! How much memory processes use, including their descendants.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use crate::guard::tree;
 
 /// The memory of each process and its descendants in bytes, without files that the kernel can drop.
-pub(super) fn of_trees(pids: impl Iterator<Item = i32>) -> Vec<u64> {
-    let parents = tree::parents();
+pub(super) fn of_trees(pids: impl Iterator<Item = i32>, parents: &BTreeMap<i32, i32>) -> Vec<u64> {
     let of_tree = |pid: i32| {
-        let below = tree::descendants(pid, &parents);
+        let below = tree::descendants(pid, parents);
         below.iter().chain([&pid]).map(|pid| of_process(*pid).unwrap_or(0)).sum()
     };
     pids.map(of_tree).collect()
@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn this_process_uses_memory() {
         let pid = i32::try_from(std::process::id()).unwrap();
-        let used = of_trees([pid].into_iter());
+        let used = of_trees([pid].into_iter(), &tree::parents());
         assert!(used[0] > 100 << 10, "{used:?}");
     }
 }
