@@ -108,6 +108,9 @@ pub fn explain(
     let Some(seen) = seen.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
         return stated;
     };
+    let unmet =
+        Vec::from_iter(seen.unmet.iter().cloned().chain(unmet_in_log(failed.log, seen.spec)));
+    let seen = Seen { unmet: &unmet, ..seen };
     // What the message states gives way only to a need whose symptom the failure shows.
     let least_fit = if sign.is_some() { Fit::Shown } else { Fit::Needed };
     needed::cause(failed, seen, Fit::Root)
@@ -116,6 +119,16 @@ pub fn explain(
         .or(stated)
         .or_else(|| repeated_refusal(name, failed))
         .or_else(|| vanished_pod(failed, seen.spec))
+}
+
+/// What the output of a failed container shows. Kubernetes' suite copies it into its log before it deletes the pod.
+fn unmet_in_log(log: &str, spec: &Spec) -> Option<Unmet> {
+    static COPIED: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r#"Output of node \S+ pod "([^"]+)" container \S+ ((?:.+\n)*)"#));
+    COPIED.captures_iter(log).find_map(|copied| {
+        let pod = spec.pods.iter().find(|pod| pod.name == copied[1])?;
+        crate::objects::unmet_in_output(pod, &copied[2])
+    })
 }
 
 /// Finds a pod that the watch has seen, and that its spec then missed. Conformance specs do not miss the pods that they

@@ -1,11 +1,12 @@
 //! What the objects of a failed spec say of themselves. The ids are those of the table of needs.
 
 use multibeam_probe::admission;
-use multibeam_probe::needs::Unmet;
+use multibeam_probe::needs::{NEEDS, Unmet};
 use multibeam_probe::state::Wait;
 use multibeam_text::{list, plural};
 use serde_json::Value;
 
+use crate::record::Pod;
 use crate::snapshot::{Object, Snapshot};
 use crate::{SECOND, condition, containers, items, name, text};
 
@@ -34,6 +35,18 @@ pub fn unmet_in_pods(snapshot: &Snapshot) -> Vec<Unmet> {
         }
     }
     found
+}
+
+/// What the output of a container shows, if its pod has failed or does not get ready.
+pub fn unmet_in_output(pod: &Pod, output: &str) -> Option<Unmet> {
+    if ["Running", "Succeeded"].contains(&pod.state.as_str()) {
+        return None;
+    }
+    NEEDS.iter().filter(|need| !need.output.is_empty()).find_map(|need| {
+        let line = output.lines().find(|line| need.output.finds(line))?;
+        let unmet = Unmet::new(&need.id, &format!("pod {} printed: {line}", pod.name));
+        Some(Unmet { nodes: vec![pod.node.clone()], ..unmet })
+    })
 }
 
 /// The id of the need and the proof, if a pod was not placed, kept, or evicted as it should be.

@@ -40,7 +40,7 @@ const ETCD: &str = "etcd did not answer";
 const API_SERVER: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
-static SIGNS: [Sign; 25] = [
+static SIGNS: [Sign; 26] = [
     Sign {
         title: "A webhook did not answer",
         advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
@@ -130,6 +130,13 @@ static SIGNS: [Sign; 25] = [
         title: "The suite cannot start kubectl",
         advice: "Put a kubectl for this machine on the PATH, or name it with `--kubectl-path`.",
         message: r#"kubectl\\?": executable file not found|fork/exec \S*kubectl: "#,
+        event: NOWHERE,
+        unless: NOWHERE,
+    },
+    Sign {
+        title: "Something deletes nodes that have no machine",
+        advice: "Look at the cloud controller manager, and at autoscalers.",
+        message: r#"nodes \\?"e2e-fake-node-\w+\\?" not found"#,
         event: NOWHERE,
         unless: NOWHERE,
     },

@@ -69,6 +69,8 @@ pub struct Need {
 
     /// Finds the fields that admission has to leave alone.
     pub fields: Pattern,
+    /// Finds the fault in a line that a failed container of a spec has printed.
+    pub output: Pattern,
     /// When a run believes the check of `doctor` that has this id.
     pub doctor: Option<Believed>,
     /// Whether a warning of that check counts, and not only an error.

@@ -199,6 +199,19 @@
   expect:
   - {ask: GET v1/~/services/node-port, at: /spec/ports/0/nodePort, like: '^3[012]\d{3}$', is-final: true, otherwise: a new Service gets the port $GOT}
 
+# No node has this label, so the pod never runs. It is deleted at once, because a pod without a node fails those very specs.
+- id: scheduler-events
+  fault: the scheduler records no events
+  advice: look at the right of the scheduler to create events, and at the admission plugin EventRateLimit
+  specs: SchedulerPredicates .*(resource limits|if not matching)
+  only-explains: true
+  given:
+  - ask: POST v1/~/pods
+    with: {metadata: {name: nowhere}, spec: {nodeSelector: {multibeam.dev/nowhere: "true"}, containers: [{name: agnhost, image: $IMAGE}]}}
+  - {ask: GET v1/~/pods/nowhere, at: /status/conditions, like: Unschedulable}
+  - {ask: DELETE v1/~/pods/nowhere}
+  expect:
+  - {ask: "GET v1/~/events?fieldSelector=involvedObject.name=nowhere", like: FailedScheduling, otherwise: a pod that fits no node gets no event}
 - id: quota-release
   fault: quotas go on counting objects that are deleted
   advice: look for `resource quota` and for errors of discovery in the log of kube-controller-manager

@@ -154,6 +154,18 @@
           - {name: SERVE_PORT_9444, value: open}
   - &target-runs {ask: GET v1/~/pods/target, at: /status/phase, like: Running, may-be-slow: true}
   expect: [{ask: GET v1/~/pods/target, has: {status: {containerStatuses: [{name: agnhost, ready: false}]}}}]
+- id: pods-deleted
+  scope: one-node
+  fault: deleted pods do not go away
+  advice: look at their finalizers, at the log of the kubelet, and at whether the runtime and the network plugin can remove pods
+  specs: should be submitted and removed|delete a collection of pods
+  symptom: (?i)to (be )?(disappear|not found|deleted)|failed to (observe pod deletion|delete pod)|was not deleted
+  only-explains: true
+  given:
+  - {ask: POST v1/~/pods, with: {metadata: {name: deleted}, spec: {nodeName: $NODE, containers: [{name: agnhost, image: $IMAGE, args: [pause]}]}}}
+  - {ask: GET v1/~/pods/deleted, at: /status/phase, like: Running, may-be-slow: true}
+  - {ask: "DELETE v1/~/pods/deleted?gracePeriodSeconds=1"}
+  expect: [{ask: GET v1/~/pods/deleted, status: 404, is-queued: true, otherwise: a pod with a grace period of 1 s stays}]
 - id: ephemeral-containers
   scope: one-node
   fault: ephemeral containers do not start

@@ -11,6 +11,34 @@
   advice: look at the reason, and at the log of that kubelet
   holds-up: true
   unless: (?i)should (fail|not)|failing subpath
+- id: programs-$EACH
+  holds-up: true
+  symptom: failed with status|found restarts|ran to completion|failed permanently
+  each:
+    architecture:
+      fault: an image is for another architecture than its node
+      advice: check that the mirror has the images for all architectures
+      output: exec format error|CPU does not support|can only be run on \w+ processors
+    complete:
+      fault: an image is damaged, or is not the one that the suite expects
+      advice: compare the digest of the image on the node and in the mirror with that of registry.k8s.io
+      output: '^exec \S+: (no such file|input/output error)|(?i:error (while )?loading shared librar)|unknown (command "\S+" for|flag: --)'
+    allowed:
+      fault: the node forbids what ordinary containers do
+      advice: look at seccomp, AppArmor, and SELinux on the node, and at the default capabilities of the container runtime
+      output: '(?i)(^exec \S+|bind|chown|setgid|setuid|setgroups|socket|pthread_create).{0,60}(permission denied|operation not permitted)|Bad system call'
+    resources:
+      fault: containers run out of processes, threads, or open files
+      advice: look at `podPidsLimit` of the kubelet, at the limits of the container runtime, and at `fs.inotify` of the node
+      output: (?i)can't fork|failed to create new OS thread|(fork|pthread_create).{0,60}temporarily unavailable|too many open files
+    space:
+      fault: containers have no space to write to
+      advice: look at the disks of the node, and at the size limits of volumes
+      output: (?i)no space left on device|disk quota exceeded
+    families:
+      fault: the kernel of a node lacks an IP family that containers listen on
+      advice: do not turn IPv6 off with `ipv6.disable=1`
+      output: (?i)address family not supported
 - id: memory
   fault: containers ran out of memory
   advice: look at the memory of the node, and at default limits

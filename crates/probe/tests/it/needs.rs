@@ -21,7 +21,7 @@ fn every_need_has_its_own_id_its_words_and_valid_patterns() {
             "{need:?}"
         );
         assert!(!need.only_explains || !need.specs.is_empty(), "a run would warn of {}", need.id);
-        for pattern in [&need.specs, &need.symptom, &need.unless, &need.fields] {
+        for pattern in [&need.specs, &need.symptom, &need.unless, &need.fields, &need.output] {
             assert!(!pattern.finds(""), "{}: {pattern:?} finds anything", need.id);
         }
     }

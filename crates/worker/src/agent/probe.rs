@@ -2,7 +2,7 @@
 //!
 //! A probe belongs to the suite process that starts it. It is removed before the end of that process is reported, and
 //! before the serial specs of that process. Serial specs wait for the end of all other processes, so no probe is in
-//! the cluster then.
+//! the cluster then. If one of them fails, the cluster is probed after the last one.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -71,6 +71,9 @@ pub(super) struct Job {
 pub(super) struct Probes {
     /// What to probe; `None` if the process makes no probes, or no more.
     job: Option<Arc<Job>>,
+    /// What to probe after the serial specs, if one of them fails.
+    after_serial: Option<Arc<Job>>,
+    has_serial_failure: bool,
     tasks: JoinSet<()>,
     asked: watch::Sender<Asked>,
     /// Whether serial specs are about to begin.
@@ -115,7 +118,8 @@ impl Probes {
 
     /// Records that a spec has failed. So a probe that is under way is no longer stopped when the last parallel spec
     /// ends.
-    pub(super) fn note_failure(&self) {
+    pub(super) fn note_failure(&mut self) {
+        self.has_serial_failure = self.after_serial.is_some();
         if let Some(job) = &self.job {
             job.target.has_failures.store(true, Ordering::Relaxed);
         }
@@ -147,8 +151,17 @@ impl Probes {
     pub(super) fn close(&mut self, is_before_serial: bool) {
         self.is_before_serial = is_before_serial;
         let Some(job) = self.job.take() else { return };
+        self.after_serial = is_before_serial.then(|| Arc::clone(&job));
         if job.mode() != Mode::Require && !job.target.has_failures.load(Ordering::Relaxed) {
             self.stop();
+        }
+    }
+
+    /// Probes after the end of a process in which a serial spec has failed.
+    pub(super) fn explain_serial_failures(&mut self) {
+        if let Some(job) = self.after_serial.take().filter(|_| self.has_serial_failure) {
+            self.asked.send_modify(|asked| asked.stop = false);
+            self.start(job, false, |_| true);
         }
     }
 

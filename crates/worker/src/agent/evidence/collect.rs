@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_evidence::objects::{SETTLED_SECONDS, unmet_in, unmet_in_pods};
+use multibeam_evidence::objects::{SETTLED_SECONDS, unmet_in, unmet_in_output, unmet_in_pods};
 use multibeam_evidence::obstacle::obstacles;
 use multibeam_evidence::record::{Evidence, FILE, IncidentKind, Record, Spec};
 use multibeam_evidence::snapshot::{LogSource, Snapshot};
@@ -110,6 +110,11 @@ pub(super) async fn collect(
             logs(context, &mut spec, &snapshot, &evidence, ended.logs),
             timeout(LOG_TIME, objects(context, &snapshot.namespaces, &mut needs.unmet)),
         );
+        needs.unmet.extend(logs.iter().filter_map(|(file, text)| {
+            let pod =
+                spec.pods.iter().find(|pod| file.starts_with(&format!("logs/{}.", pod.name)))?;
+            unmet_in_output(pod, &context.masked(text))
+        }));
         let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
         let objects = objects.map(|list| ("objects.json", list));
         let lists = snapshot.lists().into_iter().chain(objects).map(|(file, mut list)| {

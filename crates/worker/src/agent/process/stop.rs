@@ -64,6 +64,9 @@ impl Shell {
     pub(super) async fn end_probes(&mut self, inbox: &mut Inbox) {
         let probes = &mut self.context.probes;
         let mut is_hurried = self.interrupted || self.killed;
+        if !is_hurried {
+            probes.explain_serial_failures();
+        }
         while !is_hurried {
             is_hurried = tokio::select! {
                 biased;
