@@ -137,8 +137,8 @@ fn vanished_pod(failed: Failed<'_>, spec: &Spec) -> Option<Proven> {
     let is_missed = |name| failed.message.contains(&format!("pods \"{name}\" not found"));
     let pod = spec.pods.iter().find(|pod| is_missed(&pod.name))?;
     let proof = format!("pod {} was there ({}), and then gone", pod.name, pod.state);
-    // A kubelet or a proxy that does not know the pod uses the same words.
-    let is_gone = !probed::is_about_network(failed.message);
+    // A kubelet that does not know the pod, or a kubectl that asks another cluster, uses the same words.
+    let is_gone = !probed::is_about_network(failed.message) && !failed.message.contains("kubectl");
     (is_gone && spec.name.contains("[Conformance]") && !STRAINS_NODES.is_match(&spec.name))
         .then(|| proven(titles::PODS_DELETED, proof, ""))
 }

@@ -39,7 +39,8 @@ pub fn unmet_in_pods(snapshot: &Snapshot) -> Vec<Unmet> {
 
 /// What the output of a container shows, if its pod has failed or does not get ready.
 pub fn unmet_in_output(pod: &Pod, output: &str) -> Option<Unmet> {
-    if ["Running", "Succeeded"].contains(&pod.state.as_str()) {
+    let mut state = pod.state.split(", ").filter(|part| !part.contains("restart"));
+    if state.all(|part| ["Running", "Succeeded"].contains(&part)) {
         return None;
     }
     NEEDS.iter().filter(|need| !need.output.is_empty()).find_map(|need| {

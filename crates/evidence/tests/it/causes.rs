@@ -1,7 +1,7 @@
 //! What counts as the cause of a failure, and what only happened at the same time.
 
 use multibeam_evidence::SECOND;
-use multibeam_evidence::cause::{Failed, cause};
+use multibeam_evidence::cause::{Failed, Seen, cause, explain};
 use serde_json::{Value, from_value, json};
 
 use crate::at;
@@ -76,4 +76,40 @@ fn a_node_that_was_not_ready_counts_for_its_own_pods_at_that_time() {
         title("x", TIMEOUT, json!([]), json!({"incidents": [incident]}))
     };
     assert_eq!([of("a", 300), of("b", 300), of("a", 120)], ["Nodes were not ready", "", ""]);
+}
+
+/// The title from all sources, for a spec whose pod `web` is in this state.
+fn explained(name: &str, state: &str, message: &str, log: &str) -> String {
+    let spec = json!({"name": name, "pods": [{"name": "web", "node": "a", "state": state}]});
+    let (spec, cluster) = (from_value(spec).unwrap(), from_value(json!({})).unwrap());
+    let seen = Seen { spec: &spec, cluster: &cluster, unmet: &[], checkups: &[] };
+    let found = explain(name, Failed { message, log, at: at(200) }, &[], Some(seen));
+    found.map(|cause| cause.title).unwrap_or_default()
+}
+
+#[test]
+fn the_output_of_a_container_counts_unless_its_pod_has_recovered() {
+    let log = "Output of node \"a\" pod \"web\" container \"c\": starting\nsh: can't fork\n\n";
+    for state in ["Failed", "Running, CrashLoopBackOff, 3 restarts"] {
+        assert!(
+            explained("x", state, TIMEOUT, log).starts_with("Containers run out of"),
+            "{state}"
+        );
+    }
+    assert_eq!(explained("x", "Running, 1 restart", TIMEOUT, log), "");
+    assert_eq!(explained("x", "Failed", "19 replicas, not 20", log), "");
+}
+
+#[test]
+fn a_missing_pod_counts_if_a_conformance_spec_had_it() {
+    let of = |name, pod| explained(name, "Succeeded", &format!("pods \"{pod}\" not found"), "");
+    assert_eq!(of("x [Conformance]", "web"), "Something deleted pods that specs still needed");
+    assert_eq!([of("x", "web"), of("x [Conformance]", "other")], ["", ""]);
+}
+
+#[test]
+fn only_a_refusal_of_the_suite_itself_is_blamed_on_its_credentials() {
+    let of = |message| explained("x", "Running", message, "");
+    assert!(of("creating a pod: Unauthorized").ends_with("credentials of the suite"));
+    assert_eq!(of("unable to upgrade connection: Unauthorized"), "");
 }

@@ -153,7 +153,7 @@
   fault: the connections of watches are closed early
   advice: raise the timeouts of load balancers and proxies in front of the API server
   specs: Watchers should observe|watch on custom resource
-  symptom: (?i)watch (channel )?(was )?closed|closed unexpectedly|unexpected EOF|connection reset by peer
+  symptom: (?i)watch.{0,60}(closed|unexpected EOF|connection reset by peer)
   only-explains: true
   given: &watches-work [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"'}]
   expect:
@@ -164,7 +164,7 @@
   fault: the events of watches are held back
   advice: turn off the buffering of responses in proxies in front of the API server
   specs: '\] Watchers should|watch on custom resource|API operations'
-  symptom: (?i)failed to (see|observe|locate|find) |watch notification
+  symptom: (?i)failed to (see|observe|locate|find) .*(event|watch)|watch notification
   only-explains: true
   given: *watches-work
   expect: [{ask: "GET v1/~/configmaps?fieldSelector=metadata.name=data&watch=true", must-answer: true, otherwise: an open watch gives $GOT}]

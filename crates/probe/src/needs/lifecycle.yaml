@@ -159,7 +159,7 @@
   fault: deleted pods do not go away
   advice: look at their finalizers, at the log of the kubelet, and at whether the runtime and the network plugin can remove pods
   specs: should be submitted and removed|delete a collection of pods
-  symptom: (?i)to (be )?(disappear|not found|deleted)|failed to (observe pod deletion|delete pod)|was not deleted
+  symptom: (?i)expected pod to not be found|wait for pod \S+ to disappear|failed to observe pod deletion|pod \S+ was not deleted
   only-explains: true
   given:
   - {ask: POST v1/~/pods, with: {metadata: {name: deleted}, spec: {nodeName: $NODE, containers: [{name: agnhost, image: $IMAGE, args: [pause]}]}}}

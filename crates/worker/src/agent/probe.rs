@@ -72,7 +72,7 @@ pub(super) struct Probes {
     /// What to probe; `None` if the process makes no probes, or no more.
     job: Option<Arc<Job>>,
     /// What to probe after the serial specs, if one of them fails.
-    after_serial: Option<Arc<Job>>,
+    pub(super) after_serial: Option<Arc<Job>>,
     has_serial_failure: bool,
     tasks: JoinSet<()>,
     asked: watch::Sender<Asked>,

@@ -216,6 +216,7 @@ impl Shell {
                 message = inbox.recv(), if open => match message {
                     Some(ToProcess::Order(ProcessOrder::Stop(StopHow::Hung), _)) => {
                         self.hung.suspect();
+                        self.context.probes.after_serial = None;
                         driver.retire(&mut out);
                         self.perform(&mut out).await;
                         continue;
@@ -259,7 +260,7 @@ impl Shell {
                 exit = started.handle.wait() => {
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
-                    self.end_probes(inbox).await;
+                    self.end_probes(driver.running_spec().is_none(), inbox).await;
                     self.context.idle_waits.end().await;
                     self.collect_files(&started.originals).await;
                     self.end_observer().await;

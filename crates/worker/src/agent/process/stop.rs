@@ -17,7 +17,7 @@ impl Shell {
         let ProcessOrder::Stop(how) = order else { return };
         match how {
             // The answers that the process gets bring it to its end. A hung spec is interrupted when it is late here too.
-            StopHow::Recall | StopHow::Hung => {}
+            StopHow::Recall | StopHow::Hung => self.context.probes.after_serial = None,
             StopHow::Interrupt if self.context.target.is_aborted.load(Relaxed) => {
                 self.aborts |= !std::mem::replace(&mut self.interrupted, true);
             }
@@ -61,10 +61,11 @@ impl Shell {
     }
 
     /// Waits until the probes of a process that has ended are removed. Any reason to hurry stops their checks.
-    pub(super) async fn end_probes(&mut self, inbox: &mut Inbox) {
+    pub(super) async fn end_probes(&mut self, is_finished: bool, inbox: &mut Inbox) {
         let probes = &mut self.context.probes;
         let mut is_hurried = self.interrupted || self.killed;
-        if !is_hurried {
+        // Specs that are left over wait for the news of this end.
+        if is_finished && !is_hurried {
             probes.explain_serial_failures();
         }
         while !is_hurried {
