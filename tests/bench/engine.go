@@ -107,11 +107,14 @@ func firstStart(pattern string) (time.Time, error) {
 	return first, err
 }
 
-// parallelSpecs runs the parallel conformance specs with no flag and no history.
+// parallelSpecs runs the parallel conformance specs with no flag, no history, and an empty cache.
 func parallelSpecs(o options, scratch string) error {
 	for round := range o.rounds {
 		for i, program := range o.programs() {
 			dir := filepath.Join(scratch, fmt.Sprint(round, "-", i))
+			if err := os.Setenv("XDG_CACHE_HOME", dir+"-cache"); err != nil {
+				return err
+			}
 			if err := watch(program, o.onCluster(program, dir, "--skip="+o.skip)); err != nil {
 				return err
 			}
