@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator
 from itertools import groupby
 
-from helptext import Command, Flag
 from markup import block, code_list, command_link, prose, table
+from tree import Command, Flag
 
 COMMON_FLAGS = ("--color", "--log", "--help", "--version")
 
@@ -22,13 +22,18 @@ GINKGO_VALUES = {"Switch": "", "Number": "number", "Time": "duration", "Text": "
 
 def meaning(flag: Flag) -> str:
     """The description of a flag as one paragraph, with its values, default, and variable."""
-    text = "\n".join(flag.lines)
-    text = re.sub(r"^- ([\w-]+)", r"\n\n`\1`", text, flags=re.MULTILINE)
-    text = re.sub(r"\[default: (.*?)\]", r"\n\nDefault: `\1`", text)
-    text = re.sub(r"\[env: (\w+)=?\]", r"\n\nVariable: `\1`", text)
-    text = re.sub(r"\[alias(?:es)?: (.*?)\]", r"\n\nAlso: `\1`", text)
-    text = re.sub(r"\[possible values: (.*?)\]", r"\n\nPossible values: \1", text)
-    sentences = filter(None, map(prose, text.split("\n\n")))
+    parts = flag.help.split("\n\n")
+    if any(text for _, text in flag.values):
+        parts += ["Possible values:", *(f"`{name}`: {text}".removesuffix(": ") for name, text in flag.values)]
+    elif flag.values:
+        parts.append(f"Possible values: {code_list(name for name, _ in flag.values)}")
+    lists = {
+        "Variable": [flag.variable] if flag.variable else [],
+        "Default": flag.defaults,
+        "Also": [f"--{alias}" for alias in flag.aliases],
+    }
+    parts += [f"{title}: {code_list(names)}" for title, names in lists.items() if names]
+    sentences = filter(None, map(prose, parts))
     return " ".join(sentence if sentence[-1] in ".:" else f"{sentence}." for sentence in sentences)
 
 
@@ -37,7 +42,8 @@ def flag_tables(flags: list[Flag]) -> Iterator[str]:
         yield table([group, "meaning"], ([f"`{flag.spelling}`", meaning(flag)] for flag in members))
 
 
-def commands_page(overview: str, commands: list[Command]) -> Iterator[str]:
+def commands_page(overview: str, commands: list[Command], front_ends: dict[str, str]) -> Iterator[str]:
+    """`front_ends` has the help of the commands whose flags clap does not read."""
     yield "# Commands and flags"
     yield ", ".join(command_link(command.name) for command in commands if " " not in command.name)
     yield block(overview)
@@ -48,15 +54,19 @@ def commands_page(overview: str, commands: list[Command]) -> Iterator[str]:
     spellings = {flag.spelling for flag in common}
     for command in commands:
         yield f"{'###' if ' ' in command.name else '##'} `{command.name}`"
-        summary, _, usage = "\n".join(command.before).partition("\n\n")
+        summary, _, details = command.about.partition("\n\n")
+        yield prose(summary).removesuffix(".") + "."
         if command.name == "ginkgo":
-            # Its help begins with the version, which would make the page stale at each release.
             yield "[Its flags](ginkgo-flags.md) have a page of their own."
-        else:
-            yield prose(summary).removesuffix(".") + "."
-        yield block(usage)
+        if command.name in front_ends:
+            # The first paragraph may have the version, which would make the page stale at each release.
+            yield block(front_ends[command.name].partition("\n\n")[2])
+            continue
+        yield from map(prose, details.split("\n\n"))
+        yield block(command.usage)
+        yield ", ".join(map(command_link, command.subcommands))
         yield from flag_tables([flag for flag in command.flags if flag.spelling not in spellings])
-        yield block("\n".join(command.after))
+        yield block(command.after)
 
 
 def ginkgo_page(source: str) -> Iterator[str]:

@@ -1,12 +1,12 @@
-"""The page of environment variables. Those of flags come from the help, and variables.toml describes the others."""
+"""The page of environment variables. Those of flags come from clap, and variables.toml describes the others."""
 
 import re
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
-from helptext import Command
 from markup import command_link, table
+from tree import Command
 
 DESCRIPTIONS = Path(__file__).with_name("variables.toml")
 
