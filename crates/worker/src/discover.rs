@@ -20,6 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::OptionFuture;
 use multibeam_ginkgo::argv::SuiteOptions;
 #[doc(hidden)]
 pub use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
@@ -150,14 +151,22 @@ async fn compute(
 ) -> Result<(Catalog, Bytes, bool), DiscoverError> {
     let scratch = cache.scratch()?;
     let steps = Steps::new(guard, options, binary, scratch.path()).await;
-    let (found, quiet) = match steps.look().await {
+    let ask = || async {
+        let version = steps.suite_version().await;
+        let required = if version.is_some() { steps.required_tests().await } else { Vec::new() };
+        (version, required)
+    };
+    // No two starts of another suite overlap, because it may set up something with a fixed name.
+    let (looked, answers) =
+        tokio::join!(steps.look(), OptionFuture::from(steps.traits.is_kubernetes.then(ask)));
+    let (found, quiet) = match looked {
         Ok(found) => found,
         Err(error) => return Err(steps.explain(error, None).await),
     };
-    // No two starts overlap, because a suite may set up something with a fixed name.
-    let suite_version = steps.suite_version().await;
-    let required_tests =
-        if suite_version.is_some() { steps.required_tests().await } else { Vec::new() };
+    let (suite_version, required_tests) = match answers {
+        Some(answers) => answers,
+        None => ask().await,
+    };
     let catalog = Catalog::join(Discovered {
         suite_digest: binary.digest.clone(),
         arguments: redact_arguments(&options.options.effective(options.seed)),

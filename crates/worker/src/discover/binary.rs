@@ -97,6 +97,8 @@ fn sha256(mut file: File) -> io::Result<String> {
 pub(crate) struct Traits {
     /// See [`may_be_asked`].
     pub(crate) may_be_asked: bool,
+    /// Whether it is Kubernetes' suite, which sets nothing up before it answers a flag.
+    pub(super) is_kubernetes: bool,
     /// Whether it was built with Go's race detector.
     pub(crate) detects_races: bool,
     /// See [`may_fail_in_main`].
@@ -124,6 +126,7 @@ impl Traits {
         let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
         Self {
             may_be_asked: !has_main || is_kubernetes || has_version_flag || wants_version,
+            is_kubernetes,
             detects_races,
             may_fail_in_main: has_main && !is_kubernetes,
             protocol: if is_kubernetes || wants_http {
