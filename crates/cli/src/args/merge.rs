@@ -32,9 +32,9 @@ impl From<&ShardArgs> for Sharding {
 #[derive(Args, Debug)]
 #[command(args = Added::flag("notes").chain(Added::flags_of("merge")))]
 #[command(after_help = "\
-Results are sorted into targets by their names and labels, so those of a whole matrix can be merged at
-once. If a shard was repeated, the newer result counts. If one is missing, cut, or from another run,
-the merged run is incomplete.
+Results are sorted into targets by their names and labels, so those of a whole matrix can be merged
+at once. If a shard was repeated, the newer result counts. If one is missing, cut, or from another
+run, the merged run is incomplete.
 
 Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 the input is wrong, 4 the environment failed.
 

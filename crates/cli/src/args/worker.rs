@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
 use super::added::Added;
 use super::location::TlsArgs;
@@ -21,9 +22,9 @@ pub struct WorkerArgs {
     /// Context in the kubeconfig. Default: its current context.
     #[arg(long, value_name = "NAME", requires = "kubeconfig")]
     pub context: Option<String>,
-    /// Suite binary on this host. Default: the path in the run file, or else the suite of the
-    /// cluster's release.
-    #[arg(long, value_name = "FILE")]
+    /// Suite binary on this host. If absent or empty: the path in the run file, or else the suite
+    /// of the cluster's release.
+    #[arg(long, value_name = "FILE", value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub suite: Option<PathBuf>,
     /// Number of suite processes that can run at the same time, or auto for as many as the cluster and this
     /// host can handle.

@@ -15,7 +15,8 @@ pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Ex
         kubeconfig: args.kubeconfig,
         context: args.context,
         service_account: args.service_account,
-        suite: args.suite,
+        // systemd passes a variable that is not set as an empty argument.
+        suite: args.suite.filter(|suite| !suite.as_os_str().is_empty()),
         processes: args.processes,
         data: args.data,
         keep_days: args.keep_days,

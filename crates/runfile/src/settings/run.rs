@@ -92,7 +92,7 @@ pub(crate) static RUN: Object = Object {
         optional(
             "keepArguments",
             Ty::Bool,
-            "Whether to add no flags that let Kubernetes' suite start in spite of nodes that are not ready or have taints. Default false.",
+            "Whether to run Kubernetes' suite as ginkgo would: without checks of the cluster, a wait for its nodes, or flags about them, and with [Disruptive] specs beside others. Default false.",
         ),
         optional(
             "notes",

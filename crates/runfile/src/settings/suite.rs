@@ -39,7 +39,7 @@ pub(crate) static SUITE: Object = Object {
         optional(
             "binary",
             Ty::Text,
-            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run has pods, or only plugins.",
+            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run is on services, has pods, or has only plugins.",
         ),
         optional(
             "release",

@@ -40,7 +40,8 @@ fn a_worker_asks_for_the_release_that_its_cluster_has_at_each_run() {
     scratch.write("layout/oci-layout", r#"{"imageLayoutVersion": "1.0.0"}"#);
     scratch.write("layout/index.json", r#"{"schemaVersion": 2, "manifests": []}"#);
     let system = System::without_workers(&scratch);
-    let flags = ["--kubeconfig", "kubeconfig", "--registry", "./layout"];
+    // The unit for systemd always passes --suite.
+    let flags = ["--kubeconfig", "kubeconfig", "--registry", "./layout", "--suite", ""];
     let _worker = system.worker_with("a", "a", "data", &flags);
     let expect_release = |run: &str, release: &str| {
         let cause = system.finish(run, 4).target("t")["cause"].to_string();
