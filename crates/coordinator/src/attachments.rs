@@ -42,7 +42,13 @@ pub(crate) enum Stored {
 }
 
 impl Ledger {
-    /// Stores an attachment, unless the run ends together with this coordinator.
+    /// Like [`Ledger::attach`], for a caller that cannot wait through an outage.
+    pub(crate) async fn try_attach(&self, run: &RunId, content: Content) -> Stored {
+        timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(Stored::No)
+    }
+
+    /// Stores an attachment, unless the run ends together with this coordinator. This waits until
+    /// an aggregator answers.
     pub(crate) async fn attach(&self, run: &RunId, content: Content) -> Stored {
         if !self.takes_attachments {
             return Stored::No;
@@ -55,10 +61,10 @@ impl Ledger {
             return Stored::NoRoom;
         }
         let entry = Attachment { run: run.clone(), subject, version, payload }.encode();
-        let replies = timeout(LEDGER_TIMEOUT, self.propose_encoded(vec![entry.into()])).await;
-        match replies.as_ref().map(|replies| replies.as_deref()) {
-            Ok(Ok([Reply::Done | Reply::Duplicate])) => Stored::Yes,
-            Ok(Ok([Reply::Refused(Refusal::Conflict)])) => Stored::NoRoom,
+        let replies = self.propose_encoded(vec![entry.into()]).await;
+        match replies.as_deref() {
+            Ok([Reply::Done | Reply::Duplicate]) => Stored::Yes,
+            Ok([Reply::Refused(Refusal::Conflict)]) => Stored::NoRoom,
             _ => {
                 tracing::info!(%run, ?subject, ?replies, "the ledger did not take an attachment");
                 Stored::No

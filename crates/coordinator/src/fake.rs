@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use multibeam_ledger::Ledger as State;
 use multibeam_model::RunId;
+use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Command, Reply};
 use multibeam_model::record::RunRecord;
 use multibeam_proto::aggregator::v1 as wire;
@@ -14,8 +15,6 @@ use multibeam_rt::memory;
 use multibeam_rt::tasks::Spawner;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
-
-use crate::ledger::Ledger;
 
 /// A ledger and what was asked of it.
 #[derive(Clone, Default)]
@@ -32,14 +31,13 @@ struct Inner {
     old: bool,
     /// The epochs whose coordinators have said that they shut down.
     left: Vec<u64>,
+    /// How many more proposals find no leader.
+    outage: u32,
+    /// How many attachments have arrived.
+    attachments: usize,
 }
 
 impl FakeLedger {
-    /// Serves the fake ledger in the background, and returns a client.
-    pub(crate) fn serve(&self, spawner: &Spawner) -> Ledger {
-        Ledger::new(self.serve_at(spawner))
-    }
-
     /// Serves the fake ledger in the background, and returns its endpoints.
     pub(crate) fn serve_at(&self, spawner: &Spawner) -> Endpoints {
         let (connector, incoming) = memory::duplex();
@@ -58,6 +56,15 @@ impl FakeLedger {
     /// From now on the fake ledger accepts only what the first version knew.
     pub(crate) fn be_old(&self) {
         self.inner().old = true;
+    }
+
+    /// The next proposals find no leader.
+    pub(crate) fn be_away_for(&self, proposals: u32) {
+        self.inner().outage = proposals;
+    }
+
+    pub(crate) fn attachments(&self) -> usize {
+        self.inner().attachments
     }
 
     /// How many specs the fake ledger remembers.
@@ -94,8 +101,18 @@ impl Service for FakeLedger {
         if self.inner().old && commands.iter().any(|bytes| bytes[0] > 1) {
             return Err(Status::failed_precondition("not accepted yet"));
         }
-        let commands = commands.iter().map(|bytes| Command::decode(bytes).unwrap());
-        let replies = commands.map(|command| self.apply(&command).encode().into()).collect();
+        if self.inner().outage > 0 {
+            self.inner().outage -= 1;
+            return Err(Status::unavailable("no leader"));
+        }
+        let reply = |entry: &[u8]| {
+            if Attachment::is_in(entry) {
+                self.inner().attachments += 1;
+                return Reply::Done;
+            }
+            self.apply(&Command::decode(entry).unwrap())
+        };
+        let replies = commands.iter().map(|entry| reply(entry).encode().into()).collect();
         Ok(Response::new(wire::ProposeResponse { replies }))
     }
 

@@ -99,7 +99,7 @@ impl Files for FilesService {
         match self.with_store(move |store| store.add(key, &file)).await? {
             Ok(left_out) => {
                 if let Some(left_out) = left_out {
-                    hub.ledger.attach(&run, left_out).await;
+                    hub.ledger.try_attach(&run, left_out).await;
                 }
                 Ok(Response::new(PutFileResponse {}))
             }

@@ -33,6 +33,9 @@ pub const RUN_ROOM: usize = RECORDS_ROOM + CAUSES_ROOM + EVIDENCE_ROOM + SUITE_F
 /// The path in the directory of a target of a [`LeftOut`] whose files are gone.
 pub const LOST_JSON: &str = "evidence/lost.json";
 
+/// The path under which a worker sends the facts of its cluster, for the target's `context.json`.
+pub const CLUSTER_JSON: &str = "evidence/cluster.json";
+
 /// Something that belongs to a run, and is deleted with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
@@ -78,7 +81,7 @@ pub enum Subject {
 /// A part of the room of a run. So many logs leave room for the causes of later failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Share {
-    /// The timeline, and what was left out.
+    /// The timeline, the facts of clusters, and what was left out.
     Records,
     /// The summaries that causes are found in.
     Causes,

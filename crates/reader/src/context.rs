@@ -22,10 +22,16 @@ pub(crate) fn add(target: &mut TargetRun, directory: &Path) {
         sum.add_cluster(context.cluster);
         sum.skips = context.skips;
     }
-    for (what, values) in sum.cluster {
-        target.facts.insert(format!("{CLUSTER_FACT}{what}"), Vec::from_iter(values).join("\n"));
+    add_context(target, sum);
+}
+
+/// Adds a context to the results of its target.
+pub fn add_context(target: &mut TargetRun, context: Context) {
+    for (what, values) in context.cluster {
+        let values: Vec<String> = values.into_iter().collect();
+        target.facts.insert(format!("{CLUSTER_FACT}{what}"), values.join("\n"));
     }
-    target.roster.filters.explained = sum.skips;
+    target.roster.filters.explained = context.skips;
 }
 
 fn read(path: &Path) -> Option<Context> {

@@ -19,6 +19,8 @@ pub use summary::{run_with_rosters, tests_with_roster};
 
 use crate::cases::{Content, join};
 use crate::checksums::{Checksums, had_summary, is_needed};
+#[doc(hidden)]
+pub use crate::context::add_context;
 use crate::end::{End, Reason, Stated};
 use crate::error::ReadError;
 use crate::files::read_small;

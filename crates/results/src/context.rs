@@ -1,4 +1,4 @@
-//! `context.json`: what a target ran on, and why it leaves specs out. Neither its report nor the ledger has that.
+//! `context.json`: what a target ran on, and why it leaves specs out. Its report has neither.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +44,18 @@ pub struct Skip {
 }
 
 impl Context {
+    /// The context of a target with these skips, before any cluster is added.
+    #[must_use]
+    pub fn new(skips: Vec<Skip>) -> Self {
+        Self { format: FORMAT, skips, cluster: Facts::new() }
+    }
+
+    /// Whether there is nothing to say.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.cluster.is_empty() && self.skips.is_empty()
+    }
+
     /// Adds the facts of another cluster of the same target.
     pub fn add_cluster(&mut self, facts: Facts) {
         for (what, values) in facts {

@@ -1,5 +1,6 @@
 //! What happens when the ledger refuses a decision, or when a decision has no effect.
 
+use multibeam_model::attachment::Subject;
 use multibeam_model::command::{Report, SuiteNode};
 use multibeam_model::event::What;
 use multibeam_model::measurement::{Measurement, Took};
@@ -13,6 +14,7 @@ use multibeam_sched::Input;
 use tokio::task::JoinSet;
 
 use super::*;
+use crate::attachments::Content;
 use crate::effects::Effects;
 use crate::fake::FakeLedger;
 
@@ -79,7 +81,7 @@ impl Bench {
     fn new() -> Self {
         let tasks = TaskGroup::new();
         let ledger = FakeLedger::default();
-        let client = ledger.serve(&tasks.spawner());
+        let client = Ledger::of_service(ledger.serve_at(&tasks.spawner()));
         let (to, received) = mpsc::unbounded_channel();
         let (inbox, hub) = mpsc::channel(8);
         let mut committers = JoinSet::new();
@@ -214,4 +216,14 @@ async fn durations_are_recorded_before_the_end_of_a_target_and_delay_nothing() {
         assert_eq!(bench.performed().await.events, [ended]);
         assert_eq!(bench.ledger.remembers(), usize::from(!old));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timeline_is_stored_after_an_outage_of_minutes() {
+    let mut bench = Bench::new();
+    bench.ledger.be_away_for(50);
+    let plan = Content { subject: Subject::Plan, version: 0, bytes: b"{}".to_vec() };
+    bench.effects.send(Effect { attachments: vec![plan], ..Effect::default() });
+    bench.performed().await;
+    assert_eq!(bench.ledger.attachments(), 1);
 }

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use multibeam_model::attachment::{Attachment, LOST_JSON, LeftOut, Share, Subject};
+use multibeam_model::attachment::{Attachment, CLUSTER_JSON, LOST_JSON, LeftOut, Share, Subject};
 use multibeam_model::remark::Remark;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TargetFile;
@@ -51,6 +51,7 @@ fn add_up(sum: &mut LeftOut, more: LeftOut) {
 pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &TargetFile) -> bool {
     let (share, what) = match file.path.split_once('/') {
         Some((SUITE_FILES, _)) => (Share::SuiteFiles, "files of suites"),
+        _ if file.path == CLUSTER_JSON => (Share::Records, "descriptions of clusters"),
         _ if file.path.ends_with("/evidence.json") => (Share::Causes, "causes of failures"),
         _ => (Share::Evidence, "objects and logs of failures"),
     };
@@ -58,7 +59,7 @@ pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &Targe
     let mut hasher = DefaultHasher::new();
     bytes.hash(&mut hasher);
     let subject = Subject::File { target, share, id: hasher.finish() };
-    let stored = hub.ledger.attach(run, Content { subject, version: 0, bytes }).await;
+    let stored = hub.ledger.try_attach(run, Content { subject, version: 0, bytes }).await;
     if let (Stored::NoRoom, Ok(active)) = (stored, hub.active()) {
         let message = format!(
             "the ledger has no room for some {what} ({} MiB for each run, compressed): they are \

@@ -3,15 +3,15 @@
 use futures::future::join_all;
 use multibeam_kubernetes::makeup;
 use multibeam_model::run::{ClusterSpec, RunSpec};
-use multibeam_results::context::{CONTEXT_JSON, Context, FORMAT, Facts};
+use multibeam_results::context::{Context, Facts};
 use multibeam_results::layout::RunDirectory;
 
 use crate::error::Error;
-use crate::files::{unwritten, write_json};
 use crate::run_file::clusters::open_cluster;
 use crate::run_file::load::Loaded;
+use crate::runs::files::write_context;
 
-/// The context of each target that has one, with the name of its directory.
+/// The context of each target, with the name of its directory.
 #[derive(Debug, Default)]
 pub(super) struct Contexts(Vec<(String, Context)>);
 
@@ -22,25 +22,16 @@ impl Contexts {
         let contexts = spec.targets.iter().map(|target| {
             let skips =
                 file.and_then(|file| file.skips.get(&target.name)).cloned().unwrap_or_default();
-            let mut context = Context { format: FORMAT, skips, ..Context::default() };
+            let mut context = Context::new(skips);
             let own = target.clusters.iter().filter_map(|index| clusters.get(*index as usize));
             own.flatten().for_each(|facts| context.add_cluster(facts.clone()));
             (target.dir_name.clone(), context)
         });
-        Self(
-            contexts
-                .filter(|(_, context)| !context.cluster.is_empty() || !context.skips.is_empty())
-                .collect(),
-        )
+        Self(contexts.collect())
     }
 
     pub(super) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        for (dir, context) in &self.0 {
-            let folder = run.path().join(dir);
-            std::fs::create_dir_all(&folder).map_err(|error| unwritten(&folder, error))?;
-            write_json(&folder.join(CONTEXT_JSON), context)?;
-        }
-        Ok(())
+        self.0.iter().try_for_each(|(dir, context)| write_context(&run.path().join(dir), context))
     }
 }
 

@@ -87,6 +87,9 @@ fn continue_on_service(run: &mut Resolved, stored: Option<Request>) -> Result<()
     if run.is_detached && (has_other_notes || has_other_tries) {
         return Err(Limit::DetachedChange.refusal());
     }
+    if has_other_tries && first.options.confirm_failures {
+        return Err(Limit::OtherTries.refusal());
+    }
     // Whoever has submitted the run must not choose where this program writes.
     if first.options.reports().is_some() && run.request.options.reports().is_none() {
         run.notices

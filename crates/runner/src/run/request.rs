@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::SUMMARY;
+use multibeam_results::context::Skip;
 use multibeam_results::layout::{RunDirectory, SPEC_JSON};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -33,6 +34,9 @@ pub(crate) struct Request {
     /// The run on services whose failed specs this one tries again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tries_of: Option<String>,
+    /// On services, the skips with reasons, by the name of their target.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) skips: BTreeMap<String, Vec<Skip>>,
 }
 
 impl Request {
@@ -44,6 +48,7 @@ impl Request {
             is_certified: false,
             variables: BTreeMap::new(),
             tries_of: None,
+            skips: BTreeMap::new(),
         }
     }
 

@@ -203,9 +203,9 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
         // `deploy` has given these kubeconfigs to the workers, so they deserve no warning.
         spec.clusters.iter_mut().for_each(|cluster| cluster.kubeconfig = None);
     }
-    // No history has other runs.
-    let has_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
     if is_here {
+        // No history has other runs.
+        let has_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
         let asked = has_history.then(|| spec.clone());
         let contexts = asked.as_ref().map(|spec| Contexts::read(spec, run.file.as_ref()));
         let contexts = async { Ok(OptionFuture::from(contexts).await.unwrap_or_default()) };
@@ -213,9 +213,7 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
         (run.changing_names, run.contexts) = tokio::try_join!(checked, contexts)?;
     } else {
         checks::for_services(spec, origin, options.keep_arguments, notices);
-        if has_history {
-            run.contexts = Contexts::read(spec, run.file.as_ref()).await;
-        }
+        run.request.skips = run.file.as_ref().map(|file| file.skips.clone()).unwrap_or_default();
     }
     options.seed = spec.seed;
     if let Some(rounds) = options.repeat {
@@ -266,7 +264,6 @@ async fn start_on_service(
     submit(&mut served, request, &run.notices).await?;
     let directory = RunDirectory::new(run.location.results(), &served.run);
     save_coverage_sources(run, directory.path())?;
-    run.contexts.save(&directory)?;
     Ok((served, directory))
 }
 

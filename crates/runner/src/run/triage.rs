@@ -12,6 +12,7 @@ use super::conflicts::notes_in_certified_run;
 use super::control::Control;
 use super::masked;
 use super::outcome::Outcome;
+use super::request::Request;
 use super::resolve::Resolved;
 use super::started::Ended;
 use super::tries::Tries;
@@ -69,16 +70,19 @@ pub(super) async fn confirm_failures(run: &Resolved, outcome: &Outcome, control:
     let confirmed = async {
         let found = RunResults::in_directory(directory.path().to_owned())?;
         let mut triage = stored::read(&found.directory)?;
-        let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
         let notices = &run.notices;
         triage.alone = if let Some(urls) = &run.location.endpoint {
             let served =
                 &Served::at(urls, &run.location.tls, Some(&summary.run), false, notices).await?;
-            let tries = Tries { served, first: &found, options, known };
+            // The coordinator starts the tries that the run began with, whatever a resume says.
+            let stored = Request::fetch(served).await?;
+            let request = stored.as_ref().filter(|stored| stored.options.confirm_failures);
+            let tries = Tries { served, first: &found, request: request.unwrap_or(&run.request) };
             tries.drive(control, notices).await?;
             tries.findings(notices).await?
         } else {
             let again = Again::new(submitted(run, &found).await?, &found, control, notices)?;
+            let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
             confirm(again, options, known).await?
         };
         stored::write(&found, triage)

@@ -12,7 +12,8 @@ use multibeam_proto::coordinator::v1::{ListRunsRequest, SubmitRequest};
 use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
 use multibeam_results::run_json::timestamp;
-use multibeam_results::triage::{NotedSpec, Tally};
+use multibeam_results::triage::Tally;
+use multibeam_rt::backoff::{Backoff, random, retry};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
@@ -27,7 +28,7 @@ use super::handle::Event;
 use super::options::{Options, Probe};
 use super::request::Request;
 use crate::clock::now;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::files::private_scratch;
 use crate::notice::Notices;
 use crate::runs::fetch::{self, FetchError, fetch_all};
@@ -38,13 +39,17 @@ use crate::triage::examine::examine;
 /// How long after the end of a run its tries may still start. Later, its clusters are other ones.
 const MAX_DELAY: Duration = Duration::from_secs(60 * 60);
 
+/// The longest pause after an error. Each attempt fetches the reports of the run.
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
 /// How many of the newest runs a coordinator looks at when it becomes active.
 const RECENT_RUNS: usize = 32;
 
 /// Starts the tries of runs when they end, until this coordinator is no longer the active one.
 /// `served` are clients of it.
 pub async fn confirm_ended_runs(served: Served, mut ends: Receiver<RunId>) {
-    let listed = served.coordinator.clone().list_runs(ListRunsRequest {}).await;
+    let list = || async { served.coordinator.clone().list_runs(ListRunsRequest {}).await };
+    let listed = retry(Backoff::SERVICE, random, list).await;
     let rows = listed.map(|listed| listed.into_inner().runs).unwrap_or_default();
     let recent = rows.into_iter().rev().take(RECENT_RUNS);
     let recent =
@@ -52,7 +57,8 @@ pub async fn confirm_ended_runs(served: Served, mut ends: Receiver<RunId>) {
     let confirm = |run| {
         let served = served.with_run(run);
         async move {
-            if let Err(error) = await_tries(&served, &Notices::default()).await {
+            let notices = Notices::default();
+            if let Err(error) = through_outages(|| await_tries(&served, &notices)).await {
                 tracing::warn!(run = served.run, %error, "cannot confirm the failures of a run");
             }
         }
@@ -65,6 +71,25 @@ pub async fn confirm_ended_runs(served: Served, mut ends: Receiver<RunId>) {
             Err(RecvError::Closed) => return,
         }
         while tasks.try_join_next().is_some() {}
+    }
+}
+
+/// Repeats `work` while it fails because of its environment, as long as tries may still start.
+async fn through_outages<F>(work: impl Fn() -> F) -> Result<(), Error>
+where
+    F: Future<Output = Result<(), Error>>,
+{
+    let mut waited = Duration::ZERO;
+    loop {
+        match work().await {
+            Err(error) if error.kind() != ErrorKind::Input && waited < MAX_DELAY => {
+                tracing::info!(%error, "the tries of failed specs have to wait");
+            }
+            result => return result,
+        }
+        let pause = waited.clamp(Duration::from_secs(1), MAX_PAUSE);
+        tokio::time::sleep(pause).await;
+        waited += pause;
     }
 }
 
@@ -85,9 +110,7 @@ pub async fn await_tries(served: &Served, notices: &Notices) -> Result<(), Error
     let directory = scratch.path().to_owned();
     let summary = fetch_all(&served.results, &served.run, &directory).await?;
     let found = RunResults { directory, summary };
-    let noted = examine(&found, &request.criteria, &Notices::default())?.notes.unwrap_or_default();
-    let tries = Tries { served, first: &found, options: &request.options, known: &noted.known };
-    tries.drive(&Control::default(), notices).await
+    Tries { served, first: &found, request: &request }.drive(&Control::default(), notices).await
 }
 
 /// The tries of a run on services.
@@ -95,8 +118,8 @@ pub(crate) struct Tries<'a> {
     pub(crate) served: &'a Served,
     /// The run, with its files on this host.
     pub(crate) first: &'a RunResults,
-    pub(crate) options: &'a Options,
-    pub(crate) known: &'a [NotedSpec],
+    /// What decides which specs run again. All programs that start or read them need the same.
+    pub(crate) request: &'a Request,
 }
 
 impl<'a> Tries<'a> {
@@ -147,7 +170,7 @@ impl<'a> Tries<'a> {
 
     /// What they have found so far. The logs of failed ones are added to the files of the run.
     pub(crate) async fn findings(&self, notices: &Notices) -> Result<Vec<Tally>, Error> {
-        if !(self.options.confirm_failures && has_suspects(&self.first.summary)) {
+        if !(self.request.options.confirm_failures && has_suspects(&self.first.summary)) {
             return Ok(Vec::new());
         }
         let control = Control::default();
@@ -182,7 +205,9 @@ impl<'a> Tries<'a> {
     ) -> Result<(Again<'a>, Plan), Error> {
         let spec = fetch::submitted(&self.served.results, &self.served.run).await?;
         let mut again = Again::at(Some(self.served), spec, self.first, control, notices)?;
-        let plan = Plan::new(&mut again, self.options, self.known).await?;
+        let noted = examine(self.first, &self.request.criteria, &Notices::default())?.notes;
+        let known = noted.unwrap_or_default().known;
+        let plan = Plan::new(&mut again, &self.request.options, &known).await?;
         Ok((again, plan))
     }
 
@@ -218,5 +243,29 @@ async fn summary_of(tries: &Served) -> Result<Option<RunJson>, Error> {
     match fetch::summary(&tries.results, &tries.run).await {
         Err(FetchError::Refused { status, .. }) if status.code() == Code::NotFound => Ok(None),
         summary => Ok(Some(summary?)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    /// Whether work that fails so often succeeds in the end, and how many attempts were made.
+    async fn after_failures(kind: ErrorKind, failures: u32) -> (bool, u32) {
+        let attempts = Cell::new(0);
+        let work = || async {
+            attempts.set(attempts.get() + 1);
+            if attempts.get() > failures { Ok(()) } else { Err(Error::new(kind, "no")) }
+        };
+        (through_outages(work).await.is_ok(), attempts.get())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_outage_delays_the_tries_for_up_to_an_hour() {
+        assert_eq!(after_failures(ErrorKind::Environment, 20).await, (true, 21));
+        assert_eq!(after_failures(ErrorKind::Environment, 100).await, (false, 67));
+        assert_eq!(after_failures(ErrorKind::Input, 1).await, (false, 1));
     }
 }

@@ -13,6 +13,7 @@ pub(crate) enum Limit {
     DetachedReports,
     DetachedAudit,
     DetachedChange,
+    OtherTries,
     Stop,
     Pods,
     Kubeconfig,
@@ -38,7 +39,7 @@ const fn warned(limit: Limit, name: &'static str, why: &'static str, hint: &'sta
     Row { limit, name, is_refused: false, why, hint }
 }
 
-const TABLE: [Row; 14] = [
+const TABLE: [Row; 15] = [
     refused(
         Limit::Plugins,
         "`plugins` or `--plugin`",
@@ -86,6 +87,12 @@ const TABLE: [Row; 14] = [
         "a change of `--notes` or `--confirm-failures` with `--resume --detach`",
         "services keep the options that a run began with",
         "leave out `--detach`",
+    ),
+    refused(
+        Limit::OtherTries,
+        "a change of `--confirm-specs` or `--confirm-timeout` with `--resume`",
+        "the coordinator starts the tries that a run began with",
+        "leave it out",
     ),
     refused(
         Limit::Stop,
@@ -151,13 +158,13 @@ mod tests {
     fn the_manual_shows_the_table() {
         let page = include_str!("../../../../docs/services-limits.md");
         let shown = page.lines().skip_while(|line| !line.starts_with("|---")).skip(1);
-        let shown = Vec::from_iter(shown.take_while(|line| line.starts_with('|')));
+        let shown: Vec<_> = shown.take_while(|line| line.starts_with('|')).collect();
         let rows = TABLE.iter().enumerate().map(|(index, row)| {
             let Row { limit, name, is_refused, why, hint } = row;
             assert_eq!(*limit as usize, index, "the rows have the order of the variants");
             let answer = if *is_refused { "refused" } else { "warning" };
             format!("| {name} | {answer} | {why} | {hint} |")
         });
-        assert_eq!(shown.join("\n"), Vec::from_iter(rows).join("\n"));
+        assert_eq!(shown.join("\n"), rows.collect::<Vec<_>>().join("\n"));
     }
 }

@@ -1,4 +1,4 @@
-//! Sends files to the results of a target, through the coordinator and outside of the ledger.
+//! Sends files to the results of a target, through the coordinator.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 /// For how long a file is sent again while no coordinator answers. The end of its process waits meanwhile.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The same for evidence, which has to last through a takeover. No spec waits for it.
 pub(super) const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(60);

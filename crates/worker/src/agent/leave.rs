@@ -23,6 +23,10 @@ const LEAVE_ANSWER: Duration = Duration::from_millis(500);
 /// How many times the worker tries to tell the coordinator that it leaves.
 const LEAVE_TRIES: u32 = 6;
 
+/// The same for a service that has interrupted specs, which would otherwise wait for its lease.
+/// A drained node can take the coordinator along, so these tries outlast a takeover.
+const LEAVE_TRIES_IN_RUN: u32 = 50;
+
 impl Agent {
     /// Interrupts all processes, waits for their end, and tells the coordinator that this worker leaves.
     /// Processes that are still running after the grace period are killed later.
@@ -43,7 +47,12 @@ impl Agent {
         // The same in all tries, so that a late answer counts: it has to wait for the ledger.
         // One microsecond sets it apart from the heartbeats before it, whose times are whole milliseconds.
         let sent_at = lease::now() + Duration::from_micros(1);
-        for _ in 0..LEAVE_TRIES {
+        let is_awaited = processes > 0 && self.runs.is_service();
+        let tries = if is_awaited { LEAVE_TRIES_IN_RUN } else { LEAVE_TRIES };
+        for tried in 0..tries {
+            if tried == LEAVE_TRIES {
+                tracing::warn!("waiting for a coordinator, so that other workers get the specs");
+            }
             let leaves = WorkerMessage::Heartbeat { sent_at, leaves: true };
             let answer = async {
                 outgoing.send(leaves).await.ok()?;

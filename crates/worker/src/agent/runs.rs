@@ -132,6 +132,11 @@ impl Runs {
         self.shared.gauge.as_ref().map(|gauge| gauge.last.subscribe())
     }
 
+    /// Whether this worker is a service, and no part of one `multibeam run`.
+    pub(super) fn is_service(&self) -> bool {
+        self.shared.tools.setup.is_some()
+    }
+
     /// How many processes there are.
     pub(super) fn live(&self) -> usize {
         self.processes.len()

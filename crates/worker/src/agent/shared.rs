@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use multibeam_kubernetes::Access;
+use multibeam_kubernetes::{Access, makeup};
+use multibeam_model::attachment::CLUSTER_JSON;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -19,7 +20,7 @@ use tokio::time::Instant;
 use super::AgentConfig;
 use super::cluster::{CLEAN_UP_AGAIN, Cleaned, ClusterLink, check_kubeconfig};
 use super::end_reports::EndReports;
-use super::files::Uploader;
+use super::files::{UPLOAD_TIMEOUT, Uploader};
 use super::gauge::{self, Gauge};
 use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
 use super::host::missing_programs;
@@ -82,7 +83,7 @@ impl Shared {
         let cluster = self.cluster(order.limits.cluster_unready).await?;
         let found = prepare(&self.tools, order, cluster.as_deref()).await?;
         if let Some(cluster) = &cluster {
-            self.check(cluster, order, &found.0).await;
+            tokio::join!(self.check(cluster, order, &found.0), self.describe(cluster, order));
             self.hold(cluster, order).await?;
         }
         // Once a target runs, its own pods would count as taken.
@@ -104,6 +105,20 @@ impl Shared {
         let remarks = RemarkSender::new(self.coordinator.clone(), order.run.clone(), order.target);
         for warning in warnings {
             remarks.warn(format!("cluster {}: {warning}", cluster.name())).await;
+        }
+    }
+
+    /// Sends what the cluster is made of. Without services, `multibeam run` reads that itself.
+    async fn describe(&self, cluster: &ClusterLink, order: &Prepare) {
+        let Prepare { run, target, .. } = order;
+        // A target that is prepared again after a takeover was described before its specs began.
+        if self.tools.setup.is_none() || self.target(run, *target).is_some() {
+            return;
+        }
+        let facts = serde_json::to_vec(&makeup::read(cluster.api()).await).unwrap_or_default();
+        let sent = self.files.send(run, *target, CLUSTER_JSON, facts.into(), UPLOAD_TIMEOUT).await;
+        if let Err(status) = sent {
+            tracing::warn!(error = status.message(), "cannot send what the cluster is made of");
         }
     }
 

@@ -80,8 +80,7 @@ pub async fn add_findings(found: &RunResults, service: Option<&Served>) -> Resul
 
 /// Adds what `--confirm-failures` has found. Nothing that goes wrong there changes the conclusion.
 async fn add_tries(triage: &mut Triage, served: &Served, first: &RunResults, request: &Request) {
-    let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
-    let tries = Tries { served, first, options: &request.options, known };
+    let tries = Tries { served, first, request };
     match tries.findings(&Notices::default()).await {
         Ok(alone) if alone.is_empty() => {}
         Ok(alone) => triage.alone = alone,

@@ -117,3 +117,59 @@ fn what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
     let again = system.run(&["results"]).expect(0);
     assert!(!again.stderr.contains(lost), "the first copy has all files");
 }
+
+#[test]
+fn a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
+    let scratch = Scratch::new();
+    let mut system = System::start(&scratch);
+    let file = shaped(5000).env("SHAPED_NEEDS_API", "");
+    let file = file.set(&["suite", "focus"], json!(["should get a host IP"]));
+    let run = system.submit(scratch.gated(file).target("t", &["b"]));
+    scratch.wait_for_a_spec("b");
+    system.kill_coordinator(0);
+    let leaver = system.workers.pop().unwrap();
+    leaver.signal(nix::sys::signal::Signal::SIGTERM);
+    wait_for("its wait", || leaver.stderr().contains("waiting for a coordinator, ").then_some(()));
+    system.restart_coordinator();
+    let said = leaver.wait().expect(0).stderr;
+    assert!(!said.contains("no coordinator could be told"), "{said}");
+    scratch.open_gate();
+    let _worker = system.worker("b", "b", "b-2");
+    let timeline = system.finish(&run, 0).read("timeline.json");
+    assert!(timeline.contains("worker-left"), "{timeline}");
+}
+
+#[test]
+fn the_grid_knows_the_clusters_and_skips_of_detached_nights() {
+    let lab = Lab::new();
+    let scratch = Scratch::new();
+    let cluster = lab.cluster("a");
+    let mut system = System::without_workers(&scratch);
+    let flags = ["--kubeconfig", cluster.kubeconfig.to_str().unwrap()];
+    let _worker = system.worker_with("a", "a", "data", &flags);
+    for (kernel, fails, status) in [("6.1", "^$", 0), ("6.8", ".", 1)] {
+        let node = json!({"status": {"nodeInfo": {"kernelVersion": kernel}}});
+        cluster.server.objects(|objects| objects.put("/api/v1/nodes/n", node));
+        let file = shaped(20_000).set(&["suite", "focus"], json!(["mount an API token"]));
+        let file = file.set(&["probe"], "off").env("SHAPED_FAIL", fails).target_json(json!({
+            "name": "t",
+            "clusters": [{"name": "a"}],
+            "alsoSkip": [{"pattern": "host IP", "reason": "it has none"}],
+        }));
+        let _ = system.run(&["attach", &system.submit(file)]).expect(status);
+    }
+    system.replace_coordinator();
+    // The second time, the nights come from the cache.
+    for _ in 0..2 {
+        let news = system.run(&["grid", "--gate", "--json"]).expect(0).stdout;
+        let news: Value = serde_json::from_str(&news).unwrap();
+        let changes = json!([{"what": "cluster's kernel", "before": "6.1", "now": "6.8"}]);
+        assert_eq!(news["targets"][0]["changes"], changes);
+    }
+    let shown = system.run(&["grid", "--gate"]).expect(0).stdout;
+    assert!(shown.contains("host IP: it has none"), "{shown}");
+    let results = fetch(&system, &scratch, "last").0;
+    let context: Value = serde_json::from_str(&results.read("t/context.json")).unwrap();
+    assert_eq!(context["cluster"]["kernel"], json!(["6.8"]));
+    assert_eq!(context["skips"][0]["reason"], "it has none");
+}

@@ -135,6 +135,35 @@ fn failures_of_a_detached_run_are_confirmed_while_nobody_waits() {
 }
 
 #[test]
+fn a_resume_with_other_known_failures_reads_the_tries_of_the_coordinator() {
+    let site = Site::new(&[
+        it("breaks", &["fail"]),
+        it("wavers", &["fail", "pass"]),
+        it("waits", &["pause"]),
+    ]);
+    // Known failures are tried last, so these files give opposite orders.
+    site.suite.scratch.write("first", "known breaks\n");
+    site.suite.scratch.write("second", "known wavers\n");
+    // The run is cancelled while it waits for another one, so all of its specs are left.
+    site.suite
+        .run_file(|file| file.set(&["suite", "focus"], json!(["waits"])).target("t", &["east"]));
+    site.detach("");
+    site.suite.run_file(|file| file.target("t", &["east"]));
+    let run = site.detach("--confirm-failures --notes first");
+    site.output(&format!("cancel {run}"), 0);
+    site.output(&format!("attach {run}"), 2);
+    site.suite.go_on();
+
+    let refused = site.output(&format!("run --resume {run} --force --confirm-specs 1"), 3);
+    assert_has(&refused, "`--confirm-timeout` with `--resume` cannot be used");
+    let resumed = site.output(&format!("run --resume {run} --force --notes second"), 1);
+    for said in [resumed, site.output(&format!("attach {run}"), 1)] {
+        assert_has(&said, "fails alone, 3 of 3");
+        assert_has(&said, "passed alone, 3 of 3");
+    }
+}
+
+#[test]
 fn a_try_that_runs_out_of_time_has_not_failed() {
     let site = Site::new(&[it("hangs later", &["fail", "hang"])]);
     let said = site.output("run -f run.yaml --confirm-failures --confirm-timeout 3s", 1);

@@ -84,6 +84,11 @@ impl<'a> System<'a> {
     /// Kills the coordinator. Another one takes over at once.
     pub(crate) fn replace_coordinator(&mut self) {
         self.kill_coordinator(0);
+        self.restart_coordinator();
+    }
+
+    /// Starts a coordinator in place of the killed one.
+    pub(crate) fn restart_coordinator(&mut self) {
         let address = self.coordinators[0].trim_start_matches("https://").to_owned();
         let more = ["--aggregator", &self.aggregator, "--listen", &address, "--take-over"];
         self.coordinator_programs[0] = Some(serve(self.scratch, "coordinator", &strings(&more)).0);

@@ -7,10 +7,12 @@ use multibeam_grid::{Import, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_reader::{Run, own};
+use multibeam_results::RunJson;
 use multibeam_results::layout::REPORT;
 use tonic::Code;
 
 use super::super::fetch::{self, FetchError};
+use super::super::files::contexts;
 use super::super::read::warn_of;
 use super::cache;
 use crate::error::Error;
@@ -34,11 +36,17 @@ pub async fn read_served(
     let mut is_same = true;
     for row in &rows {
         let from = new.results.len();
-        let Some(key) = unless_expired(key(served, row).await)? else { continue };
+        let Some(mut key) = unless_expired(key(served, row).await)? else { continue };
         if let Some(columns) = key.as_deref().and_then(|key| old.find_run(key)) {
             import.copy(columns, &mut new.results);
         } else {
-            let Some(run) = unless_expired(run(served, &row.run).await)? else { continue };
+            let read = unless_expired(run(served, &row.run).await)?;
+            let Some((summary, mut run)) = read else { continue };
+            // The results count without their context. The next reader asks for it again.
+            if let Err(error) = add_contexts(served, &summary, &mut run).await {
+                notices.warn(format_args!("cannot get what {} ran on: {error}", row.run));
+                key = None;
+            }
             warn_of(&new.results.add_run(run, ""), notices);
             is_same &= key.is_none();
         }
@@ -66,7 +74,7 @@ async fn key(served: &Served, row: &RunRow) -> Result<Option<String>, FetchError
     Ok(summary.ended.map(|_| format!("{run} {}", summary.resumed.len())))
 }
 
-async fn run(served: &Served, run: &str) -> Result<Run, FetchError> {
+async fn run(served: &Served, run: &str) -> Result<(RunJson, Run), FetchError> {
     let summary = fetch::summary(&served.results, run).await?;
     let mut read = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
@@ -79,7 +87,18 @@ async fn run(served: &Served, run: &str) -> Result<Run, FetchError> {
             Ok(Default::default())
         });
     }
-    Ok(own::run_with_rosters(&summary, read))
+    let run = own::run_with_rosters(&summary, read);
+    Ok((summary, run))
+}
+
+async fn add_contexts(served: &Served, summary: &RunJson, run: &mut Run) -> Result<(), Error> {
+    if !summary.is_extra() {
+        let contexts = contexts(&served.with_run(summary.run.clone()), summary).await?;
+        for (target, context) in run.targets.iter_mut().zip(contexts) {
+            own::add_context(target, context);
+        }
+    }
+    Ok(())
 }
 
 /// `None` if the ledger has deleted the run since it was listed.
