@@ -68,6 +68,19 @@ impl Narrator {
         self.note(status, &event.what).into_iter().collect()
     }
 
+    /// The notes about clusters that were in trouble before somebody began to follow the run.
+    #[must_use]
+    pub fn catch_up(&self, status: &RunStatus) -> Vec<Note> {
+        let clusters = (0..).map(ClusterId).zip(&status.clusters);
+        let troubles = clusters.flat_map(|(cluster, now)| {
+            let detail = now.detail.clone();
+            let away = now.unready.then_some(What::ClusterReady { cluster, ready: false, detail });
+            let reason = now.given_up.clone();
+            away.into_iter().chain(reason.map(|reason| What::ClusterGivenUp { cluster, reason }))
+        });
+        troubles.filter_map(|what| self.note(status, &what)).collect()
+    }
+
     fn note(&self, status: &RunStatus, what: &What) -> Option<Note> {
         let of_session = |session: &SessionId| {
             let (target, cluster) = self.sessions.get(session)?;

@@ -91,7 +91,10 @@ impl<W: Write + Send> View for PlainView<W> {
                 text += &format!(" ({})", status.name);
             }
             self.note(&text)?;
-            return queued(status).map_or(Ok(()), |text| self.note(&text));
+            for note in self.narrator.catch_up(status) {
+                self.print(status, status.updated, &note)?;
+            }
+            return self.note(&queued(status).unwrap_or_default());
         };
         for note in self.narrator.tell(status, event) {
             self.print(status, event.at, &note)?;

@@ -71,3 +71,21 @@ fn what_a_cancel_cuts_short_is_one_line_and_no_finding() {
 run ";
     assert!(after_table.starts_with(expected), "{text}");
 }
+
+#[test]
+fn who_comes_later_is_told_why_a_cluster_does_not_answer() {
+    let mut story = Story::new(&[("t", &["east", "west"])]);
+    let (cluster, detail) = (ClusterId(1), "10.0.0.1:6443 refuses connections".to_owned());
+    story.at(0.1).tell(What::ClusterReady { cluster, ready: false, detail });
+    story.at(4.0).tell(What::ClusterGivenUp { cluster, reason: "it is too late".to_owned() });
+    let mut out = Vec::new();
+    PlainView::new(&mut out, Style::PLAIN).update(&story.status(), None).unwrap();
+    let text = String::from_utf8(out).unwrap();
+    assert_eq!(
+        text.lines().skip(1).collect::<Vec<_>>(),
+        [
+            "[    4.0s] west  does not answer: 10.0.0.1:6443 refuses connections",
+            "[    4.0s] west  given up: it is too late",
+        ]
+    );
+}
