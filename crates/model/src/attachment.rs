@@ -81,11 +81,11 @@ pub enum Subject {
 /// A part of the room of a run. So many logs leave room for the causes of later failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Share {
-    /// The timeline, the facts of clusters, and what was left out.
+    /// The timeline, and what was left out.
     Records,
     /// The summaries that causes are found in.
     Causes,
-    /// The objects, events, and logs of failures.
+    /// The objects, events, and logs of failures, and the facts of clusters.
     Evidence,
     /// What suites write into their report directories.
     SuiteFiles,

@@ -51,7 +51,7 @@ fn add_up(sum: &mut LeftOut, more: LeftOut) {
 pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &TargetFile) -> bool {
     let (share, what) = match file.path.split_once('/') {
         Some((SUITE_FILES, _)) => (Share::SuiteFiles, "files of suites"),
-        _ if file.path == CLUSTER_JSON => (Share::Records, "descriptions of clusters"),
+        _ if file.path == CLUSTER_JSON => (Share::Evidence, "descriptions of clusters"),
         _ if file.path.ends_with("/evidence.json") => (Share::Causes, "causes of failures"),
         _ => (Share::Evidence, "objects and logs of failures"),
     };

@@ -83,8 +83,9 @@ impl Shared {
         let cluster = self.cluster(order.limits.cluster_unready).await?;
         let found = prepare(&self.tools, order, cluster.as_deref()).await?;
         if let Some(cluster) = &cluster {
-            tokio::join!(self.check(cluster, order, &found.0), self.describe(cluster, order));
+            self.check(cluster, order, &found.0).await;
             self.hold(cluster, order).await?;
+            self.describe(cluster, order).await;
         }
         // Once a target runs, its own pods would count as taken.
         if let Some(gauge) = self.gauge.as_ref().filter(|_| self.targets().is_empty()) {
@@ -115,7 +116,8 @@ impl Shared {
         if self.tools.setup.is_none() || self.target(run, *target).is_some() {
             return;
         }
-        let facts = serde_json::to_vec(&makeup::read(cluster.api()).await).unwrap_or_default();
+        let facts = BTreeMap::from([(cluster.name(), makeup::read(cluster.api()).await)]);
+        let facts = serde_json::to_vec(&facts).unwrap_or_default();
         let sent = self.files.send(run, *target, CLUSTER_JSON, facts.into(), UPLOAD_TIMEOUT).await;
         if let Err(status) = sent {
             tracing::warn!(error = status.message(), "cannot send what the cluster is made of");

@@ -1,6 +1,7 @@
 //! Fetching the files that workers have sent: what suites wrote into their report directories,
 //! evidence, and the facts of clusters.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{GetFilesRequest, TargetFile};
 use multibeam_report::evidence::lost_text;
 use multibeam_results::RunJson;
-use multibeam_results::context::{CONTEXT_JSON, Context, Skip};
+use multibeam_results::context::{CONTEXT_JSON, Context, Facts, Skip};
 use tonic::{Code, Status, Streaming};
 
 use super::fetch::summary;
@@ -24,7 +25,10 @@ use crate::services::served::Served;
 /// Adds the files that the coordinator has to the directory of a run. Results are complete without them, so a failure
 /// is a warning.
 pub async fn fetch(served: &Served, summary: &RunJson, directory: &Path, notices: &Notices) {
-    let request = Request::fetch(served).await.ok().flatten();
+    let request = Request::fetch(served).await.unwrap_or_else(|why| {
+        notices.warn(format_args!("cannot get the reasons for skips: {why}"));
+        None
+    });
     for (index, target) in (0..).zip(&summary.targets) {
         let name = &target.name;
         let place = directory.join(&target.dir);
@@ -36,7 +40,11 @@ pub async fn fetch(served: &Served, summary: &RunJson, directory: &Path, notices
                 folder.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
             }
             // No history has other runs.
-            if summary.is_extra() { Ok(()) } else { write_context(&place, &files.context) }
+            if summary.is_extra() {
+                Ok(())
+            } else {
+                write_context(&place, &files.described.context)
+            }
         };
         if let Err(why) = fetched.await {
             notices.warn(format_args!("cannot get the files that workers sent for {name}: {why}"));
@@ -53,8 +61,10 @@ pub(super) async fn contexts(served: &Served, summary: &RunJson) -> Result<Vec<C
     let mut contexts = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
         let mut files = Sent::open(served, index, skips_of(request.as_ref(), &target.name)).await?;
-        while files.next().await?.is_some() {}
-        contexts.push(files.context);
+        // The facts come before the evidence, which can be large.
+        while files.described.names.len() < target.clusters.len() && files.next().await?.is_some() {
+        }
+        contexts.push(files.described.context);
     }
     Ok(contexts)
 }
@@ -98,7 +108,13 @@ pub(crate) fn lost(target: &Path) -> Option<LeftOut> {
 struct Sent {
     /// `None` if the coordinator is too old to have files.
     files: Option<Streaming<TargetFile>>,
-    /// This gets the facts of each cluster, so it is complete after the last file.
+    /// This is complete after the last file.
+    described: Described,
+}
+
+/// The clusters of a target whose facts have come.
+struct Described {
+    names: BTreeSet<String>,
     context: Context,
 }
 
@@ -110,17 +126,61 @@ impl Sent {
             Err(status) if status.code() == Code::Unimplemented => None,
             answer => Some(answer?.into_inner()),
         };
-        Ok(Self { files, context: Context::new(skips) })
+        Ok(Self { files, described: Described::new(skips) })
     }
 
     async fn next(&mut self) -> Result<Option<TargetFile>, Status> {
         let Some(files) = &mut self.files else { return Ok(None) };
         while let Some(file) = files.message().await? {
-            if file.path != CLUSTER_JSON {
+            if !self.described.take(&file) {
                 return Ok(Some(file));
             }
-            self.context.add_cluster(serde_json::from_slice(&file.data).unwrap_or_default());
         }
         Ok(None)
+    }
+}
+
+impl Described {
+    fn new(skips: Vec<Skip>) -> Self {
+        Self { names: BTreeSet::new(), context: Context::new(skips) }
+    }
+
+    /// Returns whether a file describes clusters. The first facts of each cluster count, because
+    /// later ones are from the middle of the run.
+    fn take(&mut self, file: &TargetFile) -> bool {
+        // Outside of the ledger, the second such file is `cluster.2.json`.
+        if !file.path.starts_with(CLUSTER_JSON.trim_end_matches("json")) {
+            return false;
+        }
+        let clusters: BTreeMap<String, Facts> =
+            serde_json::from_slice(&file.data).unwrap_or_default();
+        for (name, facts) in clusters {
+            if !facts.is_empty() && self.names.insert(name) {
+                self.context.add_cluster(facts);
+            }
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_facts_of_each_cluster_count() {
+        let mut described = Described::new(Vec::new());
+        for (path, json, is_taken) in [
+            ("evidence/cluster.json", r#"{"east": {}}"#, true),
+            ("evidence/cluster.2.json", r#"{"east": {"kernel": ["6.1"]}}"#, true),
+            ("evidence/cluster.json", r#"{"east": {"kernel": ["6.2"]}}"#, true),
+            ("evidence/cluster-west/evidence.json", r#"{"west": {"kernel": ["6.3"]}}"#, false),
+            ("evidence/cluster.json", r#"{"west": {"kernel": ["6.4"]}}"#, true),
+        ] {
+            let file = TargetFile { path: path.to_owned(), data: json.into() };
+            assert_eq!(described.take(&file), is_taken, "{path}");
+        }
+        let kernels: Vec<&String> = described.context.cluster["kernel"].iter().collect();
+        assert_eq!(kernels, ["6.1", "6.4"]);
     }
 }
