@@ -29,6 +29,11 @@ impl Site {
         self.suite.start(&line).wait().expect(0).stdout.trim().to_owned()
     }
 
+    fn await_pause(&self) {
+        let paused = self.suite.scratch.path().join("suite/paused");
+        wait_for("a pause", || paused.exists().then_some(()));
+    }
+
     fn fetch(&self) -> Results {
         self.output("results --to fetched", 0);
         Results::at(self.suite.scratch.path().join("fetched"))
@@ -46,7 +51,7 @@ fn the_beginning_of_an_id_is_enough() {
     let first = site.detach("");
     site.output(&format!("attach {}", &first[..10]), 1);
     let second = site.detach("");
-    wait_for("a pause", || site.suite.scratch.path().join("suite/paused").exists().then_some(()));
+    site.await_pause();
     site.suite.go_on();
     assert_has(
         &site.output("status 2", 3),
@@ -148,6 +153,7 @@ fn a_resume_with_other_known_failures_reads_the_tries_of_the_coordinator() {
     site.suite
         .run_file(|file| file.set(&["suite", "focus"], json!(["waits"])).target("t", &["east"]));
     site.detach("");
+    site.await_pause();
     site.suite.run_file(|file| file.target("t", &["east"]));
     let run = site.detach("--confirm-failures --notes first");
     site.output(&format!("cancel {run}"), 0);
