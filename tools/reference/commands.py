@@ -56,6 +56,8 @@ def commands_page(overview: str, commands: list[Command], front_ends: dict[str, 
         yield f"{'###' if ' ' in command.name else '##'} `{command.name}`"
         summary, _, details = command.about.partition("\n\n")
         yield prose(summary).removesuffix(".") + "."
+        if command.aliases:
+            yield f"Also: {code_list(command.aliases)}."
         if command.name == "ginkgo":
             yield "[Its flags](ginkgo-flags.md) have a page of their own."
         if command.name in front_ends:

@@ -26,6 +26,7 @@ class Command:
 
     name: str
     about: str
+    aliases: list[str]
     usage: str
     flags: list[Flag]
     after: str
@@ -40,5 +41,5 @@ def commands_of(parent: dict[str, Any], prefix: str = "") -> Iterator[Command]:
         groups = ["Arguments", "Options", *(flag.group for flag in flags)]
         flags.sort(key=lambda flag: (groups.index(flag.group), flag.order))
         subcommands = [f"{name} {child['name']}" for child in node["commands"]]
-        yield Command(name, node["about"], node["usage"], flags, node["after"], subcommands)
+        yield Command(name, node["about"], node["aliases"], node["usage"], flags, node["after"], subcommands)
         yield from commands_of(node, f"{name} ")

@@ -19,6 +19,7 @@ fn command(own: &mut Command) -> Value {
     json!({
         "name": own.get_name(),
         "about": text(own.get_long_about().or(own.get_about())),
+        "aliases": own.get_visible_aliases().collect::<Value>(),
         "usage": usage,
         "flags": shown.map(flag).collect::<Value>(),
         "after": text(own.get_after_long_help().or(own.get_after_help())),
