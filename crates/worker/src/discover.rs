@@ -1,6 +1,6 @@
 //! Discovery: finds out which specs a suite has, by starting it without a cluster. If the Ginkgo version
 //! allows that, no node of the suite runs. A suite can build its specs from any variable or file, so every discovery
-//! starts it. Only the long list of Kubernetes' suite is remembered, and held against a short start (see `remembered`).
+//! starts it. Only the long list of Kubernetes' suite is remembered, and checked by a short start (see `remembered`).
 
 mod aloud;
 mod binary;
@@ -164,8 +164,9 @@ async fn compute(
         Err(error) => return Err(steps.explain(error, None).await),
     };
     let (suite_version, required_tests) = match answers {
-        Some(answers) => answers,
-        None => ask().await,
+        Some((Some(version), required)) if !required.is_empty() => (Some(version), required),
+        // On a busy host, the time may have run out beside the listing.
+        _ => ask().await,
     };
     let catalog = Catalog::join(Discovered {
         suite_digest: binary.digest.clone(),

@@ -149,7 +149,7 @@ impl Placeholders {
     }
 }
 
-/// A pod that requests nothing, and bears the taints of specs.
+/// A pod that requests nothing, and tolerates the taints of specs.
 fn pod_spec(image: &str) -> Value {
     let mut spec = restricted_pod_spec(json!({"name": "pause", "image": image}));
     spec["restartPolicy"] = json!("OnFailure");

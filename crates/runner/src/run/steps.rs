@@ -9,7 +9,7 @@
 //! 6. [`collect`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
 //! 7. [`clean_up`] removes worker pods and closes the ledger, also after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
-//! 9. [`examine_results`] holds the results against notes and earlier failures.
+//! 9. [`examine_results`] compares the results with known and earlier failures.
 //! 10. [`add_page`] makes the page of the run from its files.
 //! 11. [`confirm_failures`] runs failed specs again, if that is wanted.
 //!

@@ -1,4 +1,5 @@
-//! Looks into suites for later runs while the specs of this one run, so that the next run need not wait for that.
+//! Looks into suites for later runs while the last specs of this one run, so that the next run need
+//! not wait for that.
 
 use std::io;
 use std::sync::Arc;
@@ -28,11 +29,14 @@ pub(super) type Turn = Arc<Mutex<()>>;
 pub(super) struct Ahead {
     tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
+    /// Changes whenever a process of this worker has run out of specs.
+    lull: watch::Sender<()>,
 }
 
 impl Ahead {
-    /// Begins to look into the suite of a target, once. That gives way to everything else on this host.
-    pub(super) fn begin(&mut self, shared: &Shared, target: &Target) {
+    /// Looks into the suite of a target once, at the next [lull](Self::note_lull). A low priority
+    /// alone is not enough: it does not count against other sessions or control groups.
+    pub(super) fn plan(&mut self, shared: &Shared, target: &Target) {
         // Where the memory is limited, it belongs to the suite processes.
         if !is_worth_remembering(&target.catalog)
             || target.is_looked_ahead.swap(true, Ordering::Relaxed)
@@ -48,10 +52,15 @@ impl Ahead {
         while self.tasks.try_join_next().is_some() {}
         let turn = Arc::clone(&shared.config.limits.ahead);
         let mut stop = self.stop.subscribe();
+        let mut lull = self.lull.subscribe();
         self.tasks.spawn(async move {
+            let turn = async {
+                let _ = lull.changed().await;
+                turn.lock_owned().await
+            };
             let turn = tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
-                turn = turn.lock_owned() => turn,
+                turn = turn => turn,
             };
             let work = move || look(&turn, &guard, &options, &binary, stop);
             let looked = in_background("look ahead", Priority::SmallShare, work).await;
@@ -59,6 +68,11 @@ impl Ahead {
                 tracing::debug!(%error, "cannot prepare the next discovery of a suite");
             }
         });
+    }
+
+    /// Records that a process gets no more specs, which frees its memory and its processor time.
+    pub(super) fn note_lull(&self) {
+        self.lull.send_replace(());
     }
 
     /// Stops the discovery for later runs, and waits for its end.

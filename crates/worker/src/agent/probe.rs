@@ -4,6 +4,8 @@
 //! before the serial specs of that process. Serial specs wait for the end of all other processes, so no probe is in
 //! the cluster then. If one of them fails, the cluster is probed after the last one. Disruptive specs count as serial.
 //!
+//! The trials are about conformance specs. If none is selected, they wait for the first failure.
+//!
 //! On small nodes, a probe leaves out what does not fit beside the specs. If a spec then fails, a whole probe follows
 //! the parallel specs. A required probe goes before them instead.
 
@@ -101,8 +103,10 @@ impl Probes {
     /// ends.
     pub(super) fn note_failure(&mut self) {
         self.has_serial_failure = self.after_serial.is_some();
-        if let Some(job) = &self.job {
-            job.target.has_failures.store(true, Ordering::Relaxed);
+        let Some(job) = self.job.clone() else { return };
+        let is_first = !job.target.has_failures.swap(true, Ordering::Relaxed);
+        if is_first && job.defers_trials() {
+            self.start(job, Turn::BesideSpecs, |_| true);
         }
     }
 

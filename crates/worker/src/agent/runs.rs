@@ -167,6 +167,9 @@ impl Runs {
                     | ProcessOrder::Stop(_) => 0,
                 };
                 self.shared.config.metrics.handed_out(groups);
+                if matches!(order, ProcessOrder::NoMoreGroups) {
+                    self.ahead.note_lull();
+                }
                 if let ProcessOrder::Start(start) = order {
                     self.start(run, process, start, context);
                 } else {

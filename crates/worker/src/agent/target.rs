@@ -107,8 +107,17 @@ impl Target {
 
     /// How many selected specs cannot pass without a need.
     pub(super) fn specs_with(&self, need: &Need) -> usize {
+        self.selected().filter(|name| need.is_needed_by(name)).count()
+    }
+
+    pub(super) fn has_conformance_specs(&self) -> bool {
+        self.selected().any(|name| name.contains("[Conformance]"))
+    }
+
+    /// The names of the selected specs.
+    fn selected(&self) -> impl Iterator<Item = &str> {
         let specs = self.map.parallel.iter().chain(&self.map.serial).flatten();
-        specs.filter(|spec| spec.selected && need.is_needed_by(&spec.key.text)).count()
+        specs.filter(|spec| spec.selected).map(|spec| spec.key.text.as_str())
     }
 
     /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.

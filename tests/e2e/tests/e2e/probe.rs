@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use multibeam_e2e::{Ended, Scratch, suites};
+use multibeam_e2e::{Ended, Program, Scratch, suites, wait_for};
 use serde_json::{Value, json};
 
 use crate::support::lab::{Cluster, Lab};
@@ -14,17 +14,31 @@ const AGNHOST: &str = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
 /// Runs a few specs of a suite that lists this image.
 fn run(cluster: &Cluster<'_>, suite: &Path, image: &str, flag: &str) -> Ended {
-    let node = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
-    run_on(cluster, node, suite, image, flag)
+    run_on(cluster, ready_node(), suite, image, flag)
+}
+
+fn ready_node() -> Value {
+    json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
 }
 
 fn run_on(cluster: &Cluster<'_>, node: Value, suite: &Path, image: &str, flag: &str) -> Ended {
+    let flags = ["--focus=should get a host IP|^Quirks", flag];
+    start(&Scratch::new(), cluster, node, suite, image, &flags).wait()
+}
+
+fn start(
+    scratch: &Scratch,
+    cluster: &Cluster<'_>,
+    node: Value,
+    suite: &Path,
+    image: &str,
+    flags: &[&str],
+) -> Program {
     let api = json!({"spec": {"clusterIPs": ["10.0.0.1"], "ports": [{"port": 443}]}});
     cluster.server.objects(|objects| {
         objects.put("/api/v1/nodes/west-1", node);
         objects.put("/api/v1/namespaces/default/services/kubernetes", api);
     });
-    let scratch = Scratch::new();
     let script = format!(
         "#!/bin/sh\ncase $* in *--list-images*) exec echo {image};; esac\nSHAPED_SCALE=1000 exec {} \"$@\"\n",
         suite.display()
@@ -32,8 +46,8 @@ fn run_on(cluster: &Cluster<'_>, node: Value, suite: &Path, image: &str, flag: &
     let suite = scratch.write("e2e.test", &script);
     fs::set_permissions(&suite, Permissions::from_mode(0o755)).unwrap();
     let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|path| path.to_str().unwrap());
-    let focus = "--focus=should get a host IP|^Quirks";
-    scratch.run(["run", "--plain", "--suite", suite, "--kubeconfig", kubeconfig, focus, flag])
+    scratch
+        .start(["run", "--plain", "--suite", suite, "--kubeconfig", kubeconfig].iter().chain(flags))
 }
 
 fn has_probed(cluster: &Cluster<'_>) -> bool {
@@ -62,6 +76,27 @@ fn a_fault_ends_a_run_that_requires_a_ready_cluster() {
             .unwrap()
             .starts_with("multibeam-probe-"))
     );
+}
+
+#[test]
+fn outside_of_conformance_the_trials_wait_for_a_failure() {
+    let suite = suites::shaped(suites::KUBERNETES);
+    for (focus, is_conformance) in [("should get a host IP", true), ("spec 00001 is never", false)]
+    {
+        let (lab, scratch) = (Lab::new(), Scratch::new());
+        let cluster = lab.cluster("west");
+        let has_trials =
+            || cluster.server.log().iter().any(|asked| asked.path.contains("multibeam-checkup-"));
+        let gate = format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display());
+        let flags = ["--focus", focus, &gate, "--env=SHAPED_EXTRA=1", "--env=SHAPED_FAIL=."];
+        let _run = start(&scratch, &cluster, ready_node(), &suite, AGNHOST, &flags);
+        if !is_conformance {
+            wait_for("the probe of the network", || has_probed(&cluster).then_some(()));
+            assert!(!has_trials());
+            scratch.open_gate();
+        }
+        wait_for("the trials", || has_trials().then_some(()));
+    }
 }
 
 #[test]

@@ -24,7 +24,7 @@ use crate::notice::Notices;
 /// How many specs a message names.
 const MAX_NAMED: usize = 5;
 
-/// What the results of a run are held against.
+/// What the results of a run are compared with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Criteria {
     /// The text of the user's notes.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::{OptionFuture, join, join3};
 use multibeam_ginkgo::argv::given::value_of;
 use multibeam_kubernetes::checkup::{read_needs, try_needs};
-use multibeam_kubernetes::doctor::room::{Company, Room};
+use multibeam_kubernetes::doctor::room::{Company, Places, Room};
 use multibeam_kubernetes::probe::{ProbeSettings, probe_in};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessNews, WorkerMessage};
@@ -60,6 +60,11 @@ impl Job {
         Mode::of(&self.target.suite.env)
     }
 
+    /// Whether the trials of needs wait for a failure. They cost as much as a dozen specs.
+    pub(super) fn defers_trials(&self) -> bool {
+        self.mode() == Mode::Warn && !self.target.has_conformance_specs()
+    }
+
     /// Probes the cluster. `is_first` says that this worker has not done so for the target.
     pub(super) async fn run(&self, turn: Turn, is_first: bool, asked: watch::Sender<Asked>) {
         let is_start = turn == Turn::AtStart;
@@ -71,7 +76,7 @@ impl Job {
             until(|asked| asked.go || asked.hurry).await;
             self.settings().await
         };
-        let (settings, read, room) = tokio::select! {
+        let (settings, read, mut room) = tokio::select! {
             all = join3(settings, read, self.room(turn, &asked)) => all,
             () = until(|asked| asked.stop) => return,
         };
@@ -84,6 +89,11 @@ impl Job {
         };
         let _ = self.target.agnhost.set(settings.image.clone());
         self.tell_needs(read, false).await;
+        let skips_trials = is_start && self.defers_trials();
+        if skips_trials {
+            // So their pods are not counted.
+            room.trials = Places::default();
+        }
         if room.is_short && !asked.borrow().is_alone {
             self.target.own_pods.were_too_many.store(true, Ordering::Relaxed);
             let cluster = self.cluster.name();
@@ -104,7 +114,7 @@ impl Job {
             Some(probed)
         };
         let needs = async {
-            if asked.borrow().stop {
+            if skips_trials || asked.borrow().stop {
                 return None;
             }
             let tried =

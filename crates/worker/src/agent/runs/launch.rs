@@ -44,7 +44,7 @@ impl Runs {
             });
             return;
         };
-        self.ahead.begin(&shared, &target);
+        self.ahead.plan(&shared, &target);
         for fact in self.facts.get(&(run.clone(), process.session)).into_iter().flatten() {
             if start.facts.iter().all(|known| discriminant(known) != discriminant(fact)) {
                 start.facts.push(fact.clone());
