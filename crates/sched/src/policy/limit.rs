@@ -39,6 +39,10 @@ const MAX_API_DELAY: Duration = Duration::from_millis(500);
 const MAX_POD_WAIT: Duration = Duration::from_secs(5);
 const MAX_HOST_SLOWDOWN: f64 = 16.0;
 
+/// By this factor the thresholds of overload are higher while specs of unknown length and load wait.
+/// A long one that begins late delays the whole run, and a lower limit would make it begin later.
+pub(crate) const UNKNOWN_TOLERANCE: f64 = 3.0;
+
 /// How long it takes until readings show the effect of a new limit.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
@@ -144,8 +148,9 @@ pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, fitting: u32) -> f64 {
 // === impl State ===
 
 impl State {
-    /// Judges a cluster by the worst of its workers' readings.
-    pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>) -> Self {
+    /// Judges a cluster by the worst of its workers' readings. Overload begins at `tolerance` times
+    /// the thresholds.
+    pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>, tolerance: f64) -> Self {
         let (mut api_delay, mut pod_wait, mut slowdown) = (Duration::ZERO, Duration::ZERO, 0.0_f64);
         for load in loads {
             api_delay = api_delay.max(load.api_delay);
@@ -156,7 +161,7 @@ impl State {
         let api_ratio = api_delay.div_duration_f64(MAX_API_DELAY);
         let pod_ratio = pod_wait.div_duration_f64(MAX_POD_WAIT);
         let worst = api_ratio.max(pod_ratio).max(slowdown / MAX_HOST_SLOWDOWN);
-        if worst <= 1.0 {
+        if worst <= tolerance {
             return if worst < 0.5 { Self::Calm } else { Self::Busy };
         }
         let why = if pod_ratio >= worst {
@@ -166,7 +171,10 @@ impl State {
         } else {
             format!("the host of its worker is so busy that work takes {slowdown:.0} times as long")
         };
-        Self::Overloaded { why, floor: if worst > 2.0 { MIN_LIMIT } else { USUAL_LIMIT } }
+        Self::Overloaded {
+            why,
+            floor: if worst > 2.0 * tolerance { MIN_LIMIT } else { USUAL_LIMIT },
+        }
     }
 
     /// The state after a spec has timed out. It is never severe, because a bug can cause a timeout, too.

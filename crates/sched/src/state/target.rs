@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_model::outcome::Verdict;
-use multibeam_model::plan::TargetPlan;
+use multibeam_model::plan::{BuiltInLimit, TargetPlan};
 use multibeam_model::{Cause, ClusterId, GroupId, Moment, SessionId};
 
 use super::group::{Group, GroupState};
@@ -177,6 +177,12 @@ impl Target {
             self.disruptive -= usize::from(group.plan.takes_cluster());
             self.pool_time = self.pool_time.saturating_sub(group.plan.expected);
         }
+    }
+
+    /// Whether a group waits of which neither the length nor the load is known.
+    pub(crate) fn has_unknown_waiting(&self) -> bool {
+        let mut guessed = self.guessed.iter().filter_map(|(_, id)| self.groups.get(id));
+        guessed.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
     }
 
     /// Whether a group is in the pool.

@@ -5,8 +5,9 @@ use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::policy::alone::has_small_nodes;
-use crate::policy::limit::{Bounds, State, fitting};
+use crate::policy::limit::{Bounds, State, UNKNOWN_TOLERANCE, fitting};
 use crate::state::run::Run;
+use crate::state::target::Target;
 use crate::{Input, Output};
 
 impl Run {
@@ -27,6 +28,11 @@ impl Run {
 
     /// Follows the last reading of a worker that has joined. Returns whether that changes anything.
     pub(super) fn follow_reading(&mut self, id: &WorkerId) -> bool {
+        let cluster = self.workers.get(id).map(|worker| worker.cluster);
+        let session = cluster.and_then(|cluster| self.session_on(cluster));
+        let target = session.and_then(|session| self.target(session.target));
+        let tolerance =
+            if target.is_some_and(Target::has_unknown_waiting) { UNKNOWN_TOLERANCE } else { 1.0 };
         let Some((worker, load)) = self.workers.get_mut(id).zip(self.loads.get(id)) else {
             return false;
         };
@@ -34,7 +40,7 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
         let room = loads().find_map(|load| load.room);
-        let (state, bounds) = (State::from_loads(loads()), Bounds::of(room));
+        let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
         cluster.has_small_nodes = room.is_some_and(has_small_nodes);
         cluster.fitting = room.map_or(0, fitting);
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;

@@ -161,3 +161,20 @@ fn a_group_that_binds_pods_is_alone_only_on_small_nodes() {
         assert_eq!(handed, expected);
     }
 }
+
+#[test]
+fn slow_pods_are_tolerated_only_while_unknown_groups_wait() {
+    let unknown = || limited(BuiltInLimit::UnknownLoad, 0, 9);
+    for (group, guessed, pod_wait, is_lowered) in [
+        (unknown(), &[0][..], 12, false),
+        (unknown(), &[0], 40, true),
+        (unknown(), &[], 12, true),
+        (parallel(0, 9), &[0], 12, true),
+    ] {
+        let mut rig = Rig::new(&[&[0]], 1);
+        rig.worker("w", 0, 2);
+        rig.guess(guessed);
+        rig.plan(0, vec![group]);
+        assert_eq!(rig.warns_of_slow_pods("w", pod_wait), is_lowered, "{guessed:?}, {pod_wait}");
+    }
+}

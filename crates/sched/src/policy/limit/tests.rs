@@ -77,7 +77,12 @@ fn readings_lower_the_limit_step_by_step_and_it_comes_back() {
     let mut said = Vec::new();
     let mut read = |at: u64, pod_wait: u64, used: u32| {
         let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::default() };
-        said.extend(limit.adapt_to_load(s(at), &State::from_loads([load].iter()), used, bounds));
+        said.extend(limit.adapt_to_load(
+            s(at),
+            &State::from_loads([load].iter(), 1.0),
+            used,
+            bounds,
+        ));
         limit.current(bounds)
     };
     assert_eq!(read(0, 0, 5), 12, "it is not reached");

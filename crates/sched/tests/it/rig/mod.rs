@@ -20,7 +20,7 @@ use multibeam_model::{
     TargetId, WorkerId,
 };
 use multibeam_sched::{
-    Input, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler, TargetShape,
+    Hints, Input, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler, TargetShape,
 };
 
 pub(crate) struct Rig {
@@ -217,13 +217,30 @@ impl Rig {
         }
     }
 
-    /// The turns of the groups of target 0.
     /// A reading of a worker with `processes: auto` and two slots.
     pub(crate) fn observe(&mut self, worker: &str, room: Capacity) {
         let load = Load { processes: 2, room: Some(room), ..Load::default() };
         self.sched.observe(self.now, WorkerId::from(worker), load, &mut Vec::new());
     }
 
+    /// Whether a minute in which pods take so many seconds to start gives a warning.
+    pub(crate) fn warns_of_slow_pods(&mut self, worker: &str, secs: u64) -> bool {
+        let load = Load { pod_wait: Duration::from_secs(secs), ..Load::ASSUMED };
+        let mut out = Vec::new();
+        for _ in 0..12 {
+            self.now = self.now + Duration::from_secs(5);
+            self.sched.observe(self.now, WorkerId::from(worker), load, &mut out);
+        }
+        out.iter().any(|output| matches!(output, Output::Event(What::Warning { .. })))
+    }
+
+    /// The groups of target 0 whose durations are guesses.
+    pub(crate) fn guess(&mut self, groups: &[u32]) {
+        let guessed = groups.iter().copied().map(GroupId).collect();
+        self.sched.set_hints(TargetId(0), Hints { guessed, ..Hints::default() });
+    }
+
+    /// The turns of the groups of target 0.
     pub(crate) fn turns(&mut self, turns: &[(u32, u32)]) {
         let turns = turns.iter().map(|(group, turn)| (GroupId(*group), *turn));
         self.sched.set_turns(TargetId(0), turns.collect());
