@@ -231,6 +231,7 @@ impl Rig {
             self.now = self.now + Duration::from_secs(5);
             self.sched.observe(self.now, WorkerId::from(worker), load, &mut out);
         }
+        self.sched.handle(self.now, Input::Tick, &mut out);
         out.iter().any(|output| matches!(output, Output::Event(What::Warning { .. })))
     }
 
