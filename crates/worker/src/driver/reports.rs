@@ -118,6 +118,14 @@ impl Driver {
                 self.reporting_node_failed(ticket, &report.header, out);
             }
             Placed::Unselected | Placed::Ignored => out.push(Output::Answer(ticket, Answer::Ok)),
+            // A process may begin its next serial spec before it notices its interrupt.
+            Placed::Mismatch(_)
+                if self.stop.is_some()
+                    && self.serial.has_begun()
+                    && !is_own_failure(&report.header) =>
+            {
+                out.push(Output::Answer(ticket, Answer::Ok));
+            }
             Placed::Mismatch(message) => {
                 self.refuse(message, out);
                 out.push(Output::Answer(ticket, Answer::Ok));

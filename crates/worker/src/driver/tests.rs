@@ -244,6 +244,25 @@ fn the_serial_share_waits_for_the_others_and_the_rest_is_ignored() {
 }
 
 #[test]
+fn a_stopped_process_may_have_begun_a_serial_spec_outside_of_its_share() {
+    for (is_stopped, state, is_mismatch) in
+        [(true, "interrupted", false), (true, "failed", true), (false, "passed", true)]
+    {
+        let mut bench = Bench::new(1, None);
+        bench.order(ProcessOrder::NoMoreGroups);
+        bench.answered(Request::Counter);
+        if is_stopped {
+            bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+        }
+        bench.order(ProcessOrder::SerialPhase { attempts: Vec::new() });
+        bench.answered(Request::HaveNonprimaryProcsFinished);
+        let (_, out) = bench.ask(report(3, "s", state, ""));
+        let is_told = news(&out).iter().any(|news| matches!(news, ProcessNews::Mismatch { .. }));
+        assert_eq!(is_told, is_mismatch, "{state}");
+    }
+}
+
+#[test]
 fn the_start_of_each_serial_group_is_reported_once() {
     let mut bench = Bench::new(1, None);
     bench.order(ProcessOrder::NoMoreGroups);
