@@ -126,16 +126,18 @@ fn a_run_with_a_damaged_history_warns_once() {
     assert_eq!(fs::read_to_string(&history).unwrap(), "not,a,history\n");
 }
 
-/// The first run starts its suite once more while its specs run, to learn how it orders them.
+/// The first run starts its suite once more while its last specs run, to learn how it orders them.
 #[test]
 fn a_second_run_of_a_large_suite_need_not_list_its_specs() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .env("SHAPED_EXTRA", "600")
-        .env("SHAPED_SCALE", "5")
+        .env("SHAPED_SCALE", "1000")
         .processes(2)
         .target("t", &["a"]);
-    let file = scratch.run_file("run.yaml", file);
+    // The parallel specs end, and the first serial one keeps the run going.
+    scratch.write("gate.parallel", "");
+    let file = scratch.run_file("run.yaml", scratch.gated(file));
     let start = || scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     let is_ready = || {
         let files = fs::read_dir(scratch.path().join("cache/multibeam")).ok()?.flatten();
