@@ -60,7 +60,7 @@ impl Job {
         Mode::of(&self.target.suite.env)
     }
 
-    /// Whether the trials of needs wait for a failure. They cost as much as a dozen specs.
+    /// Whether the trials of needs wait for a failure. They start more than a dozen pods.
     pub(super) fn defers_trials(&self) -> bool {
         self.mode() == Mode::Warn && !self.target.has_conformance_specs()
     }
