@@ -46,7 +46,9 @@ impl Play<'_> {
                 orders: Orders::default(),
             };
             self.processes.insert(id, process);
-            return self.enter(id, Stage::Booting, self.scene.costs.boot);
+            // A start needs a processor for seconds, and small clusters often share the worker's host.
+            let boot = self.scene.costs.boot.mul_f64(self.sched.crowding(cluster));
+            return self.enter(id, Stage::Booting, boot);
         }
         let Some(process) = self.processes.get_mut(&id) else {
             return;

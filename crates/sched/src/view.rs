@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
 
 use crate::Scheduler;
@@ -138,6 +139,23 @@ impl Scheduler {
         sessions
             .map(|session| self.run.usage(session))
             .any(|usage| usage.weight() > 0 && !usage.is_light())
+    }
+
+    /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn crowding(&self, id: ClusterId) -> f64 {
+        let run = &self.run;
+        let Some(cluster) = run.clusters.get(&id).filter(|cluster| cluster.fitting > 0) else {
+            return 1.0;
+        };
+        let unknown = run
+            .processes_on(id)
+            .flat_map(Process::running)
+            .filter_map(|running| run.group(running.attempt.target, running.attempt.group))
+            .filter(|group| group.plan.has(BuiltInLimit::UnknownLoad));
+        let processors = f64::from(cluster.millicores) / 1000.0;
+        (unknown.count() as f64 / processors.max(2.0)).max(1.0)
     }
 
     /// The targets whose plan has not come.

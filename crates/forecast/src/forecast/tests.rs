@@ -1,6 +1,8 @@
 use multibeam_model::GroupId;
-use multibeam_model::plan::{GroupPlan, TargetPlan};
+use multibeam_model::load::{Capacity, Load};
+use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
+use multibeam_sched::Hints;
 
 use super::*;
 use crate::play::play;
@@ -98,25 +100,52 @@ fn an_empty_target_is_over_at_once() {
     assert!(forecast.targets[0].critical.is_empty());
 }
 
-#[test]
-fn specs_of_unknown_load_are_counted_and_not_weighed() {
-    use multibeam_model::load::{Capacity, Load};
-    use multibeam_model::plan::BuiltInLimit;
-
-    let at_once = |limits: &[u32], pods| {
-        let mut scene = scene(&[&[64]], &[(false, 60); 50]);
-        for group in &mut scene.targets[0].plan.groups {
-            group.tag_limits = limits.to_vec();
-        }
-        let room = Some(Capacity { nodes: 2, millicores: 2000, memory: 16 << 30, pods });
-        let loads = BTreeMap::from([(ClusterId(0), Load { room, ..Load::ASSUMED })]);
-        let course = Conditions { loads, ..Conditions::default() }.planned_course(&scene).unwrap();
-        course.bars.iter().filter(|bar| bar.from < Duration::from_secs(1)).count()
+/// When each of 50 long specs begins on a cluster with `processes: auto`, in ascending seconds.
+fn begins(
+    limits: &[u32],
+    is_guessed: bool,
+    (millicores, pods): (u32, u32),
+    costs: Costs,
+) -> Vec<u64> {
+    let mut scene = Scenario { costs, ..scene(&[&[64]], &[(false, 600); 50]) };
+    for group in &mut scene.targets[0].plan.groups {
+        group.tag_limits = limits.to_vec();
+    }
+    let room = Some(Capacity { nodes: 2, millicores, memory: 16 << 30, pods });
+    let guessed = (0..50).map(GroupId).filter(|_| is_guessed).collect();
+    let conditions = Conditions {
+        loads: BTreeMap::from([(ClusterId(0), Load { room, ..Load::ASSUMED })]),
+        hints: BTreeMap::from([(TargetId(0), Hints { guessed, ..Hints::default() })]),
     };
-    let unknown = [BuiltInLimit::UnknownLoad as u32];
-    let [ordinary, roomy, small] =
-        [at_once(&[], 220), at_once(&unknown, 220), at_once(&unknown, 32)];
-    // The first calm reading may already have raised the limit by one.
-    assert!((4..=5).contains(&ordinary) && (25..=27).contains(&roomy), "{ordinary}, {roomy}");
-    assert!((8..=9).contains(&small), "{small}");
+    let course = conditions.planned_course(&scene).unwrap();
+    let mut begins: Vec<u64> = course.bars.iter().map(|bar| bar.from.as_secs()).collect();
+    begins.sort_unstable();
+    begins
+}
+
+const UNKNOWN: &[u32] = &[BuiltInLimit::UnknownLoad as u32];
+
+#[test]
+fn specs_of_unknown_load_are_counted_and_fewer_run_once_their_durations_are_known() {
+    for (limits, is_guessed, room, expected) in [
+        (&[][..], false, (2000, 220), 4),
+        (UNKNOWN, true, (2000, 220), 25),
+        (UNKNOWN, true, (2000, 32), 8),
+        (UNKNOWN, false, (2000, 220), 16),
+        (UNKNOWN, false, (1000, 220), 16),
+        (UNKNOWN, false, (4000, 220), 25),
+    ] {
+        let begins = begins(limits, is_guessed, room, Costs::NOTHING);
+        let at_once = begins.iter().filter(|second| **second == 0).count();
+        // The first calm reading may already have raised the limit by one.
+        assert!((expected..=expected + 2).contains(&at_once), "{at_once} for {expected}, {room:?}");
+    }
+}
+
+#[test]
+fn processes_start_slowly_beside_many_specs_of_unknown_load() {
+    let [small, large] =
+        [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[24]);
+    // Real runs on two processors needed about a minute for 25 processes.
+    assert!((45..=90).contains(&small) && large < 10, "{small}, {large}");
 }

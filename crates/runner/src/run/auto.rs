@@ -66,5 +66,6 @@ fn first_limit_text(
             format!("{how}: {processors:.1} processors, {}, {pods} pods", size(memory))
         },
     );
-    format!("{cluster}: {} specs at once to begin with ({why})", Bounds::of(free).first)
+    let first = Bounds::of(free).first;
+    format!("{cluster}: at first {first} busy specs at once, or more that mostly wait ({why})")
 }

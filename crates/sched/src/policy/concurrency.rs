@@ -11,7 +11,7 @@
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
 
-use super::limit::{Bounds, unknown_weight};
+use super::limit::{Bounds, UNKNOWN_AT_ONCE, timed_at_once, unknown_weight};
 use crate::Hints;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
@@ -43,8 +43,10 @@ pub(crate) struct Usage<'a> {
 #[derive(Clone, Debug)]
 struct Weights<'a> {
     hints: &'a Hints,
-    /// The weight of a group whose load is unknown.
-    unknown: f64,
+    /// The weight of a group of which neither the load nor the duration is known.
+    guessed: f64,
+    /// The weight of a group of which only the duration is known.
+    timed: f64,
     limit: f64,
     all: f64,
     heavy: f64,
@@ -107,9 +109,7 @@ impl Usage<'_> {
                 }
             }
             if let Some(weights) = &mut self.weights {
-                let is_unknown = plan.has(BuiltInLimit::UnknownLoad);
-                let weight =
-                    if is_unknown { weights.unknown } else { weights.hints.weight(plan.id) };
+                let weight = weights.of(plan);
                 weights.all += weight;
                 weights.heavy += if weight >= HEAVY { weight } else { 0.0 };
             }
@@ -119,6 +119,18 @@ impl Usage<'_> {
     /// The weight of all groups, rounded up.
     pub(crate) fn weight(&self) -> u32 {
         self.weights.as_ref().map_or(0, |sum| sum.all.ceil() as u32)
+    }
+}
+
+impl Weights<'_> {
+    fn of(&self, plan: &GroupPlan) -> f64 {
+        if !plan.has(BuiltInLimit::UnknownLoad) {
+            self.hints.weight(plan.id)
+        } else if self.hints.guessed.contains(&plan.id) {
+            self.guessed
+        } else {
+            self.timed
+        }
     }
 }
 
@@ -143,9 +155,11 @@ impl Run {
         };
         if let Some(bounds) = cluster.auto {
             let limit = cluster.limit.current(bounds);
+            let weight = |at_first| unknown_weight(limit, bounds, at_first, cluster.fitting);
             usage.weights = Some(Weights {
                 hints: &target.hints,
-                unknown: unknown_weight(limit, bounds, cluster.fitting),
+                guessed: weight(UNKNOWN_AT_ONCE),
+                timed: weight(timed_at_once(cluster.millicores)),
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,

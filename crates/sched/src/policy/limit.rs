@@ -57,7 +57,11 @@ const MIN_LIMIT: u32 = 2;
 
 /// How many specs of unknown load run at once at first. Kubernetes' own jobs run this many on small
 /// clusters. Most of them wait most of the time, and the long ones are only found by starting them.
-const UNKNOWN_AT_ONCE: u32 = 25;
+pub(crate) const UNKNOWN_AT_ONCE: u32 = 25;
+
+/// How many such specs run at once for each processor when their durations are known. That keeps the
+/// processors busy. More specs would only stretch the longest ones, and with them the run.
+const TIMED_PER_PROCESSOR: u32 = 8;
 
 /// Where the limit of a cluster begins, and how far it may rise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,10 +141,16 @@ pub(crate) fn fitting(room: Capacity) -> u32 {
     u32::try_from(room.memory / MEMORY).unwrap_or(u32::MAX).min(room.pods / PODS)
 }
 
-/// The weight of a spec of unknown load under this limit. Such specs get more places than the limit
-/// has, as far as `fitting` of them have room. They fall in proportion to it, and rise in its steps.
-pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, fitting: u32) -> f64 {
-    let more = UNKNOWN_AT_ONCE.min(fitting).saturating_sub(bounds.first);
+/// How many specs of unknown load and known duration run at once at first. A cluster counts as having
+/// two processors or more, because pods seldom use what they request.
+pub(crate) fn timed_at_once(millicores: u32) -> u32 {
+    (millicores.max(2000).saturating_mul(TIMED_PER_PROCESSOR) / 1000).min(UNKNOWN_AT_ONCE)
+}
+
+/// The weight of a spec of unknown load under this limit. `at_first` such specs begin, as far as
+/// `fitting` of them have room. They fall in proportion to the limit, and rise in its steps.
+pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, at_first: u32, fitting: u32) -> f64 {
+    let more = at_first.min(fitting).saturating_sub(bounds.first);
     let more = more * limit.min(bounds.first) / bounds.first;
     f64::from(limit) / f64::from((limit + more).min(fitting).max(limit))
 }

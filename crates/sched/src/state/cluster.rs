@@ -35,6 +35,8 @@ pub(crate) struct Cluster {
     pub(crate) has_small_nodes: bool,
     /// For how many ordinary specs that reading shows room; 0 if it shows no capacity.
     pub(crate) fitting: u32,
+    /// The free processors that it shows, in thousandths.
+    pub(crate) millicores: u32,
 }
 
 /// A clean-up to do.

@@ -43,6 +43,7 @@ impl Run {
         let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
         cluster.has_small_nodes = room.is_some_and(has_small_nodes);
         cluster.fitting = room.map_or(0, fitting);
+        cluster.millicores = room.map_or(0, |room| room.millicores);
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
         let cluster = worker.cluster;
         self.follow_state(cluster, &state) || has_changed
