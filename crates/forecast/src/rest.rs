@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use multibeam_model::link::StopHow;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{Cause, Moment, TargetId};
 use multibeam_sched::{Input, ProcessView, Scheduler};
 
@@ -53,7 +54,10 @@ pub fn rest_at(
     let unknown: BTreeSet<TargetId> = scheduler.unprepared().collect();
     let ends = play.course.ends.iter().filter(|(target, _)| !unknown.contains(target));
     let left = |target: TargetId, end: Duration| {
-        let Some(waiting) = throughput.time_left(target) else { return end.saturating_sub(begun) };
+        let Some(waiting) = throughput.time_left(target).filter(|_| is_weighed(scene, target))
+        else {
+            return end.saturating_sub(begun);
+        };
         let parallel = play.course.bars.iter().filter(|bar| bar.target == target && !bar.serial);
         let parallel_end = parallel.map(|bar| bar.to).max().unwrap_or(begun);
         let longest = scheduler.longest_left(target, now).min(parallel_end.saturating_sub(begun));
@@ -67,6 +71,15 @@ pub fn rest_at(
             .fold(waiting.max(longest) + end.saturating_sub(parallel_end), Duration::max)
     };
     Some(ends.map(|(target, end)| (*target, left(*target, *end))).collect())
+}
+
+/// Whether the load of most parallel groups of a target is known. Otherwise its work cannot be measured.
+fn is_weighed(scene: &Scenario, target: TargetId) -> bool {
+    scene.targets.get(target.0 as usize).is_some_and(|target| {
+        let parallel = || target.plan.groups.iter().filter(|group| !group.serial);
+        let unknown = parallel().filter(|group| group.has(BuiltInLimit::UnknownLoad));
+        2 * unknown.count() <= parallel().count()
+    })
 }
 
 /// How long the groups take at the pace measured so far.
@@ -154,6 +167,7 @@ impl Play<'_> {
 
 #[cfg(test)]
 mod tests {
+    use multibeam_model::load::Load;
     use multibeam_model::plan::{GroupPlan, TargetPlan};
     use multibeam_model::run::Concurrency;
     use multibeam_model::{ClusterId, GroupId};
@@ -228,6 +242,32 @@ mod tests {
                 "forecast {said} s, but {was} s were left"
             );
         }
+    }
+
+    #[test]
+    fn the_throughput_counts_only_where_the_load_of_specs_is_known() {
+        let differs = |limits: &[u32]| {
+            let mut scene = scene();
+            scene.clusters = vec![ClusterScenario::new("c", 4)];
+            scene.targets[0].clusters = vec![ClusterId(0)];
+            for group in &mut scene.targets[0].plan.groups {
+                group.tag_limits = limits.to_vec();
+            }
+            let loads = BTreeMap::from([(ClusterId(0), Load::ASSUMED)]);
+            let conditions = Conditions { loads, ..Conditions::default() };
+            let times: Vec<Moment> =
+                (1..=16).map(|n| Moment::default() + Duration::from_secs(5 * n)).collect();
+            let schedulers = conditions.replay(&scene, &Takes::new(), &times);
+            let mut throughput = Throughput::default();
+            for (scheduler, now) in schedulers.iter().zip(&times) {
+                throughput.measure(scheduler, TARGET, *now);
+            }
+            assert!(throughput.time_left(TARGET).is_some(), "it was saturated");
+            let (scheduler, now) = (&schedulers[15], times[15]);
+            rest_at(&throughput, scheduler, &scene, now) != rest(scheduler, &scene, now)
+        };
+        assert!(differs(&[]));
+        assert!(!differs(&[BuiltInLimit::UnknownLoad as u32]));
     }
 
     #[test]
