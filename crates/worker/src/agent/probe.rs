@@ -115,9 +115,11 @@ impl Probes {
         let Some(job) = self.job.clone() else { return };
         let is_left = job.target.probed.borrow().len() < MAX_PROBES;
         self.asked.send_modify(|asked| asked.is_alone = false);
-        self.start(job, Turn::BesideSpecs, |last| {
+        let has_begun = self.start(Arc::clone(&job), Turn::BesideSpecs, |last| {
             is_left && last.is_none_or(|last| last.elapsed() >= SPACING)
         });
+        // This probe has the deferred trials, so the failure that caused it starts no other.
+        job.target.has_failures.fetch_or(has_begun && job.defers_trials(), Ordering::Relaxed);
     }
 
     /// Starts a probe if it is due, given the beginning of the last one. Returns whether it was.
