@@ -82,7 +82,7 @@ impl Driver {
         }
         self.look_for_race(&report, out);
         let placed = if self.serial.has_begun() {
-            self.serial.place(&report.header)
+            self.serial.place(&report.header, self.stop.is_some())
         } else {
             self.parallel.place(&report.header)
         };
@@ -118,14 +118,6 @@ impl Driver {
                 self.reporting_node_failed(ticket, &report.header, out);
             }
             Placed::Unselected | Placed::Ignored => out.push(Output::Answer(ticket, Answer::Ok)),
-            // A process may begin its next serial spec before it notices its interrupt.
-            Placed::Mismatch(_)
-                if self.stop.is_some()
-                    && self.serial.has_begun()
-                    && !is_own_failure(&report.header) =>
-            {
-                out.push(Output::Answer(ticket, Answer::Ok));
-            }
             Placed::Mismatch(message) => {
                 self.refuse(message, out);
                 out.push(Output::Answer(ticket, Answer::Ok));

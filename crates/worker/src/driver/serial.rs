@@ -118,7 +118,7 @@ impl Serial {
     }
 
     /// Finds out where a spec report belongs, and moves on.
-    pub(super) fn place(&mut self, header: &SpecHeader) -> Placed {
+    pub(super) fn place(&mut self, header: &SpecHeader, is_stopped: bool) -> Placed {
         let (group, at) = self.cursor;
         let Some(expected) = self.map.serial.get(group).and_then(|specs| specs.get(at)) else {
             return Placed::Mismatch(format!(
@@ -148,6 +148,9 @@ impl Serial {
             } else if expected.key != header.key() && !is_own_failure(header) {
                 // No filter can exclude a spec whose name changes. Its failure is not ignored: it may be one of the share.
                 self.renamed += 1;
+                return Placed::Ignored;
+            } else if is_stopped && !is_own_failure(header) {
+                // A process may begin its next serial spec before it notices its interrupt.
                 return Placed::Ignored;
             }
             return Placed::Mismatch(format!(
