@@ -63,6 +63,12 @@ impl Surroundings<'_> {
                 event = run.next_event() => match event {
                     Some(Event::Starting { .. }) => has_started = true,
                     Some(Event::Reports(mut feeds)) => feed = feeds.pop(),
+                    // What the missed events have said is only in the status.
+                    Some(Event::Snapshot(_)) => {
+                        for cluster in run.status().clusters.iter().filter(|cluster| cluster.unready) {
+                            self.notices.warn(&cluster.detail);
+                        }
+                    }
                     Some(Event::Run(event)) => self.warn_of(&event.what),
                     // The ledger is still open.
                     Some(Event::Ended) => {

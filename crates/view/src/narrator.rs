@@ -69,6 +69,7 @@ impl Narrator {
     }
 
     /// The notes about clusters that were in trouble before somebody began to follow the run.
+    #[doc(hidden)]
     #[must_use]
     pub fn catch_up(&self, status: &RunStatus) -> Vec<Note> {
         let clusters = (0..).map(ClusterId).zip(&status.clusters);
