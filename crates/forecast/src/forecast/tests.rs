@@ -128,17 +128,17 @@ const UNKNOWN: &[u32] = &[BuiltInLimit::UnknownLoad as u32];
 #[test]
 fn specs_of_unknown_load_are_counted_and_fewer_run_once_their_durations_are_known() {
     for (limits, is_guessed, room, expected) in [
-        (&[][..], false, (2000, 220), 4),
-        (UNKNOWN, true, (2000, 220), 25),
-        (UNKNOWN, true, (2000, 32), 8),
-        (UNKNOWN, false, (2000, 220), 16),
-        (UNKNOWN, false, (1000, 220), 16),
-        (UNKNOWN, false, (4000, 220), 25),
+        (&[][..], false, (2000, 220), 4..=5),
+        (UNKNOWN, true, (2000, 220), 25..=27),
+        (UNKNOWN, true, (2000, 32), 8..=9),
+        (UNKNOWN, false, (2000, 220), 16..=18),
+        (UNKNOWN, false, (1000, 220), 16..=18),
+        (UNKNOWN, false, (4000, 220), 25..=27),
     ] {
         let begins = begins(limits, is_guessed, room, Costs::NOTHING);
         let at_once = begins.iter().filter(|second| **second == 0).count();
         // The first calm reading may already have raised the limit by one.
-        assert!((expected..=expected + 2).contains(&at_once), "{at_once} for {expected}, {room:?}");
+        assert!(expected.contains(&at_once), "{at_once} for {expected:?}, {room:?}");
     }
 }
 
