@@ -7,6 +7,7 @@ use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
 
 use crate::Scheduler;
+use crate::policy::limit::processors;
 use crate::state::pace::Paces;
 use crate::state::process::{Process, Running};
 use crate::state::session::{BeforeSuite, Session};
@@ -63,11 +64,14 @@ impl Scheduler {
     }
 
     fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
-        // One that is late needs as long again as it is late, but no longer than until it counts as hung.
+        // A late one needs as long again as it is late, up to a quarter of its time so far: most late
+        // specs are only slowed down by others. None runs longer than until it counts as hung.
         let left = |run: &Running| {
             let elapsed = now.since(run.since);
+            let expected = paces.of(run.expected);
             let until_hung = run.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
-            elapsed.abs_diff(paces.of(run.expected)).min(until_hung)
+            let late = elapsed.saturating_sub(expected).min(elapsed / 4);
+            (expected.saturating_sub(elapsed) + late).min(until_hung)
         };
         ProcessView {
             process: process.id,
@@ -146,16 +150,13 @@ impl Scheduler {
     #[must_use]
     pub fn crowding(&self, id: ClusterId) -> f64 {
         let run = &self.run;
-        let Some(cluster) = run.clusters.get(&id).filter(|cluster| cluster.fitting > 0) else {
-            return 1.0;
-        };
+        let Some(room) = run.clusters.get(&id).and_then(|cluster| cluster.room) else { return 1.0 };
         let unknown = run
             .processes_on(id)
             .flat_map(Process::running)
             .filter_map(|running| run.group(running.attempt.target, running.attempt.group))
             .filter(|group| group.plan.has(BuiltInLimit::UnknownLoad));
-        let processors = f64::from(cluster.millicores) / 1000.0;
-        (unknown.count() as f64 / processors.max(2.0)).max(1.0)
+        (unknown.count() as f64 / processors(room)).max(1.0)
     }
 
     /// The targets whose plan has not come.

@@ -126,10 +126,11 @@ fn begins(
 const UNKNOWN: &[u32] = &[BuiltInLimit::UnknownLoad as u32];
 
 #[test]
-fn specs_of_unknown_load_are_counted_and_fewer_run_once_their_durations_are_known() {
+fn specs_of_unknown_load_are_counted_alike_with_and_without_durations() {
     for (limits, is_guessed, room, expected) in [
         (&[][..], false, (2000, 220), 4..=5),
-        (UNKNOWN, true, (2000, 220), 25..=27),
+        (UNKNOWN, true, (2000, 220), 16..=18),
+        (UNKNOWN, true, (4000, 220), 25..=27),
         (UNKNOWN, true, (2000, 32), 8..=9),
         (UNKNOWN, false, (2000, 220), 16..=18),
         (UNKNOWN, false, (1000, 220), 16..=18),
@@ -145,7 +146,7 @@ fn specs_of_unknown_load_are_counted_and_fewer_run_once_their_durations_are_know
 #[test]
 fn processes_start_slowly_beside_many_specs_of_unknown_load() {
     let [small, large] =
-        [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[24]);
-    // Real runs on two processors needed about a minute for 25 processes.
-    assert!((45..=90).contains(&small) && large < 10, "{small}, {large}");
+        [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[15]);
+    // Real runs on two processors are slower still: they needed 30 to 60 s for 16 processes.
+    assert!((15..=60).contains(&small) && large < 5, "{small}, {large}");
 }

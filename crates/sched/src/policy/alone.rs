@@ -18,7 +18,7 @@ use crate::state::session::Session;
 const SMALL_NODE_PODS: u32 = 50;
 
 /// Whether the specs that run at once can fill a node of a cluster with this capacity.
-pub(crate) fn has_small_nodes(room: Capacity) -> bool {
+fn has_small_nodes(room: Capacity) -> bool {
     room.pods < room.nodes.saturating_mul(SMALL_NODE_PODS)
 }
 
@@ -26,7 +26,7 @@ impl Cluster {
     /// Whether nothing may run here beside a parallel group.
     pub(crate) fn is_taken_by(&self, plan: &GroupPlan) -> bool {
         plan.has(BuiltInLimit::Disruptive)
-            || self.has_small_nodes && plan.has(BuiltInLimit::BindsPods)
+            || self.room.is_some_and(has_small_nodes) && plan.has(BuiltInLimit::BindsPods)
     }
 }
 

@@ -11,7 +11,7 @@
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
 
-use super::limit::{Bounds, UNKNOWN_AT_ONCE, timed_at_once, unknown_weight};
+use super::limit::{Bounds, unknown_weight};
 use crate::Hints;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
@@ -43,10 +43,8 @@ pub(crate) struct Usage<'a> {
 #[derive(Clone, Debug)]
 struct Weights<'a> {
     hints: &'a Hints,
-    /// The weight of a group of which neither the load nor the duration is known.
-    guessed: f64,
-    /// The weight of a group of which only the duration is known.
-    timed: f64,
+    /// The weight of a group of unknown load.
+    unknown: f64,
     limit: f64,
     all: f64,
     heavy: f64,
@@ -124,13 +122,7 @@ impl Usage<'_> {
 
 impl Weights<'_> {
     fn of(&self, plan: &GroupPlan) -> f64 {
-        if !plan.has(BuiltInLimit::UnknownLoad) {
-            self.hints.weight(plan.id)
-        } else if self.hints.guessed.contains(&plan.id) {
-            self.guessed
-        } else {
-            self.timed
-        }
+        if plan.has(BuiltInLimit::UnknownLoad) { self.unknown } else { self.hints.weight(plan.id) }
     }
 }
 
@@ -155,11 +147,9 @@ impl Run {
         };
         if let Some(bounds) = cluster.auto {
             let limit = cluster.limit.current(bounds);
-            let weight = |at_first| unknown_weight(limit, bounds, at_first, cluster.fitting);
             usage.weights = Some(Weights {
                 hints: &target.hints,
-                guessed: weight(UNKNOWN_AT_ONCE),
-                timed: weight(timed_at_once(cluster.millicores)),
+                unknown: unknown_weight(limit, cluster.room),
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,

@@ -55,13 +55,13 @@ const USUAL_LIMIT: u32 = 4;
 /// The limit under severe overload. Readings may be high for reasons that have nothing to do with the run.
 const MIN_LIMIT: u32 = 2;
 
-/// How many specs of unknown load run at once at first. Kubernetes' own jobs run this many on small
+/// The most specs of unknown load that run at once at first. Kubernetes' own jobs run this many on small
 /// clusters. Most of them wait most of the time, and the long ones are only found by starting them.
-pub(crate) const UNKNOWN_AT_ONCE: u32 = 25;
+const UNKNOWN_AT_ONCE: u32 = 25;
 
-/// How many such specs run at once for each processor when their durations are known. That keeps the
-/// processors busy. More specs would only stretch the longest ones, and with them the run.
-const TIMED_PER_PROCESSOR: u32 = 8;
+/// How many such specs keep a processor busy. More would only stretch each other. The number is the same
+/// with and without durations, so that the durations of a first run hold for the next one.
+const UNKNOWN_PER_PROCESSOR: f64 = 8.0;
 
 /// Where the limit of a cluster begins, and how far it may rise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,22 +134,24 @@ impl Bounds {
 }
 
 /// For how many ordinary specs a cluster has the memory and the places for pods.
-pub(crate) fn fitting(room: Capacity) -> u32 {
+fn fitting(room: Capacity) -> u32 {
     /// What the pods of an ordinary spec may need.
     const MEMORY: u64 = 256 << 20;
     const PODS: u32 = 4;
     u32::try_from(room.memory / MEMORY).unwrap_or(u32::MAX).min(room.pods / PODS)
 }
 
-/// How many specs of unknown load and known duration run at once at first. A cluster counts as having
-/// two processors or more, because pods seldom use what they request.
-pub(crate) fn timed_at_once(millicores: u32) -> u32 {
-    (millicores.max(2000).saturating_mul(TIMED_PER_PROCESSOR) / 1000).min(UNKNOWN_AT_ONCE)
+/// How many processors specs can count on. That is two or more, because pods seldom use what they request.
+pub(crate) fn processors(room: Capacity) -> f64 {
+    f64::from(room.millicores.max(2000)) / 1000.0
 }
 
-/// The weight of a spec of unknown load under this limit. `at_first` such specs begin, as far as
-/// `fitting` of them have room. They fall in proportion to the limit, and rise in its steps.
-pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, at_first: u32, fitting: u32) -> f64 {
+/// The weight of a spec of unknown load under this limit. The number of such specs falls in proportion
+/// to the limit, and rises in its steps. On a cluster of unknown capacity, they are ordinary specs.
+pub(crate) fn unknown_weight(limit: u32, room: Option<Capacity>) -> f64 {
+    let Some(room) = room else { return 1.0 };
+    let (bounds, fitting) = (Bounds::of(Some(room)), fitting(room));
+    let at_first = ((processors(room) * UNKNOWN_PER_PROCESSOR) as u32).min(UNKNOWN_AT_ONCE);
     let more = at_first.min(fitting).saturating_sub(bounds.first);
     let more = more * limit.min(bounds.first) / bounds.first;
     f64::from(limit) / f64::from((limit + more).min(fitting).max(limit))

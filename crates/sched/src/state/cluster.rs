@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_model::load::Capacity;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
@@ -31,12 +32,8 @@ pub(crate) struct Cluster {
     pub(crate) limit: Limit,
     /// The bounds of that, once a worker with `processes: auto` has sent a reading.
     pub(crate) auto: Option<Bounds>,
-    /// Whether that reading shows nodes that specs can fill.
-    pub(crate) has_small_nodes: bool,
-    /// For how many ordinary specs that reading shows room; 0 if it shows no capacity.
-    pub(crate) fitting: u32,
-    /// The free processors that it shows, in thousandths.
-    pub(crate) millicores: u32,
+    /// What the nodes have free, if that reading shows it.
+    pub(crate) room: Option<Capacity>,
 }
 
 /// A clean-up to do.

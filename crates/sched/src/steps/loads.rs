@@ -4,8 +4,7 @@ use multibeam_model::event::What;
 use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
-use crate::policy::alone::has_small_nodes;
-use crate::policy::limit::{Bounds, State, UNKNOWN_TOLERANCE, fitting};
+use crate::policy::limit::{Bounds, State, UNKNOWN_TOLERANCE};
 use crate::state::run::Run;
 use crate::state::target::Target;
 use crate::{Input, Output};
@@ -41,9 +40,7 @@ impl Run {
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
         let room = loads().find_map(|load| load.room);
         let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
-        cluster.has_small_nodes = room.is_some_and(has_small_nodes);
-        cluster.fitting = room.map_or(0, fitting);
-        cluster.millicores = room.map_or(0, |room| room.millicores);
+        cluster.room = room;
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
         let cluster = worker.cluster;
         self.follow_state(cluster, &state) || has_changed

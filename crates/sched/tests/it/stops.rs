@@ -113,10 +113,12 @@ fn with_a_time_limit() -> Rig {
 #[test]
 fn a_late_spec_is_expected_to_end_by_the_time_it_counts_as_hung() {
     let mut rig = with_a_time_limit();
-    rig.wait(20);
-    assert_eq!(rig.time_left("s1p1"), Duration::from_secs(15), "as long again as it is late");
+    rig.wait(6);
+    assert_eq!(rig.time_left("s1p1"), Duration::from_secs(1), "as long again as it is late");
+    rig.wait(14);
+    assert_eq!(rig.time_left("s1p1"), Duration::from_secs(5), "a quarter of its time so far");
     rig.wait(30);
-    assert_eq!(rig.time_left("s1p1"), Duration::from_secs(10), "not the 45 s that it is late");
+    assert_eq!(rig.time_left("s1p1"), Duration::from_secs(10), "the rest of its time limit");
     rig.wait(9);
     assert_eq!(rig.time_left("s1p1"), Duration::from_secs(1));
 }
