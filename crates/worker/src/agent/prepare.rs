@@ -176,7 +176,7 @@ async fn target(
         is_looked_ahead: AtomicBool::new(false),
         is_aborted: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
-        last_probe: Default::default(),
+        begun_probes: Default::default(),
         own_pods: Default::default(),
         node_flags: Default::default(),
         probed: Default::default(),

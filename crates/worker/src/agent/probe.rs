@@ -10,10 +10,10 @@
 //! the parallel specs. A required probe goes before them instead.
 
 mod job;
+mod occasion;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
-use std::time::Duration;
 
 use multibeam_probe::Mode;
 use tokio::sync::watch;
@@ -21,9 +21,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub(super) use self::job::{Job, warn_of};
-
-/// The least time between the beginnings of two probes of a target.
-const SPACING: Duration = Duration::from_secs(120);
+pub(super) use self::occasion::Begun;
+use self::occasion::Occasion;
 
 /// How many probes a worker makes for a target.
 const MAX_PROBES: usize = 20;
@@ -38,16 +37,6 @@ pub(super) struct Probes {
     has_serial_failure: bool,
     tasks: JoinSet<()>,
     asked: watch::Sender<Asked>,
-}
-
-/// When a probe begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turn {
-    /// No spec of the session has run yet.
-    AtStart,
-    BesideSpecs,
-    /// No spec runs, and none begins before the probe is gone.
-    AfterSpecs,
 }
 
 /// What is asked of a probe that is under way.
@@ -89,7 +78,7 @@ impl Probes {
             return;
         };
         self.asked.send_modify(|asked| asked.is_alone = job.mode() == Mode::Require);
-        if !self.start(job, Turn::AtStart, |last| last.is_none()) {
+        if !self.start(job, Occasion::AtStart) {
             self.asked.send_modify(|asked| asked.is_alone = false);
         }
     }
@@ -104,45 +93,37 @@ impl Probes {
     pub(super) fn note_failure(&mut self) {
         self.has_serial_failure = self.after_serial.is_some();
         let Some(job) = self.job.clone() else { return };
-        let is_first = !job.target.has_failures.swap(true, Ordering::Relaxed);
-        if is_first && job.defers_trials() {
-            self.start(job, Turn::BesideSpecs, |_| true);
+        job.target.has_failures.store(true, Ordering::Relaxed);
+        if job.defers_trials() {
+            self.start(job, Occasion::DeferredTrials);
         }
     }
 
     /// Probes again, unless the last probe has only just begun, or serial specs have.
     pub(super) fn again(&mut self) {
         let Some(job) = self.job.clone() else { return };
-        let is_left = job.target.probed.borrow().len() < MAX_PROBES;
         self.asked.send_modify(|asked| asked.is_alone = false);
-        let has_begun = self.start(Arc::clone(&job), Turn::BesideSpecs, |last| {
-            is_left && last.is_none_or(|last| last.elapsed() >= SPACING)
-        });
-        // This probe has the deferred trials, so the failure that caused it starts no other.
-        job.target.has_failures.fetch_or(has_begun && job.defers_trials(), Ordering::Relaxed);
+        if job.target.probed.borrow().len() < MAX_PROBES {
+            self.start(job, Occasion::ManyFailures);
+        }
     }
 
-    /// Starts a probe if it is due, given the beginning of the last one. Returns whether it was.
-    fn start(
-        &mut self,
-        job: Arc<Job>,
-        turn: Turn,
-        is_due: impl FnOnce(Option<Instant>) -> bool,
-    ) -> bool {
-        let mut last = job.target.last_probe.lock().unwrap_or_else(PoisonError::into_inner);
-        if !is_due(*last) {
+    /// Starts a probe if it is due. Returns whether it was.
+    fn start(&mut self, job: Arc<Job>, occasion: Occasion) -> bool {
+        let mut begun = job.target.begun_probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_first = begun.is_empty();
+        if !begun.add_if_due(occasion, Instant::now()) {
             return false;
         }
-        let is_first = last.replace(Instant::now()).is_none();
         let (job, asked) = (Arc::clone(&job), self.asked.clone());
         // Only one probe at a time fits a small cluster.
-        let earlier = (turn == Turn::AfterSpecs).then(|| std::mem::take(&mut self.tasks));
+        let earlier = (occasion == Occasion::AfterSpecs).then(|| std::mem::take(&mut self.tasks));
         self.tasks.spawn(async move {
             if let Some(mut earlier) = earlier {
                 while earlier.join_next().await.is_some() {}
                 asked.send_modify(|asked| asked.is_alone = true);
             }
-            job.run(turn, is_first, asked).await;
+            job.run(occasion, is_first, asked).await;
         });
         true
     }
@@ -162,7 +143,7 @@ impl Probes {
         if target.has_failures.load(Ordering::Relaxed)
             && target.own_pods.were_too_many.swap(false, Ordering::Relaxed)
         {
-            self.start(job, Turn::AfterSpecs, |_| true);
+            self.start(job, Occasion::AfterSpecs);
         }
     }
 
@@ -179,7 +160,7 @@ impl Probes {
     pub(super) fn explain_serial_failures(&mut self) {
         if let Some(job) = self.after_serial.take().filter(|_| self.has_serial_failure) {
             self.asked.send_modify(|asked| asked.stop = false);
-            self.start(job, Turn::AfterSpecs, |_| true);
+            self.start(job, Occasion::AfterSpecs);
         }
     }
 

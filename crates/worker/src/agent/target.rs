@@ -61,8 +61,8 @@ pub(super) struct Target {
     pub(super) is_looked_ahead: AtomicBool,
     /// Whether one of the target's specs has failed on this worker.
     pub(super) has_failures: AtomicBool,
-    /// When this worker's last probe for the target began.
-    pub(super) last_probe: std::sync::Mutex<Option<tokio::time::Instant>>,
+    /// The probes that this worker has begun for the target.
+    pub(super) begun_probes: std::sync::Mutex<super::probe::Begun>,
     /// The pods that this worker's probes have in the cluster.
     pub(super) own_pods: OwnPods,
     /// The flags for the nodes that the suite has to do without.

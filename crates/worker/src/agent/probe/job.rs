@@ -20,7 +20,7 @@ use multibeam_rt::clock::wall_ns;
 use multibeam_text::count;
 use tokio::sync::{mpsc, watch};
 
-use super::{Asked, Turn};
+use super::{Asked, Occasion};
 use crate::agent::lease;
 use crate::agent::target::{REPO_LIST_VARIABLE, Target};
 use crate::agent::tell::RemarkSender;
@@ -66,8 +66,13 @@ impl Job {
     }
 
     /// Probes the cluster. `is_first` says that this worker has not done so for the target.
-    pub(super) async fn run(&self, turn: Turn, is_first: bool, asked: watch::Sender<Asked>) {
-        let is_start = turn == Turn::AtStart;
+    pub(super) async fn run(
+        &self,
+        occasion: Occasion,
+        is_first: bool,
+        asked: watch::Sender<Asked>,
+    ) {
+        let is_start = occasion == Occasion::AtStart;
         let until =
             async |is_asked: fn(&Asked) -> bool| drop(asked.subscribe().wait_for(is_asked).await);
         // The cluster is read while the suite starts, before specs can change it.
@@ -77,7 +82,7 @@ impl Job {
             self.settings().await
         };
         let (settings, read, mut room) = tokio::select! {
-            all = join3(settings, read, self.room(turn, &asked)) => all,
+            all = join3(settings, read, self.room(occasion, &asked)) => all,
             () = until(|asked| asked.stop) => return,
         };
         let Some(settings) = settings else {
@@ -134,8 +139,8 @@ impl Job {
     }
 
     /// The room for a probe. A required one that does not fit beside the specs goes before them.
-    async fn room(&self, turn: Turn, asked: &watch::Sender<Asked>) -> Room {
-        if turn != Turn::AfterSpecs {
+    async fn room(&self, occasion: Occasion, asked: &watch::Sender<Asked>) -> Room {
+        if occasion != Occasion::AfterSpecs {
             let beside = Room::read(&self.cluster, Company::Specs).await;
             if !beside.is_short || !asked.borrow().is_alone {
                 asked.send_modify(|asked| asked.is_alone = false);
