@@ -64,11 +64,11 @@ impl Scheduler {
     }
 
     fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
-        // A late one needs as long again as it is late, up to a quarter of its time so far: most late
-        // specs are only slowed down by others. None runs longer than until it counts as hung.
+        // Most late specs are only slowed down by others, so their rest is at most a quarter of their
+        // time so far. `Run::remaining` has no such bound, because scheduling must allow for a hang.
         let left = |run: &Running| {
             let elapsed = now.since(run.since);
-            let expected = paces.of(run.expected);
+            let expected = paces.of_running(run.expected);
             let until_hung = run.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
             let late = elapsed.saturating_sub(expected).min(elapsed / 4);
             (expected.saturating_sub(elapsed) + late).min(until_hung)

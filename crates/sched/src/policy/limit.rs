@@ -59,8 +59,8 @@ const MIN_LIMIT: u32 = 2;
 /// clusters. Most of them wait most of the time, and the long ones are only found by starting them.
 const UNKNOWN_AT_ONCE: u32 = 25;
 
-/// How many such specs keep a processor busy. More would only stretch each other. The number is the same
-/// with and without durations, so that the durations of a first run hold for the next one.
+/// How many such specs keep a processor busy. More would only stretch each other. A first run begins with
+/// as many as later ones, because a larger crowd would stretch the durations that they plan with.
 const UNKNOWN_PER_PROCESSOR: f64 = 8.0;
 
 /// Where the limit of a cluster begins, and how far it may rise.

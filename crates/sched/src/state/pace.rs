@@ -25,6 +25,9 @@ const NEAR: u32 = 2;
 /// The most that an assumption counts against what groups of some length really took.
 const ASSUMED: Duration = Duration::from_secs(60);
 
+/// Down to this pace, the groups that have ended may just be the quicker ones.
+const BY_CHANCE: f64 = 2.0 / 3.0;
+
 /// A record for each class of expected length. Each class covers lengths up to twice its lowest one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lengths(BTreeMap<u32, Record>);
@@ -128,6 +131,12 @@ impl Paces {
     pub fn of(&self, expected: Duration) -> Duration {
         expected.mul_f64(self.0.get(&length(expected)).copied().unwrap_or(1.0))
     }
+
+    /// The same for a group that still runs, and so is not among the quicker ones.
+    pub(crate) fn of_running(&self, expected: Duration) -> Duration {
+        let paced = self.of(expected);
+        if paced < expected.mul_f64(BY_CHANCE) { paced } else { paced.max(expected) }
+    }
 }
 
 // === impl Pace ===
@@ -187,6 +196,16 @@ mod tests {
         };
         assert_eq!(after(1, 10), [1, 300]);
         assert_eq!(after(30, 300), [1, 30]);
+    }
+
+    #[test]
+    fn only_much_quicker_groups_shorten_one_that_still_runs() {
+        let after = |took| {
+            let mut lengths = Lengths::default();
+            (0..40).for_each(|_| lengths.add_group(s(took), s(100)));
+            lengths.paces().of_running(s(100)).as_secs_f64().round() as u32
+        };
+        assert_eq!([50, 75, 150].map(after), [50, 100, 150]);
     }
 
     #[test]

@@ -33,7 +33,7 @@ impl Begun {
         self.last.is_none()
     }
 
-    /// Records the beginning of a probe, if the earlier ones leave a need for it. Returns whether they do.
+    /// Returns whether a probe is due, and if so, records that it begins.
     pub(super) fn add_if_due(&mut self, occasion: Occasion, now: Instant) -> bool {
         let is_due = match occasion {
             Occasion::AtStart => self.is_empty(),
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn only_the_probe_after_the_specs_follows_another_at_once() {
-        let occasions = [(AtStart, 0), (AtStart, 500), (AfterSpecs, 1), (ManyFailures, 120)];
+        let occasions = [(AtStart, 0), (AtStart, 500), (AfterSpecs, 501), (ManyFailures, 620)];
         assert_eq!(begins(occasions), [true, false, true, false]);
     }
 }
