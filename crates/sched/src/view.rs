@@ -146,6 +146,7 @@ impl Scheduler {
     }
 
     /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.
+    /// While such groups run, each process that is starting counts as one more.
     #[doc(hidden)]
     #[must_use]
     pub fn crowding(&self, id: ClusterId) -> f64 {
@@ -155,8 +156,13 @@ impl Scheduler {
             .processes_on(id)
             .flat_map(Process::running)
             .filter_map(|running| run.group(running.attempt.target, running.attempt.group))
-            .filter(|group| group.plan.has(BuiltInLimit::UnknownLoad));
-        (unknown.count() as f64 / processors(room)).max(1.0)
+            .filter(|group| group.plan.has(BuiltInLimit::UnknownLoad))
+            .count();
+        if unknown == 0 {
+            return 1.0;
+        }
+        let starting = run.processes_on(id).filter(|process| !process.has_asked()).count();
+        ((unknown + starting) as f64 / processors(room)).max(1.0)
     }
 
     /// The targets whose plan has not come.

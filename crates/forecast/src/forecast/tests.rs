@@ -147,6 +147,6 @@ fn specs_of_unknown_load_are_counted_alike_with_and_without_durations() {
 fn processes_start_slowly_beside_many_specs_of_unknown_load() {
     let [small, large] =
         [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[15]);
-    // Real runs on two processors are slower still: they needed 30 to 60 s for 16 processes.
-    assert!((15..=60).contains(&small) && large < 5, "{small}, {large}");
+    // Real runs on two processors needed 25 to 38 s for 16 processes.
+    assert!((25..=38).contains(&small) && large < 5, "{small}, {large}");
 }
