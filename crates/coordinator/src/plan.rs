@@ -112,6 +112,19 @@ pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
     hints
 }
 
+/// Numbers the innermost containers of the groups of unknown load. Suites other than Kubernetes'
+/// have no such groups, so their first run keeps the order of Ginkgo.
+pub(crate) fn containers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
+    let mut numbers = BTreeMap::new();
+    let unknown = plan.groups.iter().filter(|group| group.has(BuiltInLimit::UnknownLoad));
+    let numbered = unknown.filter_map(|group| {
+        let first = catalog.groups.get(group.id.0 as usize)?.first()?;
+        let next = count(numbers.len());
+        Some((group.id, *numbers.entry(&catalog.spec(*first).containers).or_insert(next)))
+    });
+    numbered.collect()
+}
+
 /// Whether nothing is known of the durations of most selected specs. No time is shown then.
 #[doc(hidden)]
 #[must_use]
@@ -243,6 +256,29 @@ mod tests {
         assert!(catalog.takes_cluster(SpecIndex(0)));
         catalog.specs[1].selection = Selection::Skipped;
         assert!(!catalog.takes_cluster(SpecIndex(0)));
+    }
+
+    #[test]
+    fn groups_of_unknown_load_are_numbered_by_their_innermost_container() {
+        let paths = ["a", "a b", "a", "a b", "c"];
+        let spec = |(path, group): (&str, u32)| Spec {
+            containers: path.split(' ').map(String::from).collect(),
+            leaf: group.to_string(),
+            location: CodeLocation::default(),
+            ordinal: 0,
+            labels: Vec::new(),
+            selection: Selection::Selected,
+            placement: Placement::Parallel(GroupIndex(group)),
+        };
+        let mut catalog = catalog(paths.into_iter().zip(0..).map(spec).collect());
+        catalog.groups = (0..5).map(|spec| vec![SpecIndex(spec)]).collect();
+        let mut plan =
+            target_plan(TargetId(0), &catalog, &Durations::default(), &Limits::default());
+        for group in &mut plan.groups[..4] {
+            group.tag_limits.push(BuiltInLimit::UnknownLoad as u32);
+        }
+        let numbers: Vec<u32> = containers(&catalog, &plan).into_values().collect();
+        assert_eq!(numbers, [0, 1, 0, 1]);
     }
 
     #[test]

@@ -25,6 +25,7 @@
 //! | A process is in one stage at a time, whoever started it. | `state::process` |
 //! | No process 1 starts, and no target ends, while the ledger may have results that nobody confirmed. | `state::unconfirmed` |
 //! | The parallel groups of a target are in one pool, open to all its clusters, by priority and then longest first. A busy process has one queued only if that delays nothing. | `policy::assignment` |
+//! | Groups without a known duration begin in the order of what their containers have taken so far. | `state::guesses` |
 //! | All clusters of a target finish at about the same time. | `policy::horizon` |
 //! | A queued group is taken back if another process can begin it earlier. | `policy::take_back` |
 //! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency`, `policy::limit` |
@@ -109,6 +110,15 @@ impl Scheduler {
     pub fn set_turns(&mut self, target: TargetId, turns: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
             target.turns = state::turns::Turns::new(turns);
+        }
+    }
+
+    /// Numbers the containers of a target's parallel groups, which decide the order of those with
+    /// equal guesses (`state::guesses`). This has no effect after [`Input::TargetPrepared`].
+    #[doc(hidden)]
+    pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
+        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
+            target.guessed = state::guesses::Guesses::new(containers);
         }
     }
 

@@ -21,7 +21,7 @@ use multibeam_sched::Scheduler;
 use super::ActiveRun;
 use super::events::specs_of;
 use crate::effects::Effect;
-use crate::plan::{is_mostly_guessed, target_hints, target_spread};
+use crate::plan::{containers, is_mostly_guessed, target_hints, target_spread};
 
 /// How often the rest of a run is forecast.
 const EVERY: Duration = Duration::from_secs(5);
@@ -186,6 +186,7 @@ impl ActiveRun {
         self.forecasts.guessed.extend(is_mostly_guessed(catalog, durations).then_some(plan.target));
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
+        self.scheduler.set_containers(plan.target, containers(catalog, plan));
         self.forecasts.conditions.hints.insert(plan.target, hints);
     }
 

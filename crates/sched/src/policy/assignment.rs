@@ -66,6 +66,7 @@ impl Run {
         let suits = |group: &GroupId| self.suits(session, process, &usage, *group);
         let group = target.waiting_up_to(longest).find(suits)?;
         let expected = self.group(session.target, group)?.plan.expected;
+        let group = target.guessed.instead_of(group, expected, suits).unwrap_or(group);
         let left = horizon.longest_group(session.id, load);
         let is_short = expected < left / 2;
         let group = if usage.is_light() && expected < left / 4 {
@@ -74,11 +75,11 @@ impl Run {
         } else {
             group
         };
-        let mut guessed = target.guessed.iter().filter(|(time, _)| is_short && time.0 <= longest);
-        let group = match guessed.find(|(_, group)| suits(group)) {
+        let mut guessed = target.guessed.up_to(longest).take_while(|_| is_short);
+        let group = match guessed.find(suits) {
             // It would wait behind what runs, and nothing else may overtake it.
-            Some((_, guessed)) if is_busy && *guessed != group => return None,
-            found => found.map_or(group, |(_, guessed)| *guessed),
+            Some(guessed) if is_busy && guessed != group => return None,
+            found => found.unwrap_or(group),
         };
         let group = target.turns.before(group, longest, suits).unwrap_or(group);
         // If the longest is too long to be queued, no other one is: a shorter one would overtake it, and long

@@ -149,7 +149,7 @@ impl Run {
             let limit = cluster.limit.current(bounds);
             usage.weights = Some(Weights {
                 hints: &target.hints,
-                unknown: unknown_weight(limit, cluster.room),
+                unknown: unknown_weight(limit, bounds, cluster.room),
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,

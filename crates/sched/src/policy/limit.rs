@@ -148,9 +148,9 @@ pub(crate) fn processors(room: Capacity) -> f64 {
 
 /// The weight of a spec of unknown load under this limit. The number of such specs falls in proportion
 /// to the limit, and rises in its steps. On a cluster of unknown capacity, they are ordinary specs.
-pub(crate) fn unknown_weight(limit: u32, room: Option<Capacity>) -> f64 {
+pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, room: Option<Capacity>) -> f64 {
     let Some(room) = room else { return 1.0 };
-    let (bounds, fitting) = (Bounds::of(Some(room)), fitting(room));
+    let fitting = fitting(room);
     let at_first = ((processors(room) * UNKNOWN_PER_PROCESSOR) as u32).min(UNKNOWN_AT_ONCE);
     let more = at_first.min(fitting).saturating_sub(bounds.first);
     let more = more * limit.min(bounds.first) / bounds.first;

@@ -10,6 +10,7 @@ use multibeam_model::plan::{BuiltInLimit, TargetPlan};
 use multibeam_model::{Cause, ClusterId, GroupId, Moment, SessionId};
 
 use super::group::{Group, GroupState};
+use super::guesses::Guesses;
 use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
 use super::turns::Turns;
@@ -58,7 +59,7 @@ pub(crate) struct Target {
     pub(crate) turns: Turns,
     pub(crate) hints: Hints,
     /// The groups of the pool whose duration is a guess.
-    pub(crate) guessed: BTreeSet<(Reverse<Duration>, GroupId)>,
+    pub(crate) guessed: Guesses,
     /// The groups of the pool that were lost before.
     pub(crate) retries: BTreeSet<GroupId>,
     /// How many groups of the pool are disruptive.
@@ -107,7 +108,7 @@ impl Target {
             pool: BTreeSet::new(),
             turns: Turns::default(),
             hints: Hints::default(),
-            guessed: BTreeSet::new(),
+            guessed: Guesses::default(),
             retries: BTreeSet::new(),
             disruptive: 0,
             pool_time: Duration::ZERO,
@@ -158,7 +159,7 @@ impl Target {
             self.disruptive += usize::from(group.plan.takes_cluster());
             self.pool_time += group.plan.expected;
             if self.hints.guessed.contains(&id) {
-                self.guessed.insert((Reverse(group.plan.expected), id));
+                self.guessed.enqueue(id, group.plan.expected);
             }
             if group.was_lost() {
                 self.retries.insert(id);
@@ -173,7 +174,7 @@ impl Target {
             && self.pool.remove(&(Reverse(group.plan.expected), id))
         {
             self.turns.dequeue(id, group.plan.expected);
-            self.guessed.remove(&(Reverse(group.plan.expected), id));
+            self.guessed.dequeue(id, group.plan.expected);
             self.disruptive -= usize::from(group.plan.takes_cluster());
             self.pool_time = self.pool_time.saturating_sub(group.plan.expected);
         }
@@ -181,8 +182,9 @@ impl Target {
 
     /// Whether a group waits of which neither the length nor the load is known.
     pub(crate) fn has_unknown_waiting(&self) -> bool {
-        let mut guessed = self.guessed.iter().filter_map(|(_, id)| self.groups.get(id));
-        guessed.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
+        let guessed = self.guessed.up_to(Duration::MAX);
+        let mut groups = guessed.filter_map(|id| self.groups.get(&id));
+        groups.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
     }
 
     /// Whether a group is in the pool.

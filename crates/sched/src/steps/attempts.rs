@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use std::time::Duration;
+
 use multibeam_model::command::{Decision, Refusal};
 use multibeam_model::event::What;
 use multibeam_model::link::StopHow;
@@ -51,8 +53,10 @@ impl Run {
     /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
     pub(super) fn seal(&mut self, attempt: AttemptId, failed: bool) {
         self.passes.needs_full |= self.unconfirmed.confirm(attempt);
-        if let Some(process) = self.live_on(attempt) {
-            self.detach(attempt, process, true);
+        let process = self.live_on(attempt);
+        let took = process.and_then(|process| self.detach(attempt, process, true));
+        if let Some((took, target)) = took.zip(self.targets.get_mut(&attempt.target)) {
+            target.guessed.learn(attempt.group, took);
         }
         let fail_fast = self.fail_fast;
         let Some(target) = self.targets.get_mut(&attempt.target) else {
@@ -225,14 +229,13 @@ impl Run {
         }
     }
 
-    /// Takes an attempt off its process; `done` if it came to an end there.
-    fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) {
+    /// Takes an attempt off its process; `done` if it came to an end there. Returns how long it
+    /// ran until that end.
+    fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) -> Option<Duration> {
         let now = self.now;
-        if done {
-            self.record_time(attempt, id);
-            if let Some(session) = self.sessions.get_mut(&id.session) {
-                session.progress += 1;
-            }
+        let took = if done { self.record_time(attempt, id) } else { None };
+        if done && let Some(session) = self.sessions.get_mut(&id.session) {
+            session.progress += 1;
         }
         if let Some(process) = self.process_mut(id) {
             process.drop_attempt(attempt, done, now);
@@ -243,24 +246,25 @@ impl Run {
                 worker.alone.take_if(|alone| *alone == attempt);
             }
         }
+        took
     }
 
-    /// Learns from the time that an attempt took.
-    fn record_time(&mut self, attempt: AttemptId, id: ProcessId) {
-        let Some(process) = self.process(id) else { return };
+    /// Learns from the time that an attempt took, and returns it.
+    fn record_time(&mut self, attempt: AttemptId, id: ProcessId) -> Option<Duration> {
+        let process = self.process(id)?;
         let serial = process.is_told_alone();
-        let mut running = process.running().iter();
-        let Some(mut running) = running.find(|run| run.attempt == attempt).copied() else { return };
+        let mut running = *process.running().iter().find(|run| run.attempt == attempt)?;
         running.timed_out |= process.is_hung(attempt);
         let took = self.now.since(running.since);
         if let Some(target) = self.targets.get_mut(&attempt.target) {
             target.add_group(took, running.expected);
         }
-        let Some(session) = self.sessions.get_mut(&id.session) else { return };
+        let session = self.sessions.get_mut(&id.session)?;
         session.pace.add_group(serial, took, running.expected);
         if !serial {
             self.adapt_concurrency(id.session, &running);
         }
+        Some(took)
     }
 
     /// Changes how many processes of a cluster get groups, if a parallel group that has finished shows that to

@@ -5,6 +5,7 @@ mod clean_ups;
 mod concurrency;
 mod deferred_passes;
 mod giving_up;
+mod guesses;
 mod life_cycle;
 mod losses;
 mod priorities;

@@ -62,7 +62,8 @@ fn the_limit_begins_with_what_the_cluster_has_free() {
 fn specs_of_unknown_load_begin_as_in_kubernetes_own_jobs_if_there_is_room() {
     let at_once = |millicores, pods, limits: [u32; 3]| {
         let room = Capacity { nodes: 2, millicores, memory: 64 << 30, pods };
-        limits.map(|limit| (f64::from(limit) / unknown_weight(limit, Some(room))).round() as u32)
+        let weight = |limit| unknown_weight(limit, Bounds::of(Some(room)), Some(room));
+        limits.map(|limit| (f64::from(limit) / weight(limit)).round() as u32)
     };
     assert_eq!(at_once(2000, 220, [4, 5, 2]), [16, 17, 8], "few processors");
     assert_eq!(at_once(4000, 220, [6, 7, 2]), [25, 26, 8]);

@@ -241,6 +241,12 @@ impl Rig {
         self.sched.set_hints(TargetId(0), Hints { guessed, ..Hints::default() });
     }
 
+    /// The containers of groups 0, 1, and so on of target 0.
+    pub(crate) fn containers(&mut self, containers: &[u32]) {
+        let groups = (0..).map(GroupId).zip(containers.iter().copied());
+        self.sched.set_containers(TargetId(0), groups.collect());
+    }
+
     /// The turns of the groups of target 0.
     pub(crate) fn turns(&mut self, turns: &[(u32, u32)]) {
         let turns = turns.iter().map(|(group, turn)| (GroupId(*group), *turn));
