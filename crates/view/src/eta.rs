@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use multibeam_model::event::Phase;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
@@ -15,6 +16,9 @@ use crate::time::between;
 
 /// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
 const RANGE: [f64; 2] = [0.68, 1.3];
+
+/// A parallel spec may end earlier or later than expected by this part of the time that it has run.
+const SLACK: f64 = 0.25;
 
 /// A narrower range is shown as one time.
 const MIN_RANGE: Duration = Duration::from_secs(10);
@@ -25,8 +29,8 @@ const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
 /// One spec in this many has to end before guessed durations give a lower bound.
 const SAMPLE: u32 = 5;
 
-/// The time that some targets still take, such as `about 4m10s`, `3m00s to 5m45s`, `at least 2m00s`,
-/// or `unknown time`. `None` before they begin, and when their last spec has ended.
+/// The time that some targets still take, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`,
+/// `at least 2m00s`, or `unknown time`. `None` before they begin, and when their last spec has ended.
 #[doc(hidden)]
 #[must_use]
 pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp) -> Option<String> {
@@ -43,7 +47,10 @@ pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp)
         let own = remaining(status, target, now)?;
         let unsure = uncertain_part(&status.targets[target], own);
         let [least, most] = RANGE.map(|factor| own - unsure + unsure.mul_f64(factor));
-        [low, left, high] = [low.max(least), left.max(own), high.max(most)];
+        let slack = longest_running(status, target, now).mul_f64(SLACK);
+        low = low.max(least.saturating_sub(slack));
+        left = left.max(own);
+        high = high.max(most + slack);
     }
     Some(if has_guess && low < MIN_RANGE {
         "unknown time".to_owned()
@@ -51,9 +58,19 @@ pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp)
         format!("at least {}", short(low))
     } else if high - low < MIN_RANGE {
         format!("about {}", short(left))
+    } else if low < Duration::from_secs(1) {
+        format!("up to {}", short(high))
     } else {
         format!("{} to {}", short(low), short(high))
     })
+}
+
+/// How long the oldest parallel spec of a target has run. The load of a cluster changes the whole
+/// length of a spec, so that its end stays uncertain when little is left.
+fn longest_running(status: &RunStatus, index: usize, now: Timestamp) -> Duration {
+    let sessions = status.sessions.values().filter(|own| own.target.0 as usize == index);
+    let running = sessions.filter(|own| own.phase != Phase::Serial).flat_map(|own| &own.running);
+    running.map(|spec| between(spec.since, now)).max().unwrap_or_default()
 }
 
 /// Whether no spec of a target is left.
@@ -174,6 +191,21 @@ mod tests {
         assert_eq!(shown(&status), "11m08s to 12m10s");
         status.targets[0].ran = Duration::from_secs(62);
         assert_eq!(shown(&status), "about 11m40s");
+    }
+
+    #[test]
+    fn a_parallel_spec_that_has_run_for_long_widens_the_range() {
+        let shown = |phase, left| {
+            let mut story = story();
+            story.session(1, 0, 0, 4).phase(1, phase).start(1, 1, "long");
+            story.at(150.0).start(1, 2, "short").at(160.0).outlook(0, left);
+            let mut status = story.status();
+            status.targets[0].left.parallel = Duration::ZERO;
+            text(&status, 0..1, at(160.0)).unwrap()
+        };
+        assert_eq!(shown(Phase::Parallel, 100), "1m00s to 2m20s");
+        assert_eq!(shown(Phase::Draining, 15), "up to 55s");
+        assert_eq!(shown(Phase::Serial, 100), "about 1m40s");
     }
 
     #[test]
