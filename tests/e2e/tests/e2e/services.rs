@@ -9,14 +9,14 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::processes;
+use crate::support::quarter;
 use crate::support::system::System;
 
 const VERSION: &str = suites::KUBERNETES;
 
 /// A run that notices lost workers quickly.
-fn shaped(scale: &str) -> RunFile {
-    RunFile::new(&suites::shaped(VERSION))
-        .env("SHAPED_SCALE", scale)
+fn shaped(scale: u32) -> RunFile {
+    quarter::run_file(scale)
         .set(&["limits"], json!({"grace": "2s", "lease": "10s", "heartbeat": "1s"}))
         .target("t", &["a", "b"])
 }
@@ -149,7 +149,7 @@ fn a_worker_with_another_suite_does_not_decide_what_a_run_is() {
 fn detached_and_cancelled() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
-    let run = system.submit(shaped("100"));
+    let run = system.submit(shaped(12));
     wait_for("specs to end", || {
         (system.status(&run)["targets"][0]["done"].as_u64()? > 5).then_some(())
     });
@@ -170,7 +170,7 @@ fn detached_and_cancelled() {
 fn assert_whole(scratch: &Scratch, results: &Results) {
     let report = results.report("t");
     assert!(report.suite_succeeded);
-    assert_eq!(report.count("passed"), 402);
+    assert_eq!(report.count("passed"), quarter::SPECS);
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
     for cluster in ["a", "b"] {
         trace::assert_serial_alone(cluster, &trace::executions(&scratch.trace(cluster)));
@@ -183,7 +183,7 @@ fn assert_whole(scratch: &Scratch, results: &Results) {
 fn a_worker_is_killed() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
-    let run = system.submit(shaped("120"));
+    let run = system.submit(shaped(16));
     wait_for("specs to run on b", || {
         (processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count() >= 2
             && scratch.trace("b").len() > 4)
@@ -202,7 +202,7 @@ fn a_worker_is_killed() {
 fn a_worker_is_stopped() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
-    let run = system.submit(shaped("120"));
+    let run = system.submit(shaped(16));
     wait_for("specs to run on b", || {
         (processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count() >= 2
             && scratch.trace("b").len() > 4)
@@ -220,7 +220,7 @@ fn a_worker_is_stopped() {
     assert_whole(&scratch, &results);
     // It comes back under a new id, for other runs.
     system.workers[2].signal(Signal::SIGCONT);
-    let next = system.submit(scratch.gated(shaped("2000")));
+    let next = system.submit(scratch.gated(shaped(300)));
     wait_for("a new worker on b", || (scratch.trace("b").len() > seen).then_some(()));
     scratch.open_gate();
     let _ = system.finish(&next, 0);
@@ -231,7 +231,7 @@ fn a_worker_that_is_restarted_is_not_waited_for() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let long = json!({"grace": "2s", "lease": "10m", "heartbeat": "1s"});
-    let run = system.submit(shaped("120").set(&["limits"], long));
+    let run = system.submit(shaped(16).set(&["limits"], long));
     let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count();
     wait_for("specs to run on b", || (on_b() >= 2 && scratch.trace("b").len() > 4).then_some(()));
     let old = system.workers.pop().unwrap();
@@ -244,7 +244,7 @@ fn a_worker_that_is_restarted_is_not_waited_for() {
     let results = system.finish(&run, 0);
     let report = results.report("t");
     assert!(report.suite_succeeded);
-    assert_eq!(report.count("passed"), 402);
+    assert_eq!(report.count("passed"), quarter::SPECS);
     let lost = results.target("t")["lostAttempts"].as_array().unwrap().len();
     assert!(lost <= 2, "{lost} attempts were lost, of two processes");
 }
@@ -253,7 +253,7 @@ fn a_worker_that_is_restarted_is_not_waited_for() {
 fn a_new_coordinator_waits_for_unreachable_processes() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
-    let run = system.submit(shaped("60"));
+    let run = system.submit(shaped(8));
     let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count();
     wait_for("specs to run on b", || (on_b() >= 2 && scratch.trace("b").len() > 4).then_some(()));
     // Its guards keep its suite processes alive until the lease is over.
@@ -269,7 +269,7 @@ fn a_new_coordinator_waits_for_unreachable_processes() {
 fn ctrl_c_without_a_ledger() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
-    let path = scratch.run_file("run.yaml", shaped("50"));
+    let path = scratch.run_file("run.yaml", shaped(7));
     let run = system.user(&["run", "--plain", "-f", path.to_str().unwrap()]);
     let run = scratch.start(run);
     wait_for("specs to run", || (scratch.trace("b").len() > 4).then_some(()));

@@ -9,6 +9,7 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::processes;
+use crate::support::quarter;
 use crate::support::relay::Relay;
 use crate::support::system::System;
 
@@ -16,8 +17,7 @@ const VERSION: &str = suites::KUBERNETES;
 
 /// A run that is long enough for a takeover in the middle.
 fn shaped() -> RunFile {
-    RunFile::new(&suites::shaped(VERSION))
-        .env("SHAPED_SCALE", "30")
+    quarter::run_file(5)
         .set(&["limits"], json!({"grace": "2s", "lease": "60s", "heartbeat": "1s"}))
         .target("t", &["a", "b"])
 }
@@ -49,8 +49,8 @@ fn assert_once(scratch: &Scratch, results: &Results) {
     assert!(twice.is_empty(), "ran twice: {twice:?}");
     let report = results.report("t");
     assert!(report.suite_succeeded);
-    assert_eq!(report.count("passed"), 402);
-    assert_eq!(times.len(), 402);
+    assert_eq!(report.count("passed"), quarter::SPECS);
+    assert_eq!(times.len(), quarter::SPECS);
     assert_eq!(results.target("t")["lostAttempts"], json!([]));
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
 }
@@ -164,7 +164,7 @@ fn a_cancellation_outlives_its_coordinator() {
     let results = system.finish(&run, 2);
     let target = results.target("t");
     assert_eq!(target["verdict"], "incomplete");
-    assert!(begun(&scratch) < 402, "the run was not cancelled");
+    assert!(begun(&scratch) < quarter::SPECS, "the run was not cancelled");
     processes::wait_until_gone(scratch.path());
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod netns;
 pub(crate) mod pipes;
 pub(crate) mod plain;
 pub(crate) mod processes;
+pub(crate) mod quarter;
 pub(crate) mod relay;
 pub(crate) mod stored;
 pub(crate) mod system;

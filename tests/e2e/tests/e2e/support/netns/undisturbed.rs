@@ -9,6 +9,8 @@ use multibeam_e2e::{
 };
 use serde_json::{Value, json};
 
+use crate::support::quarter;
+
 /// The Ginkgo version of both suites.
 const VERSION: &str = suites::KUBERNETES;
 /// The only target of a run.
@@ -19,9 +21,9 @@ pub(super) const CLUSTERS: [&str; 2] = ["a", "b"];
 /// The suite of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Suite {
-    /// The conformance-shaped suite, in which everything passes.
+    /// A quarter of the conformance-shaped suite, in which everything passes.
     Shaped,
-    /// The Serial specs of that suite.
+    /// All Serial specs of that suite.
     Serial,
     /// The zoo, in which many specs fail intentionally.
     Zoo,
@@ -31,8 +33,7 @@ impl Suite {
     /// A run file for it. With `slow`, the parallel phase is long enough for all faults.
     pub(super) fn run_file(self, slow: bool) -> RunFile {
         let file = match self {
-            Self::Shaped => RunFile::new(&suites::shaped(VERSION))
-                .env("SHAPED_SCALE", if slow { "100" } else { "6000" }),
+            Self::Shaped => quarter::run_file(if slow { 11 } else { 6000 }),
             // The longest of these specs takes as long as a short lease.
             Self::Serial => RunFile::new(&suites::shaped(VERSION))
                 .env("SHAPED_SCALE", if slow { "30" } else { "6000" })
@@ -71,7 +72,7 @@ impl Suite {
         assert_rendered_as_by_ginkgo(VERSION, &results.target_dir(TARGET));
         let executions = executions(scratch);
         match self {
-            Self::Shaped => assert_eq!(report.count("passed"), 402),
+            Self::Shaped => assert_eq!(report.count("passed"), quarter::SPECS),
             Self::Serial => assert_eq!(report.count("passed"), 25),
             Self::Zoo if dead.is_empty() => assert_plain_zoo(&report, &executions),
             Self::Zoo => {}

@@ -1,0 +1,17 @@
+//! A quarter of the conformance-shaped suite. A spec costs much processor time where unoptimised
+//! services handle it, and a fault needs only a run that lasts long enough.
+
+use multibeam_e2e::{RunFile, suites};
+use serde_json::json;
+
+/// How many specs it has. Eight of them are serial.
+pub(crate) const SPECS: usize = 106;
+
+/// A run file without targets. The parallel specs sleep for 712 s in all, divided by `scale`.
+pub(crate) fn run_file(scale: u32) -> RunFile {
+    RunFile::new(&suites::shaped(suites::KUBERNETES))
+        .env("SHAPED_SCALE", &scale.to_string())
+        .set(&["suite", "focus"], json!([r"\[sig-(apps|auth|cli|network)\]"]))
+        // With long specs, some processes would end no spec for most of the run.
+        .set(&["suite", "skip"], json!(["CronJob|StatefulSet"]))
+}
