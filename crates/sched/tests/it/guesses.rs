@@ -20,8 +20,9 @@ fn order(groups: &[Group], prepare: impl FnOnce(&mut Rig)) -> Vec<usize> {
     rig.ask("s1p1");
     let run_one = |_| {
         let said = rig.take();
-        let attempt = said.iter().find_map(|line| line.strip_suffix(" to s1p1")).unwrap();
-        let id: usize = attempt.trim_start_matches('g').trim_end_matches("#1").parse().unwrap();
+        let attempt = said.iter().find_map(|line| line.strip_suffix(" to s1p1")).expect("a group");
+        let id: usize =
+            attempt.trim_start_matches('g').trim_end_matches("#1").parse().expect("an id");
         rig.started("s1p1", attempt);
         rig.wait(groups[id].2);
         rig.sealed("s1p1", attempt);
