@@ -261,17 +261,10 @@ mod tests {
     #[test]
     fn groups_of_unknown_load_are_numbered_by_their_innermost_container() {
         let paths = ["a", "a b", "a", "a b", "c"];
-        let spec = |(path, group): (&str, u32)| Spec {
-            containers: path.split(' ').map(String::from).collect(),
-            leaf: group.to_string(),
-            location: CodeLocation::default(),
-            ordinal: 0,
-            labels: Vec::new(),
-            selection: Selection::Selected,
-            placement: Placement::Parallel(GroupIndex(group)),
-        };
-        let mut catalog = catalog(paths.into_iter().zip(0..).map(spec).collect());
-        catalog.groups = (0..5).map(|spec| vec![SpecIndex(spec)]).collect();
+        let mut catalog = sample::catalog(paths);
+        for (spec, path) in catalog.specs.iter_mut().zip(paths) {
+            spec.containers = path.split(' ').map(String::from).collect();
+        }
         let mut plan =
             target_plan(TargetId(0), &catalog, &Durations::default(), &Limits::default());
         for group in &mut plan.groups[..4] {

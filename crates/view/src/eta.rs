@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use multibeam_model::event::Phase;
-use multibeam_model::status::{RunStatus, TargetStatus};
+use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
 
@@ -68,9 +68,13 @@ pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp)
 /// How long the oldest parallel spec of a target has run. The load of a cluster changes the whole
 /// length of a spec, so that its end stays uncertain when little is left.
 fn longest_running(status: &RunStatus, index: usize, now: Timestamp) -> Duration {
-    let sessions = status.sessions.values().filter(|own| own.target.0 as usize == index);
-    let running = sessions.filter(|own| own.phase != Phase::Serial).flat_map(|own| &own.running);
+    let parallel = sessions(status, index).filter(|own| own.phase != Phase::Serial);
+    let running = parallel.flat_map(|own| &own.running);
     running.map(|spec| between(spec.since, now)).max().unwrap_or_default()
+}
+
+fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionStatus> {
+    status.sessions.values().filter(move |own| own.target.0 as usize == target)
 }
 
 /// Whether no spec of a target is left.
@@ -86,8 +90,7 @@ fn is_guess(target: &TargetStatus) -> bool {
 /// What the specs of a target that wait for a process take at least, by those that have ended.
 fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Duration> {
     let target = &status.targets[index];
-    let sessions = status.sessions.values().filter(|own| own.target.0 as usize == index);
-    let running: usize = sessions.map(|session| session.running.len()).sum();
+    let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
     let has_waiting = running + (target.done as usize) < target.selected as usize;
     let outlook =
         target.outlook.filter(|_| has_waiting && target.done >= target.selected / SAMPLE)?;

@@ -56,14 +56,11 @@ impl Guesses {
         if self.longest.get(&container).is_some_and(|longest| *longest >= took) {
             return;
         }
-        let members = self.members.remove(&container).unwrap_or_default();
-        for (&member, &guess) in &members {
-            self.dequeue(member, guess);
+        for (&member, &guess) in self.members.get(&container).into_iter().flatten() {
+            self.waiting.remove(&self.place(member, guess));
+            self.waiting.insert((Reverse(guess), Reverse(took), member));
         }
         self.longest.insert(container, took);
-        for (member, guess) in members {
-            self.enqueue(member, guess);
-        }
     }
 
     /// The groups whose guess is at most `most`.

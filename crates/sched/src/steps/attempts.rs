@@ -1,7 +1,6 @@
 //! What becomes of attempts: assigned, begun, sealed, lost, returned, or refused by the ledger.
 
 use std::collections::BTreeSet;
-
 use std::time::Duration;
 
 use multibeam_model::command::{Decision, Refusal};
@@ -55,13 +54,13 @@ impl Run {
         self.passes.needs_full |= self.unconfirmed.confirm(attempt);
         let process = self.live_on(attempt);
         let took = process.and_then(|process| self.detach(attempt, process, true));
-        if let Some((took, target)) = took.zip(self.targets.get_mut(&attempt.target)) {
-            target.guessed.learn(attempt.group, took);
-        }
         let fail_fast = self.fail_fast;
         let Some(target) = self.targets.get_mut(&attempt.target) else {
             return;
         };
+        if let Some(took) = took {
+            target.guessed.learn(attempt.group, took);
+        }
         target.dequeue(attempt.group);
         let Some(group) = target.groups.get_mut(&attempt.group) else {
             return;
