@@ -82,9 +82,8 @@ dist: ## what a release consists of, in dist/: static programs, archives, Debian
 	@tests/need cargo python3
 	deploy/dist dist
 
-fuzz: ## damaged bytes for every decoder, 10 s each
-	@tests/need cargo g++
-	fuzz/run 10
+fuzz: ## libFuzzer on every decoder, for FUZZ_SECONDS (10) each; needs a C++ compiler
+	@tests/fuzz/run $${FUZZ_SECONDS:-10}
 
 clean: ## remove what was built
 	cargo clean

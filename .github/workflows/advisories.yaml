@@ -5,7 +5,7 @@ on:
   schedule:
     - cron: "17 5 * * *"
   pull_request:
-    paths: [Cargo.lock, fuzz/Cargo.lock, deny.toml]
+    paths: [Cargo.lock, deny.toml]
   workflow_dispatch:
 
 permissions:

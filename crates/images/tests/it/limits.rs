@@ -12,7 +12,7 @@ use crate::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::server::{Fault, Server};
 use crate::suite::{RELEASE, get, left, registry};
 
-#[path = "../../../../fuzz/src/image_seeds.rs"]
+#[path = "../../../../tests/fuzz/src/seeds/images.rs"]
 mod seeds;
 
 const SUITE: &str = "usr/local/bin/e2e.test";

@@ -1,9 +1,7 @@
 //! The parts of an incoming state, in any order. The first byte says what the receiver has, and
 //! whether the sums are made right: without that, hardly a part would be looked at.
-#![no_main]
 
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
 use multibeam_aggregator::peers::PeerConfig;
 use multibeam_aggregator::peers::assemble::{Assembler, Step};
 use multibeam_aggregator::peers::sum::Sum;
@@ -12,10 +10,10 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1::InstallRequest;
 use prost::Message as _;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     let Some((&flags, rest)) = data.split_first() else { return };
     let mut sum = Sum::default();
-    let mut requests = multibeam_fuzz::split(rest).into_iter().map_while(|part| {
+    let mut requests = crate::parts::split(rest).into_iter().map_while(|part| {
         let mut request = InstallRequest::decode(part).ok()?;
         if let (true, Some(part)) = (flags & 1 == 0, &request.part) {
             request.sum = Bytes::copy_from_slice(&sum.add(part));
@@ -45,4 +43,4 @@ fuzz_target!(|data: &[u8]| {
             Err(_) => return,
         }
     }
-});
+}

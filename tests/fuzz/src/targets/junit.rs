@@ -1,11 +1,8 @@
 //! JUnit files of any tool: read, and held against the rules.
-#![no_main]
 
-use libfuzzer_sys::fuzz_target;
 use multibeam_conformance::junit::Junit;
-use multibeam_fuzz as _;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     match Junit::read(data) {
         Ok(junit) => {
             let lines = 1 + data.iter().filter(|byte| **byte == b'\n').count() as u64;
@@ -18,4 +15,4 @@ fuzz_target!(|data: &[u8]| {
         }
         Err(error) => assert!(!error.to_string().is_empty() && error.line() != Some(0)),
     }
-});
+}

@@ -1,14 +1,11 @@
 //! Messages between coordinator and worker, either way. What can be read is written back and read
 //! the same.
-#![no_main]
 
-use libfuzzer_sys::fuzz_target;
-use multibeam_fuzz as _;
 use multibeam_model::link::{CoordinatorMessage, WorkerMessage};
 use multibeam_proto::coordinator::v1 as wire;
 use prost::Message as _;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     let _ = serde_json::from_slice::<multibeam_model::remark::Remark>(data);
     let Some((&way, data)) = data.split_first() else { return };
     if way & 1 == 0 {
@@ -24,4 +21,4 @@ fuzz_target!(|data: &[u8]| {
             assert_eq!(CoordinatorMessage::try_from(again), Ok(message));
         }
     }
-});
+}

@@ -1,26 +1,23 @@
 //! What a worker sends of a suite: read as it stands and as it comes, packed, and planned.
-#![no_main]
 
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
 use multibeam_coordinator::plan::target_plan;
-use multibeam_fuzz as _;
 use multibeam_ginkgo::admission::Admission;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
 use multibeam_model::run::Limits;
 use multibeam_rt::packed::unpack;
 
-/// Far more than an input is, and little enough for the allocator here.
+/// Far more than an input is, and less than a target may allocate.
 const MAX_BYTES: usize = 4 << 20;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     read(Bytes::copy_from_slice(data));
     if let Ok(plain) = unpack(data, MAX_BYTES) {
         assert!(plain.len() <= MAX_BYTES);
         read(plain.into());
     }
-});
+}
 
 fn read(bytes: Bytes) {
     let Ok(Admission { catalog, report, .. }) = Admission::decode(&bytes) else { return };

@@ -1,11 +1,8 @@
 //! A file of a suite or a plugin, of each kind, from which secrets are taken.
-#![no_main]
 
 use std::io::Cursor;
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use multibeam_fuzz as _;
 use multibeam_model::secrets::Redactor;
 use multibeam_model::secrets::internal::mask_text;
 use multibeam_redact::{Cleaner, Masks};
@@ -14,7 +11,7 @@ static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {
     Redactor::of_values(["hunter22", "postgres", "a: \"b\"\n<c>&d</c>"].map(str::to_owned).into())
 });
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     let cleaner = Cleaner::new(&REDACTOR);
     for name in ["a", "a.yaml", "a.log"] {
         let mut out = Vec::new();
@@ -26,4 +23,4 @@ fuzz_target!(|data: &[u8]| {
     masks.read_text(data);
     masks.read_report(data);
     let _ = REDACTOR.redact(&mask_text(&String::from_utf8_lossy(data)));
-});
+}

@@ -1,12 +1,9 @@
 //! Logs of any tool: read, in one piece and byte by byte. Also what the pods of a probe print.
-#![no_main]
 
 use std::io::{self, Read};
 use std::time::Duration;
 
-use libfuzzer_sys::fuzz_target;
 use multibeam_conformance::log::Log;
-use multibeam_fuzz as _;
 use multibeam_probe::{Board, Node, Site, diagnose, doubts};
 use serde_json::json;
 
@@ -30,13 +27,13 @@ fn probe(data: &[u8]) {
     let pods = ["client-0", "server-0"].map(|name| json!({"metadata": {"name": name}, "status": status}));
     let events = serde_json::from_slice(data).unwrap_or_default();
     board.see_pods(&json!({"items": pods}), &events, &[]);
-    let round = board.round(0).unwrap();
+    let round = board.round(0).expect("both pods run");
     board.heard(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
     let seen = board.observations();
     let _ = (diagnose(&seen), doubts(&seen));
 }
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     probe(data);
     let whole = Log::read(data);
     if let Ok(log) = &whole {
@@ -46,4 +43,4 @@ fuzz_target!(|data: &[u8]| {
     if let (Ok(whole), Ok(dripped)) = (whole, Log::read(Dripping(data))) {
         assert_eq!(whole, dripped);
     }
-});
+}

@@ -1,14 +1,12 @@
 //! Commands from coordinators and workers: read, and applied one after the other.
-#![no_main]
 
-use libfuzzer_sys::fuzz_target;
 use multibeam_ledger::Ledger;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::Command;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     let mut ledger = Ledger::default();
-    for bytes in multibeam_fuzz::split(data) {
+    for bytes in crate::parts::split(data) {
         if let Ok((attachment, _)) = Attachment::decode(bytes) {
             let _ = ledger.attach(ledger.applied() + 1, &attachment);
         }
@@ -19,4 +17,4 @@ fuzz_target!(|data: &[u8]| {
     }
     let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
     assert_eq!(again.hash(), ledger.hash());
-});
+}

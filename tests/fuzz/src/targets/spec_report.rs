@@ -1,16 +1,13 @@
 //! What a suite process reports: read, and rendered into the files of a target.
-#![no_main]
 
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
-use multibeam_fuzz as _;
 use multibeam_ginkgo::protocol;
 use multibeam_ginkgo::render::{Dialect, MemorySource, console, json, junit};
 use multibeam_ginkgo::report::cut::Cutter;
 use multibeam_ginkgo::report::{Report, SpecReport, SpecSummary, SuiteHeader, parse_reports};
 use multibeam_ginkgo::version::Version;
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     for path in ["/did-run", "/suite-did-end", "/before-suite-completed"] {
         let request = protocol::Request::parse("POST", path, Bytes::copy_from_slice(data));
         if let Ok(protocol::Request::SuiteDidEnd(report)) = request {
@@ -34,7 +31,7 @@ fuzz_target!(|data: &[u8]| {
     for report in parse_reports(data).into_iter().flatten() {
         render(MemorySource::try_from(report));
     }
-});
+}
 
 fn render<E>(source: Result<MemorySource, E>) {
     let Ok(source) = source else { return };

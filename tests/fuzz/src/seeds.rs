@@ -1,17 +1,13 @@
-//! Writes inputs to begin with into `DIR/<target>/`: `seeds DIR`. They are made anew each time, so
-//! that they follow the formats.
+//! The valid inputs that a target begins with. They are made each time, so that they follow the formats.
 
-mod image_seeds;
+mod images;
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::{env, fs, io};
+use std::io;
 
 use bytes::Bytes;
-use libfuzzer_sys as _;
 use multibeam_aggregator::store::{self, Disk as _, Identity};
 use multibeam_aggregator::{Member, Store, StoreError};
-use multibeam_fuzz::join;
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::catalog::{
     Catalog, GroupIndex, Placement, SerialIndex, Spec, SpecIndex as CatalogIndex,
@@ -36,34 +32,33 @@ use prost::Message as _;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-fn main() -> io::Result<()> {
-    let dir = env::args().nth(1).unwrap_or_else(|| "corpus".to_owned());
-    let write = |target: &str, inputs: Vec<Vec<u8>>| {
-        let dir = Path::new(&dir).join(target);
-        fs::create_dir_all(&dir)?;
-        let mut inputs = inputs.iter().enumerate();
-        inputs.try_for_each(|(number, input)| fs::write(dir.join(format!("seed-{number}")), input))
-    };
-    write("raft_envelope", raft_messages())?;
-    write("state_parts", vec![state_parts()])?;
-    write("command", vec![join(commands().iter().map(Vec::as_slice))])?;
-    write("snapshot", snapshots())?;
-    write("link_message", link_messages())?;
-    write("spec_report", reports())?;
-    // What process 1 of the suite `quirks` has sent to the real `ginkgo`.
-    write("rpc", vec![include_bytes!("rpc-calls.gob").into()])?;
-    write("junit", vec![JUNIT.into()])?;
+use crate::parts::join;
+
+/// The seeds of a target.
+pub(crate) fn for_target(name: &str) -> io::Result<Vec<Vec<u8>>> {
     let event = |action| json!({"Action": action, "Package": "p", "Test": "TestA"}).to_string();
-    write("results", vec![JUNIT.into(), ["run", "fail"].map(event).join("\n").into()])?;
-    write("log", vec![LOG.into()])?;
-    write("audit", AUDIT.map(Vec::from).into())?;
-    write("archive", archives()?)?;
-    write("redact", [archives()?, WITH_SECRETS.map(Vec::from).into()].concat())?;
-    write("image", image_seeds::images()?)?;
-    write("admission", admissions()?)?;
-    write("submit", submissions())?;
-    write("run_record", run_records())?;
-    write("backup", vec![backup()?])
+    Ok(match name {
+        "admission" => admissions()?,
+        "archive" => archives()?,
+        "audit" => AUDIT.map(Vec::from).into(),
+        "backup" => vec![backup()?],
+        "command" => vec![join(commands().iter().map(Vec::as_slice))],
+        "image" => images::images()?,
+        "junit" => vec![JUNIT.into()],
+        "link_message" => link_messages(),
+        "log" => vec![LOG.into()],
+        "raft_envelope" => raft_messages(),
+        "redact" => [archives()?, WITH_SECRETS.map(Vec::from).into()].concat(),
+        "results" => vec![JUNIT.into(), ["run", "fail"].map(event).join("\n").into()],
+        // What process 1 of the suite `quirks` has sent to the real `ginkgo`.
+        "rpc" => vec![include_bytes!("seeds/rpc-calls.gob").into()],
+        "run_record" => run_records(),
+        "snapshot" => snapshots(),
+        "spec_report" => reports(),
+        "state_parts" => vec![state_parts()],
+        "submit" => submissions(),
+        _ => return Err(io::Error::other(format!("the target {name} has no seeds"))),
+    })
 }
 
 /// JSON, YAML, and XML with the secrets of the target `redact`.
@@ -362,7 +357,6 @@ fn run_records() -> Vec<Vec<u8>> {
 fn backup() -> io::Result<Vec<u8>> {
     /// The first line, what stands before a frame's body behind its kind, and what behind it.
     const FRAME: (usize, usize, usize) = ("multibeam-backup 1\n".len(), 4, 8);
-    multibeam_fuzz::allow(256 << 20);
     let directory = tempfile::tempdir()?;
     let failed = |error: StoreError| io::Error::other(error.to_string());
     let mut store = Store::open(directory.path()).map_err(failed)?;
@@ -452,7 +446,6 @@ fn link_messages() -> Vec<Vec<u8>> {
             run: run(),
             process: process(),
             order: Some(wire::ProcessOrder { kind: Some(kind) }),
-            ..wire::ProcessCommand::default()
         })
     };
     let prepare = wire::Prepare {

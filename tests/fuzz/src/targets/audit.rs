@@ -1,14 +1,11 @@
 //! An audit log, the requests in it, and the description of an API.
-#![no_main]
 
 use std::sync::{LazyLock, Mutex};
 
-use libfuzzer_sys::fuzz_target;
 use multibeam_coverage::events::reduce;
 use multibeam_coverage::live::Live;
 use multibeam_coverage::matching::Router;
 use multibeam_coverage::operations::{Description, known};
-use multibeam_fuzz as _;
 
 static ROUTER: LazyLock<Router> = LazyLock::new(|| {
     Router::new(&known().into_iter().map(|known| known.operation).collect::<Vec<_>>())
@@ -17,7 +14,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
 /// It takes longer to make one than to read an input.
 static LIVE: LazyLock<Mutex<Live>> = LazyLock::new(|| Live::new(Vec::new(), "e2e.test").into());
 
-fuzz_target!(|data: &[u8]| {
+pub(crate) fn check(data: &[u8]) {
     let _ = LIVE.lock().expect("a panic ends the fuzzer").read(data);
     let _ = reduce(data);
     let _ = Description::parse(data);
@@ -26,4 +23,4 @@ fuzz_target!(|data: &[u8]| {
         let (verb, uri) = line.split_once(' ').unwrap_or(("get", line));
         let _ = ROUTER.find(verb, uri);
     }
-});
+}

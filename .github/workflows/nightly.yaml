@@ -1,0 +1,55 @@
+# These jobs try new inputs every night, so they can fail whatever has changed. `.ci/run` gives the same targets
+# and searches a fixed set of inputs.
+name: nightly
+
+on:
+  schedule:
+    - cron: "43 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
+      # Each night goes on with the inputs that the last one has kept.
+      - uses: actions/cache@v6
+        with:
+          path: target/fuzz/corpus
+          key: fuzz-corpus-${{ github.run_id }}
+          restore-keys: fuzz-corpus-
+      - run: make fuzz FUZZ_SECONDS=300
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: fuzz
+          path: target/fuzz/artifacts
+
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: stable
+          cache: false
+      - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
+      - run: make soak
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: soak
+          path: target/soak
