@@ -6,10 +6,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::protocol::rpc::NewerFields;
 use multibeam_model::compat::ASK_VERSION;
-use sha2::{Digest as _, Sha256};
 
 use super::DiscoverError;
 use super::unchanged::LastRead;
@@ -78,8 +78,9 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     Ok(Binary { path: absolute, digest })
 }
 
+/// A suite is large, and without SHA instructions aws-lc hashes twice as fast as the crate `sha2`.
 fn sha256(mut file: File) -> io::Result<String> {
-    let mut digest = Sha256::new();
+    let mut digest = Context::new(&SHA256);
     let mut buffer = vec![0; 1 << 20];
     loop {
         match file.read(&mut buffer) {
@@ -89,7 +90,7 @@ fn sha256(mut file: File) -> io::Result<String> {
             Err(error) => return Err(error),
         }
     }
-    Ok(hex::encode(digest.finalize()))
+    Ok(hex::encode(digest.finish()))
 }
 
 /// What the words in a suite binary tell about it.
