@@ -66,10 +66,9 @@ pub fn plan_in_run(
     if run.targets.get(target.0 as usize).is_some_and(|target| runs_as_ginkgo(&target.suite)) {
         return plan;
     }
-    let specs: Vec<&Vec<SpecIndex>> = catalog.groups.iter().chain(&catalog.serial_groups).collect();
     // Only process 1 runs disruptive groups. No spec of Kubernetes has the text of a serial one.
     for group in plan.groups.iter_mut().filter(|group| !group.avoid_first) {
-        let specs = specs[group.id.0 as usize];
+        let specs = specs_of(catalog, group.id);
         let is_unknown = !group.serial
             && catalog.is_kubernetes()
             && !selected(catalog, specs).any(|spec| durations.is_weighed(&catalog.full_text(spec)));
@@ -112,13 +111,24 @@ pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
     hints
 }
 
+/// The specs of a group. Serial groups are numbered after the parallel ones.
+pub(crate) fn specs_of(catalog: &Catalog, group: GroupId) -> &[SpecIndex] {
+    let place = group.0 as usize;
+    let parallel = catalog.groups.len();
+    let specs = match place.checked_sub(parallel) {
+        None => catalog.groups.get(place),
+        Some(place) => catalog.serial_groups.get(place),
+    };
+    specs.map_or(&[], Vec::as_slice)
+}
+
 /// Numbers the innermost containers of the groups of unknown load. Suites other than Kubernetes'
 /// have no such groups, so their first run keeps the order of Ginkgo.
 pub(crate) fn containers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
     let mut numbers = BTreeMap::new();
     let unknown = plan.groups.iter().filter(|group| group.has(BuiltInLimit::UnknownLoad));
     let numbered = unknown.filter_map(|group| {
-        let first = catalog.groups.get(group.id.0 as usize)?.first()?;
+        let first = specs_of(catalog, group.id).first()?;
         let next = count(numbers.len());
         Some((group.id, *numbers.entry(&catalog.spec(*first).containers).or_insert(next)))
     });

@@ -3,6 +3,7 @@
 package generated
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 type description struct {
 	// Main has what TestMain does: before the tests, in a plain Go test, and after the tests.
 	Main struct{ Before, Beside, After string }
+	// Title is what the suite calls itself, instead of "Generated".
+	Title string
 	// Version is the answer to --version. Without one, the suite does not have that flag.
 	Version string
 	// Config has the options that the suite's code sets, such as "skip=reads".
@@ -108,7 +111,7 @@ func TestGenerated(t *testing.T) {
 			panic("unknown option " + option)
 		}
 	}
-	RunSpecs(t, "Generated", config, reporting)
+	RunSpecs(t, cmp.Or(suite.Title, "Generated"), config, reporting)
 }
 
 // declareAll declares nodes. If they are shuffled, specs and containers come as from a loop over a map.

@@ -11,7 +11,8 @@ use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::status::Failure;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, SpecState, TargetId};
 
-use super::{ActiveRun, events};
+use super::ActiveRun;
+use crate::plan::specs_of;
 
 impl ActiveRun {
     /// Shows the results of a target's specs as they are in its report, or would be if it were written now.
@@ -34,7 +35,7 @@ impl ActiveRun {
             status.and_then(|target| target.unsealed.iter().find(|open| open.attempt == attempt));
         let in_status = in_status.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected.in_target(attempt.target);
-        let specs = events::specs_of(catalog, attempt.group).iter();
+        let specs = specs_of(catalog, attempt.group).iter();
         let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
         let done = selected.skip(in_status).filter_map(|spec| {
             let report = found.received.values().find(|report| report.spec.0 == spec.0)?;

@@ -2,24 +2,14 @@
 
 use std::time::Duration;
 
-use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
+use multibeam_ginkgo::catalog::SpecIndex;
 use multibeam_history::is_worth_learning;
 use multibeam_model::event::What;
 use multibeam_model::link::ProcessNews;
-use multibeam_model::{AttemptId, ClusterId, GroupId, ProcessId};
+use multibeam_model::{AttemptId, ClusterId, ProcessId};
 
 use super::ActiveRun;
-
-/// The specs of a group. Serial groups are numbered after the parallel ones.
-pub(super) fn specs_of(catalog: &Catalog, group: GroupId) -> &[SpecIndex] {
-    let place = group.0 as usize;
-    let parallel = catalog.groups.len();
-    let specs = match place.checked_sub(parallel) {
-        None => catalog.groups.get(place),
-        Some(place) => catalog.serial_groups.get(place),
-    };
-    specs.map_or(&[], Vec::as_slice)
-}
+use crate::plan::specs_of;
 
 impl ActiveRun {
     /// How long an attempt should take.

@@ -19,9 +19,8 @@ use multibeam_rt::background::Priority;
 use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
-use super::events::specs_of;
 use crate::effects::Effect;
-use crate::plan::{containers, is_mostly_guessed, target_hints, target_spread};
+use crate::plan::{containers, is_mostly_guessed, specs_of, target_hints, target_spread};
 
 /// How often the rest of a run is forecast.
 const EVERY: Duration = Duration::from_secs(5);

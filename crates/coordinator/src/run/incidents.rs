@@ -8,9 +8,8 @@ use multibeam_model::incident::{Incident, OutputCut};
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::ActiveRun;
-use super::events::specs_of;
 use crate::effects::Effect;
-use crate::plan::limit;
+use crate::plan::{limit, specs_of};
 
 impl ActiveRun {
     /// Warns that a part of the output of a process is not kept. Watchers see this when it begins; the amount

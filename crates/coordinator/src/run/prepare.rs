@@ -18,7 +18,7 @@ use super::suite::Found;
 use crate::catalog::SentCatalog;
 use crate::clock::wall;
 use crate::effects::Effect;
-use crate::plan::is_mostly_guessed;
+use crate::plan::{is_mostly_guessed, specs_of};
 
 /// About how many processes `auto` keeps busy, for the first estimate.
 const AUTO_PROCESSES: u32 = 20;
@@ -179,7 +179,7 @@ impl ActiveRun {
     /// Warns if disruptive specs may run beside others, as they do under `ginkgo`.
     pub(super) fn warn_of_disruptive_neighbours(&mut self, catalog: &Catalog, plan: &TargetPlan) {
         let shared = || plan.groups.iter().filter(|group| !group.takes_cluster());
-        let specs = shared().flat_map(|group| super::events::specs_of(catalog, group.id));
+        let specs = shared().flat_map(|group| specs_of(catalog, group.id));
         let specs = specs.filter(|spec| catalog.spec(**spec).is_selected());
         let disruptive = specs.filter(|spec| catalog.takes_cluster(**spec)).count();
         let is_alone = shared().count() == 1 || self.spec.limits.concurrency.per_cluster == Some(1);
@@ -266,7 +266,7 @@ impl ActiveRun {
         for group in open {
             *work.part_mut(group.serial) += group.expected;
         }
-        let done = done.into_iter().flat_map(|group| super::events::specs_of(catalog, group.id));
+        let done = done.into_iter().flat_map(|group| specs_of(catalog, group.id));
         let alone = (0..count(catalog.specs.len()))
             .map(SpecIndex)
             .filter(|spec| catalog.spec(*spec).is_selected() && catalog.takes_cluster(*spec));

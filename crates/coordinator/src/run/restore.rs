@@ -11,8 +11,8 @@ use multibeam_model::plan::TargetPlan;
 use multibeam_model::{AttemptId, Moment, ProcessId, SpecState, TargetId, WorkerId};
 use multibeam_sched::Input;
 
-use super::{ActiveRun, events};
-use crate::plan::plan_in_run;
+use super::ActiveRun;
+use crate::plan::{plan_in_run, specs_of};
 
 impl ActiveRun {
     /// Restores the state before a resume or a takeover from the ledger, for watchers and the scheduler.
@@ -111,7 +111,7 @@ impl ActiveRun {
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let state = if failed { SpecState::Failed } else { SpecState::Passed };
         let durations = self.expected.in_target(attempt.target);
-        let done: Vec<What> = events::specs_of(catalog, attempt.group)
+        let done: Vec<What> = specs_of(catalog, attempt.group)
             .iter()
             .map(|spec| {
                 let text = catalog.full_text(*spec);

@@ -6,8 +6,9 @@ use multibeam_model::link::{CoordinatorMessage, ProcessNews};
 use multibeam_model::remark::{Remark, Waiting};
 use multibeam_model::{AttemptId, TargetId};
 
-use super::{ActiveRun, events};
+use super::ActiveRun;
 use crate::clock::{event, wall};
+use crate::plan::specs_of;
 
 /// The number of a run's warnings from which further warnings of workers are dropped.
 const MAX_WARNINGS: usize = 200;
@@ -93,7 +94,7 @@ impl ActiveRun {
     /// The name of the first selected spec of an attempt's group.
     pub(super) fn first_spec(&self, attempt: AttemptId) -> String {
         let Some(catalog) = self.catalog_of(attempt.target) else { return String::new() };
-        let specs = events::specs_of(catalog, attempt.group);
+        let specs = specs_of(catalog, attempt.group);
         let first = specs.iter().find(|spec| catalog.spec(**spec).is_selected());
         first.map(|spec| catalog.full_text(*spec)).unwrap_or_default()
     }

@@ -1,5 +1,6 @@
 //! Nightly runs: nothing stops running unseen.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use multibeam_e2e::Scratch;
@@ -169,4 +170,24 @@ fn the_grid_says_what_has_changed_in_the_cluster() {
     assert_eq!(news["targets"][0]["changes"], expected);
     let context = scratch.runs()[0].read("t/shard-1/context.json");
     assert!(context.contains("v1.36.2") && !context.contains("sesame"), "{context}");
+}
+
+#[test]
+fn a_first_night_of_kubernetes_tries_each_container_early() {
+    let first_specs = |title: &str| {
+        let container = |name: &str| {
+            let specs = ["one", "two", "three", "four"].map(|text| it(text, &["pass"]));
+            json!({"kind": "Describe", "text": name, "children": specs})
+        };
+        let nodes = ["a", "b", "c"].map(container);
+        let suite = Generated::described(json!({"title": title, "nodes": nodes}));
+        suite.output(RUN, 0);
+        let runs = suite.runs_of("It");
+        assert_eq!(runs.len(), 12);
+        // The next spec is handed out while one runs, so each container may get two at first.
+        let containers = runs[..5].iter().map(|run| run["spec"].as_str().unwrap().chars().next());
+        containers.collect::<BTreeSet<_>>().len()
+    };
+    assert_eq!(first_specs("Kubernetes e2e suite"), 3);
+    assert_eq!(first_specs("Another suite"), 2);
 }
