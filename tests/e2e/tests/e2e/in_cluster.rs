@@ -30,11 +30,17 @@ fn start(scratch: &Scratch, file: RunFile) -> Program {
     start_with(scratch, with_program(scratch, file))
 }
 
-/// Lets pods get the program without its symbols, so that there is less to send.
+/// Lets pods get a tiny program that starts the real one from this host. Sending an unoptimised
+/// program takes longer than most of these runs; `host` and `switching::scripts` do send it.
 pub(crate) fn with_program(scratch: &Scratch, file: RunFile) -> RunFile {
+    let source = format!(
+        "#include <unistd.h>\nint main(int count, char **words) {{ return execv({:?}, words); }}",
+        program_path()
+    );
+    let source = scratch.write("launcher.c", &source);
     let program = scratch.path().join("multibeam");
-    let stripped = Command::new("strip").arg("-o").arg(&program).arg(program_path()).status();
-    assert!(stripped.unwrap().success(), "strip");
+    let compiled = Command::new("cc").arg("-o").arg(&program).arg(source).status();
+    assert!(compiled.unwrap().success(), "cc");
     file.set(&["pods", "program"], program.to_str())
 }
 

@@ -11,6 +11,7 @@ use multibeam_e2e::{
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
+use crate::in_cluster::with_program;
 use crate::support::lab::{Lab, shaped, target};
 
 const VERSION: &str = suites::KUBERNETES;
@@ -175,23 +176,13 @@ fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
     let [a, b] = ["a", "b"].map(|name| lab.cluster(name));
     a.server.run_pods();
     let here = Scratch::new();
-    let program = here.path().join("multibeam");
-    assert!(
-        Command::new("strip")
-            .arg("-o")
-            .arg(&program)
-            .arg(multibeam_e2e::program_path())
-            .status()
-            .unwrap()
-            .success()
-    );
     let focus = json!([r"\[sig-(auth|instrumentation|scheduling)\]"]);
     let durations = here.write("durations.csv", "spec,seconds\n[sig-auth] unknown,3\n");
     let shared = ["--durations", durations.to_str().unwrap(), "--shard"];
     let file =
         || shaped(2000).set(&["suite", "focus"], focus.clone()).set(&["limits", "grace"], "2s");
-    let pods = json!({"suite": suites::shaped(VERSION), "program": program});
-    let in_pods = here.gated(file().without_binary()).set(&["pods"], pods);
+    let pods = json!({"suite": suites::shaped(VERSION)});
+    let in_pods = with_program(&here, here.gated(file().without_binary()).set(&["pods"], pods));
     let (first, running) =
         job(in_pods.target_json(target("t", &[&a])), &[&shared[..], &["1/2"]].concat());
     let (second, program) =

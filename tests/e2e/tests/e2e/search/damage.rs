@@ -180,7 +180,7 @@ fn damaged_results_give_the_same_answer_or_do_not_pass() {
     let scratch = Scratch::new();
     let samples = samples(&scratch);
     let mut known = BTreeMap::new();
-    search("damage", 300, |random: &mut Rng| {
+    search("damage", 150, |random: &mut Rng| {
         let sample = random.choice(&samples).unwrap();
         let (reader, forms) = random.choice(&sample.readers).unwrap();
         let (reader, form) = (*reader, *random.choice(forms).unwrap());

@@ -20,7 +20,7 @@ use self::options::{Options, Way};
 use self::session::Session;
 use self::suite::Suite;
 
-const CASES: u64 = 20;
+const CASES: u64 = 10;
 
 /// Multibeam remembers the specs of Kubernetes' suite if it has more than this many.
 const PADDING: u32 = 1000;

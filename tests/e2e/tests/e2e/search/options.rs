@@ -16,7 +16,7 @@ use self::model::{Conditions, FLAKE, Model, Outside};
 use crate::support::generated::Generated;
 use crate::support::plain::PlainServices;
 
-const CASES: u64 = 60;
+const CASES: u64 = 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {

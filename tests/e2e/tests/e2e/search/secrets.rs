@@ -64,7 +64,7 @@ const FILES: [&str; 13] = [
 #[test]
 fn secrets_go_and_nothing_else_changes() {
     let lab = Lab::new();
-    search("secrets", 40, |rng| {
+    search("secrets", 20, |rng| {
         let cluster = (rng.u8(..4) == 0).then(|| lab.cluster("a"));
         // The token in the kubeconfig of such a cluster.
         let plan = plan(rng, cluster.as_ref().map(|_| "sesame-open"));

@@ -1,7 +1,8 @@
 //! Hosts and a router between them, each in a network namespace. Nothing leaves this machine, and the
 //! addresses, links, and rules only exist within the namespaces.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
 use std::process::Command;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -144,9 +145,13 @@ fn must(words: &[&str], input: &str) {
     }
 }
 
+/// What `ip netns pids` prints. Tests poll this, so it starts no program.
 fn processes(namespace: &str) -> Vec<i32> {
-    let listed = run(&["ip", "netns", "pids", namespace], "").unwrap_or_default();
-    listed.lines().filter_map(|line| line.trim().parse().ok()).collect()
+    let identity = |path: String| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let Some(wanted) = identity(format!("/run/netns/{namespace}")) else { return Vec::new() };
+    let entries = fs::read_dir("/proc").unwrap().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| identity(format!("/proc/{pid}/ns/net")) == Some(wanted)).collect()
 }
 
 fn kill_all(namespace: &str) {
