@@ -39,7 +39,7 @@ lint: ## formatting, lints, and the notices of dependencies
 	@tests/need cargo python3
 	python3 deploy/licenses/notices.py
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
+	cargo clippy --workspace --all-targets --features multibeam-fuzz/libfuzzer --locked -- -D warnings
 
 check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
 	tests/deny

@@ -47,7 +47,8 @@ jobs:
           go-version: stable
           cache: false
       - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
-      - run: make soak
+      # The searches choose new seeds themselves, and the simulation is told where to begin.
+      - run: make soak SOAK_FROM=$((GITHUB_RUN_NUMBER * 10000000))
       - if: failure()
         uses: actions/upload-artifact@v7
         with:

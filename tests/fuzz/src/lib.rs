@@ -1,23 +1,20 @@
 //! A fuzz target for each decoder of bytes from outside. A target panics if its decoder breaks a
 //! rule, or allocates much more than its input.
 //!
-//! `make test` gives each target randomly damaged seeds. `make fuzz` runs the targets with
+//! `make test` gives each target a fixed set of damaged seeds. `make fuzz` runs the targets with
 //! libFuzzer, which is guided by coverage and needs a build of its own.
 
 mod parts;
 mod seeds;
+mod targets;
 #[cfg(test)]
 mod tests;
 
 use std::io;
 
-/// Declares the modules in `targets`, and gives each an entry in [`TARGETS`] and a test.
+/// Gives each module in `targets` an entry in [`TARGETS`] and a test.
 macro_rules! targets {
     ($($name:ident: $inputs:literal inputs, $mebibytes:literal MiB;)*) => {
-        mod targets {
-            $(pub(crate) mod $name;)*
-        }
-
         const TARGETS: &[Target] = &[$(Target {
             name: stringify!($name),
             check: targets::$name::check,
@@ -34,8 +31,8 @@ macro_rules! targets {
     };
 }
 
-// For each target: how many damaged inputs take a second or two, and how much it may have allocated
-// at once. Inputs have a few kilobytes, and a parser's first guess at a length takes at most 1 MiB.
+// Each test has as many inputs as fit into a few seconds. An input has a few kilobytes, and a
+// parser's first guess at a length takes at most 1 MiB, so 64 MiB is far more than a decoder needs.
 targets! {
     admission: 10_000 inputs, 64 MiB;
     archive: 1_000 inputs, 64 MiB;
@@ -84,7 +81,8 @@ impl Target {
     /// Gives the decoder an input.
     ///
     /// # Panics
-    /// If the decoder breaks a rule. Only the allocations of the calling thread are counted.
+    /// If the decoder breaks a rule. Only what this thread allocates for this input is counted;
+    /// libFuzzer limits the memory of the whole process too.
     pub fn check(&self, input: &[u8]) {
         let allocated = allocation_counter::measure(|| (self.check)(input)).bytes_max;
         assert!(allocated <= self.max_bytes, "{} has allocated {allocated} bytes", self.name);

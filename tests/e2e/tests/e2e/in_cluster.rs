@@ -27,12 +27,12 @@ fn file(scale: u32, clusters: &[&Cluster<'_>]) -> RunFile {
 
 /// Starts a run.
 fn start(scratch: &Scratch, file: RunFile) -> Program {
-    start_with(scratch, with_program(scratch, file))
+    start_with(scratch, with_launcher(scratch, file))
 }
 
 /// Lets pods get a tiny program that starts the real one from this host. Sending an unoptimised
 /// program takes longer than most of these runs; `host` and `switching::scripts` do send it.
-pub(crate) fn with_program(scratch: &Scratch, file: RunFile) -> RunFile {
+pub(crate) fn with_launcher(scratch: &Scratch, file: RunFile) -> RunFile {
     let source = format!(
         "#include <unistd.h>\nint main(int count, char **words) {{ return execv({:?}, words); }}",
         program_path()
@@ -147,7 +147,7 @@ fn a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
     east.server.run_pods();
     let scratch = Scratch::new();
     let _background = Background(&scratch);
-    let file = scratch.run_file("run.yaml", with_program(&scratch, file(60, &[&east])));
+    let file = scratch.run_file("run.yaml", with_launcher(&scratch, file(60, &[&east])));
     let args = ["run", "--detach", "--in-cluster", "-f", file.to_str().unwrap()];
     let begun = scratch.run(args).expect(0);
     let run = scratch.results().run();

@@ -174,20 +174,19 @@ fn the_grid_says_what_has_changed_in_the_cluster() {
 
 #[test]
 fn a_first_night_of_kubernetes_tries_each_container_early() {
-    let first_specs = |title: &str| {
+    let containers_of_first_ten = |title: &str| {
         let container = |name: &str| {
-            let specs = ["one", "two", "three", "four"].map(|text| it(text, &["pass"]));
-            json!({"kind": "Describe", "text": name, "children": specs})
+            let specs = (0..10).map(|number| it(&number.to_string(), &["pass"]));
+            json!({"kind": "Describe", "text": name, "children": specs.collect::<Vec<_>>()})
         };
         let nodes = ["a", "b", "c"].map(container);
         let suite = Generated::described(json!({"title": title, "nodes": nodes}));
         suite.output(RUN, 0);
         let runs = suite.runs_of("It");
-        assert_eq!(runs.len(), 12);
-        // The next spec is handed out while one runs, so each container may get two at first.
-        let containers = runs[..5].iter().map(|run| run["spec"].as_str().unwrap().chars().next());
+        assert_eq!(runs.len(), 30);
+        let containers = runs[..10].iter().map(|run| run["spec"].as_str().unwrap().chars().next());
         containers.collect::<BTreeSet<_>>().len()
     };
-    assert_eq!(first_specs("Kubernetes e2e suite"), 3);
-    assert_eq!(first_specs("Another suite"), 2);
+    assert_eq!(containers_of_first_ten("Kubernetes e2e suite"), 3);
+    assert_eq!(containers_of_first_ten("Another suite"), 1);
 }

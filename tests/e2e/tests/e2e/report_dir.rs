@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use multibeam_e2e::{Junit, Report, RunFile, Scratch, suites};
 use serde_json::json;
 
-use crate::in_cluster::with_program;
+use crate::in_cluster::with_launcher;
 use crate::support::lab::{Lab, target};
 use crate::support::system::System;
 
@@ -108,7 +108,7 @@ fn files_go_into_pods_and_come_back() {
         .set(&["suite", "args"], json!(["--input=./my driver.yaml"]))
         .set(&["pods"], json!({"suite": suite, "patience": "30s"}))
         .target_json(target("t", &[&cluster]));
-    let path = scratch.run_file("run.yaml", with_program(&scratch, file));
+    let path = scratch.run_file("run.yaml", with_launcher(&scratch, file));
     let args = ["run", "--plain", "-f", path.to_str().unwrap(), "--report-dir", "out"];
     let _ = scratch.run(args).expect(0);
     assert_eq!(read(&scratch.path().join("out"), "input.txt"), "a driver");

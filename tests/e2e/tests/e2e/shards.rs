@@ -11,7 +11,7 @@ use multibeam_e2e::{
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::in_cluster::with_program;
+use crate::in_cluster::with_launcher;
 use crate::support::lab::{Lab, shaped, target};
 
 const VERSION: &str = suites::KUBERNETES;
@@ -182,7 +182,7 @@ fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
     let file =
         || shaped(2000).set(&["suite", "focus"], focus.clone()).set(&["limits", "grace"], "2s");
     let pods = json!({"suite": suites::shaped(VERSION)});
-    let in_pods = with_program(&here, here.gated(file().without_binary()).set(&["pods"], pods));
+    let in_pods = with_launcher(&here, here.gated(file().without_binary()).set(&["pods"], pods));
     let (first, running) =
         job(in_pods.target_json(target("t", &[&a])), &[&shared[..], &["1/2"]].concat());
     let (second, program) =

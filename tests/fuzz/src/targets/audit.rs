@@ -15,7 +15,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
 static LIVE: LazyLock<Mutex<Live>> = LazyLock::new(|| Live::new(Vec::new(), "e2e.test").into());
 
 pub(crate) fn check(data: &[u8]) {
-    let _ = LIVE.lock().expect("a panic ends the fuzzer").read(data);
+    let _ = LIVE.lock().expect("no input follows a panic").read(data);
     let _ = reduce(data);
     let _ = Description::parse(data);
     let text = String::from_utf8_lossy(data);

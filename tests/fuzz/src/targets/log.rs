@@ -23,8 +23,10 @@ fn probe(data: &[u8]) {
     let api = ([10, 0, 0, 1], 443).into();
     let site = Site { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
     let mut board = Board::new(site, Duration::from_secs(1));
-    let status = json!({"podIPs": [{"ip": "10.1.0.1"}], "containerStatuses": [{"state": {"running": {}}}]});
-    let pods = ["client-0", "server-0"].map(|name| json!({"metadata": {"name": name}, "status": status}));
+    let status =
+        json!({"podIPs": [{"ip": "10.1.0.1"}], "containerStatuses": [{"state": {"running": {}}}]});
+    let pods =
+        ["client-0", "server-0"].map(|name| json!({"metadata": {"name": name}, "status": status}));
     let events = serde_json::from_slice(data).unwrap_or_default();
     board.see_pods(&json!({"items": pods}), &events, &[]);
     let round = board.round(0).expect("both pods run");

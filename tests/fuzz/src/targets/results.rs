@@ -16,8 +16,12 @@ pub(crate) fn check(data: &[u8]) {
     let _ = Merged::read(data);
     let _ = serde_json::from_slice::<multibeam_results::triage::Triage>(data);
     if let Ok(record) = Record::read(data) {
-        let job =
-            Job { record: Some(record), summary: Err(String::new()), timeline: Default::default(), plugins: Default::default() };
+        let job = Job {
+            record: Some(record),
+            summary: Err(String::new()),
+            timeline: Default::default(),
+            plugins: Default::default(),
+        };
         assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
     }
     if let Ok(evidence) = Evidence::read(data)

@@ -4,7 +4,7 @@ use multibeam_e2e::{Scratch, suites};
 use serde_json::json;
 
 use super::{FAILS, FLAKY, assert_has, focused, new_run, output, shell, tally, three_specs};
-use crate::in_cluster::with_program;
+use crate::in_cluster::with_launcher;
 use crate::support::lab::{Lab, shaped, target};
 
 #[test]
@@ -139,7 +139,7 @@ fn pods_confirm_failures_and_show_a_missing_spec_at_the_end() {
         .without_binary()
         .set(&["pods", "suite"], suites::zoo(suites::KUBERNETES).to_str());
     scratch
-        .run_file("run.yaml", with_program(&scratch, file).target_json(target("t", &[&cluster])));
+        .run_file("run.yaml", with_launcher(&scratch, file).target_json(target("t", &[&cluster])));
     let (printed, _) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 1", 1);
     assert_has(&printed, "fails alone, 3 of 3");
     shell(&scratch, "sed 's/States panics/States is gone/' results/*/t/junit_01.xml >junit.xml");

@@ -1,0 +1,20 @@
+//! Each module has a function `check`, which gives an input to a decoder.
+
+pub(crate) mod admission;
+pub(crate) mod archive;
+pub(crate) mod audit;
+pub(crate) mod backup;
+pub(crate) mod command;
+pub(crate) mod image;
+pub(crate) mod junit;
+pub(crate) mod link_message;
+pub(crate) mod log;
+pub(crate) mod raft_envelope;
+pub(crate) mod redact;
+pub(crate) mod results;
+pub(crate) mod rpc;
+pub(crate) mod run_record;
+pub(crate) mod snapshot;
+pub(crate) mod spec_report;
+pub(crate) mod state_parts;
+pub(crate) mod submit;
