@@ -78,7 +78,7 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     Ok(Binary { path: absolute, digest })
 }
 
-/// A suite is large, and without SHA instructions aws-lc hashes twice as fast as the crate `sha2`.
+/// A suite is large, and without SHA instructions aws-lc hashes faster than the crate `sha2`.
 fn sha256(mut file: File) -> io::Result<String> {
     let mut digest = Context::new(&SHA256);
     let mut buffer = vec![0; 1 << 20];
