@@ -40,19 +40,22 @@ impl Process {
     }
 }
 
+/// The ids of all processes of this machine.
+pub(crate) fn ids() -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir("/proc").unwrap().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
 fn all(directory: &Path) -> Vec<Process> {
     let needle = directory.as_os_str().as_bytes();
     let mut found = Vec::new();
-    for entry in fs::read_dir("/proc").unwrap().flatten() {
-        let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else {
-            continue;
-        };
+    for pid in ids() {
         // Processes that have just ended or belong to other users cannot be read.
-        let environment = fs::read(entry.path().join("environ")).unwrap_or_default();
+        let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
         if !environment.windows(needle.len()).any(|window| window == needle) {
             continue;
         }
-        let args = fs::read(entry.path().join("cmdline")).unwrap_or_default();
+        let args = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let args = args.split(|byte| *byte == 0);
         let args = args.map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
         found.push(Process { pid, args, environment });

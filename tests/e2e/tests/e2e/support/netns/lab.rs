@@ -14,6 +14,7 @@ use nix::unistd::Pid;
 
 use super::fault::{self, Fault};
 use super::permitted::{obstacle, run};
+use crate::support::processes::ids;
 
 /// The names of all namespaces begin with this, followed by the id of the process that created them.
 const PREFIX: &str = "mblab-";
@@ -149,9 +150,7 @@ fn must(words: &[&str], input: &str) {
 fn processes(namespace: &str) -> Vec<i32> {
     let identity = |path: String| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
     let Some(wanted) = identity(format!("/run/netns/{namespace}")) else { return Vec::new() };
-    let entries = fs::read_dir("/proc").unwrap().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| identity(format!("/proc/{pid}/ns/net")) == Some(wanted)).collect()
+    ids().filter(|pid| identity(format!("/proc/{pid}/ns/net")) == Some(wanted)).collect()
 }
 
 fn kill_all(namespace: &str) {
