@@ -1,8 +1,8 @@
 //! Attachments: their room, their versions, and their part of the state.
 
-use multibeam_model::Timestamp;
 use multibeam_model::attachment::{Attachment, MAX_PAYLOAD_BYTES, MIN_ROOM, Share, Subject};
 use multibeam_model::command::{Command, Decision, Refusal, Reply};
+use multibeam_model::{TargetId, Timestamp};
 
 use super::{Bench, TARGET, run};
 use crate::Ledger;
@@ -64,4 +64,38 @@ fn the_state_has_the_new_format_only_as_long_as_a_run_has_attachments() {
     }
     assert_eq!(bench.ledger.snapshot(), plain.ledger.snapshot());
     assert_eq!(bench.add_file(Share::Causes, 1, 10), Reply::Refused(Refusal::NoSuchRun));
+}
+
+/// Entries of format 4, as users' logs have them. Postcard stores no names, so a field or a variant
+/// that moves would give them another meaning.
+#[test]
+fn stored_attachments_keep_their_meaning() {
+    let file = |share| Subject::File { target: TargetId(2), share, id: 3 };
+    let subjects: [(&[u8], Subject); 7] = [
+        (&[0], Subject::Plan),
+        (&[1, 6], Subject::Timeline { since: Timestamp(3) }),
+        (&[2, 2, 0, 3], file(Share::Records)),
+        (&[2, 2, 1, 3], file(Share::Causes)),
+        (&[2, 2, 2, 3], file(Share::Evidence)),
+        (&[2, 2, 3, 3], file(Share::SuiteFiles)),
+        (&[3, 2, 5], Subject::LeftOut { target: TargetId(2), holder: 5 }),
+    ];
+    for (bytes, subject) in subjects {
+        let stored = [b"\x04\x01r", bytes, b"\x09\x02ab"].concat();
+        let attachment = Attachment { run: run(), subject, version: 9, payload: b"ab".to_vec() };
+        assert_eq!(Attachment::decode(&stored).unwrap().0, attachment);
+        assert_eq!(attachment.encode(), stored);
+    }
+}
+
+/// A state of format 5 ends with its attachments: one run, with one plan.
+#[test]
+fn the_stored_places_of_attachments_keep_their_meaning() {
+    let mut bench = Bench::new();
+    bench.attach(Subject::Plan, 9, 1);
+    let index = u8::try_from(bench.index).unwrap();
+    let room_of_4096 = [0x80, 0x20];
+    let stored = [&[1, 1, b'r', 1, 0, index, 9][..], &room_of_4096].concat();
+    let state = bench.ledger.snapshot();
+    assert_eq!(state[state.len() - stored.len()..], stored);
 }
