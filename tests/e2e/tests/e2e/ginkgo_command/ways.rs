@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use super::{command, content, project, write_script};
+use crate::support::processes;
 
 const SINGLE: &str = "--procs=1";
 const PARALLEL: &str = "--procs=2";
@@ -201,16 +202,10 @@ fn no_process_outlives_a_killed_command() {
     let program = start(&project, "QUIRK=fails-beside --procs=2 --focus=never bin/quirks.test");
     wait_for("the spec", || read(&project, "notes").pop());
     program.wait_for_output("Will run");
-    let is_alive = || {
-        let mut processes = fs::read_dir("/proc").unwrap().flatten();
-        processes.any(|process| {
-            process
-                .path()
-                .join("cwd")
-                .read_link()
-                .is_ok_and(|cwd| cwd == project.path().join("bin"))
-        })
-    };
+    let folder = project.path().join("bin");
+    let works_in_folder =
+        |pid| fs::read_link(format!("/proc/{pid}/cwd")).is_ok_and(|cwd| cwd == folder);
+    let is_alive = || processes::ids().any(works_in_folder);
     assert!(is_alive());
     program.signal(Signal::SIGKILL);
     wait_for("the processes to end", || (!is_alive()).then_some(()));
