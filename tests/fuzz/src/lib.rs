@@ -12,12 +12,15 @@ mod tests;
 
 use std::io;
 
+use seeds::{files, images, ledger, messages, stored, suite};
+
 /// Gives each module in `targets` an entry in [`TARGETS`] and a test.
 macro_rules! targets {
-    ($($name:ident: $inputs:literal inputs, $mebibytes:literal MiB;)*) => {
+    ($($name:ident: $inputs:literal inputs, $mebibytes:literal MiB, from $seeds:expr;)*) => {
         const TARGETS: &[Target] = &[$(Target {
             name: stringify!($name),
             check: targets::$name::check,
+            seeds: || Ok($seeds),
             max_bytes: $mebibytes << 20,
         }),*];
 
@@ -34,33 +37,35 @@ macro_rules! targets {
 // Each test has as many inputs as fit into a few seconds. An input has a few kilobytes, and a
 // parser's first guess at a length takes at most 1 MiB, so 64 MiB is far more than a decoder needs.
 targets! {
-    admission: 10_000 inputs, 64 MiB;
-    archive: 1_000 inputs, 64 MiB;
-    audit: 10_000 inputs, 64 MiB;
+    admission: 10_000 inputs, 64 MiB, from suite::admissions()?;
+    archive: 1_000 inputs, 64 MiB, from files::archives()?;
+    audit: 10_000 inputs, 64 MiB, from files::AUDIT.map(Vec::from).into();
     // The buffers of a ledger's store are large.
-    backup: 200 inputs, 256 MiB;
-    command: 5_000 inputs, 64 MiB;
+    backup: 200 inputs, 256 MiB, from vec![ledger::backup()?];
+    command: 5_000 inputs, 64 MiB, from vec![ledger::joined_entries()];
     // The names in a layer may take 32 MiB, and their maps as much again.
-    image: 1_000 inputs, 256 MiB;
-    junit: 5_000 inputs, 64 MiB;
-    link_message: 50_000 inputs, 64 MiB;
-    log: 1_000 inputs, 64 MiB;
-    raft_envelope: 50_000 inputs, 64 MiB;
-    redact: 1_000 inputs, 64 MiB;
-    results: 1_000 inputs, 64 MiB;
-    rpc: 1_000 inputs, 64 MiB;
-    run_record: 30_000 inputs, 64 MiB;
-    snapshot: 30_000 inputs, 64 MiB;
-    spec_report: 3_000 inputs, 64 MiB;
-    state_parts: 10_000 inputs, 64 MiB;
-    submit: 20_000 inputs, 64 MiB;
+    image: 1_000 inputs, 256 MiB, from images::images()?;
+    junit: 5_000 inputs, 64 MiB, from vec![files::JUNIT.into()];
+    link_message: 50_000 inputs, 64 MiB, from messages::link_messages();
+    log: 1_000 inputs, 64 MiB, from vec![files::LOG.into()];
+    raft_envelope: 50_000 inputs, 64 MiB, from messages::raft_messages();
+    records: 20_000 inputs, 64 MiB, from stored::records()?;
+    redact: 1_000 inputs, 64 MiB, from files::with_secrets()?;
+    results: 1_000 inputs, 64 MiB, from files::results();
+    rpc: 1_000 inputs, 64 MiB, from vec![suite::RPC_CALLS.into()];
+    run_record: 30_000 inputs, 64 MiB, from ledger::run_records();
+    snapshot: 30_000 inputs, 64 MiB, from ledger::snapshots();
+    spec_report: 3_000 inputs, 64 MiB, from suite::reports();
+    state_parts: 10_000 inputs, 64 MiB, from vec![messages::state_parts()];
+    submit: 20_000 inputs, 64 MiB, from messages::submissions();
 }
 
 /// A decoder, with the rules that it has to keep.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     name: &'static str,
-    check: fn(&[u8]),
+    check: fn(&[u8]) -> bool,
+    seeds: fn() -> io::Result<Vec<Vec<u8>>>,
     max_bytes: u64,
 }
 
@@ -75,16 +80,18 @@ impl Target {
     /// # Errors
     /// If temporary files cannot be written.
     pub fn seeds(&self) -> io::Result<Vec<Vec<u8>>> {
-        seeds::for_target(self.name)
+        (self.seeds)()
     }
 
-    /// Gives the decoder an input.
+    /// Gives the decoder an input. Returns whether the decoder has accepted it.
     ///
     /// # Panics
     /// If the decoder breaks a rule. Only what this thread allocates for this input is counted;
     /// libFuzzer limits the memory of the whole process too.
-    pub fn check(&self, input: &[u8]) {
-        let allocated = allocation_counter::measure(|| (self.check)(input)).bytes_max;
+    pub fn check(&self, input: &[u8]) -> bool {
+        let mut is_accepted = false;
+        let allocated = allocation_counter::measure(|| is_accepted = (self.check)(input)).bytes_max;
         assert!(allocated <= self.max_bytes, "{} has allocated {allocated} bytes", self.name);
+        is_accepted
     }
 }

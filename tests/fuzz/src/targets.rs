@@ -1,4 +1,5 @@
-//! Each module has a function `check`, which gives an input to a decoder.
+//! Each module has a function `check`, which gives an input to a decoder, and returns whether the
+//! decoder has accepted it.
 
 pub(crate) mod admission;
 pub(crate) mod archive;
@@ -10,6 +11,7 @@ pub(crate) mod junit;
 pub(crate) mod link_message;
 pub(crate) mod log;
 pub(crate) mod raft_envelope;
+pub(crate) mod records;
 pub(crate) mod redact;
 pub(crate) mod results;
 pub(crate) mod rpc;

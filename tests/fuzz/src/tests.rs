@@ -9,9 +9,13 @@ use crate::{TARGETS, Target};
 pub(crate) fn check_damaged_seeds(name: &str, inputs: usize) {
     let target = Target::named(name).unwrap();
     let seeds = target.seeds().unwrap();
+    // A seed that is refused at once would leave the rest of its decoder untested.
+    assert!(!seeds.is_empty(), "{name} has no seeds");
+    for seed in &seeds {
+        assert!(target.check(seed), "{name} refuses its seed b\"{}\"", seed.escape_ascii());
+    }
     let mut rng = Rng::with_seed(0);
-    let damaged = seeds.iter().cycle().take(inputs).map(|seed| damage(seed, &mut rng));
-    for input in seeds.iter().cloned().chain(damaged) {
+    for input in seeds.iter().cycle().take(inputs).map(|seed| damage(seed, &mut rng)) {
         let has_passed = catch_unwind(|| target.check(&input)).is_ok();
         assert!(has_passed, "{name} fails with b\"{}\"", input.escape_ascii());
     }
@@ -48,6 +52,6 @@ fn every_file_in_targets_is_a_target() {
 #[test]
 #[should_panic = "greedy has allocated 2000 bytes"]
 fn a_decoder_that_allocates_too_much_fails() {
-    let check = |input: &[u8]| drop(std::hint::black_box(input.repeat(1000)));
-    Target { name: "greedy", check, max_bytes: 1999 }.check(b"ab");
+    let check = |input: &[u8]| std::hint::black_box(input.repeat(1000)).is_empty();
+    Target { name: "greedy", check, seeds: || Ok(Vec::new()), max_bytes: 1999 }.check(b"ab");
 }

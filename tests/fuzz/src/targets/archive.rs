@@ -2,8 +2,8 @@
 
 use multibeam_conformance::{Request, input, report, verify};
 
-pub(crate) fn check(data: &[u8]) {
-    let Ok(Some(found)) = input::archive(data, "archive") else { return };
+pub(crate) fn check(data: &[u8]) -> bool {
+    let Ok(Some(found)) = input::archive(data, "archive") else { return false };
     assert!(!found.is_empty());
     let all: Vec<_> = found.iter().map(|found| verify(found, &Request::default())).collect();
     let mut out = Vec::new();
@@ -12,4 +12,5 @@ pub(crate) fn check(data: &[u8]) {
     }
     let text = String::from_utf8(out).expect("only text is written");
     assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text:?}");
+    true
 }

@@ -14,13 +14,14 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
 /// It takes longer to make one than to read an input.
 static LIVE: LazyLock<Mutex<Live>> = LazyLock::new(|| Live::new(Vec::new(), "e2e.test").into());
 
-pub(crate) fn check(data: &[u8]) {
-    let _ = LIVE.lock().expect("no input follows a panic").read(data);
-    let _ = reduce(data);
-    let _ = Description::parse(data);
+pub(crate) fn check(data: &[u8]) -> bool {
+    let mut is_read = LIVE.lock().expect("no input follows a panic").read(data).is_ok();
+    is_read |= reduce(data).is_ok();
+    is_read |= Description::parse(data).is_ok();
     let text = String::from_utf8_lossy(data);
     for line in text.lines() {
         let (verb, uri) = line.split_once(' ').unwrap_or(("get", line));
-        let _ = ROUTER.find(verb, uri);
+        is_read |= ROUTER.find(verb, uri).is_ok();
     }
+    is_read
 }

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 const BEGIN: &[u8] = b"multibeam-backup 1\n";
 const SUM: usize = 8;
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let _ = restored(data);
     let mut backup = BEGIN.to_vec();
     for frame in crate::parts::split(data) {
@@ -19,7 +19,7 @@ pub(crate) fn check(data: &[u8]) {
         let sum = Sha256::digest(&backup);
         backup.extend_from_slice(&sum[..SUM]);
     }
-    let _ = restored(&backup);
+    restored(&backup)
 }
 
 fn restored(backup: &[u8]) -> bool {

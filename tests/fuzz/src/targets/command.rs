@@ -1,20 +1,29 @@
-//! Commands from coordinators and workers: read, and applied one after the other.
+//! Commands and attachments from coordinators and workers: read, and applied one after the other.
 
 use multibeam_ledger::Ledger;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::Command;
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let mut ledger = Ledger::default();
-    for bytes in crate::parts::split(data) {
-        if let Ok((attachment, _)) = Attachment::decode(bytes) {
-            let _ = ledger.attach(ledger.applied() + 1, &attachment);
-        }
-        let Ok(command) = Command::decode(bytes) else { continue };
-        assert_eq!(Command::decode(&command.encode()).as_ref().ok(), Some(&command));
-        let index = ledger.applied() + 1;
-        let _ = ledger.apply(index, &command);
+    let mut all_are_read = true;
+    for entry in crate::parts::split(data) {
+        all_are_read &= apply(&mut ledger, entry);
     }
     let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
     assert_eq!(again.hash(), ledger.hash());
+    all_are_read
+}
+
+/// Applies an entry of the log. Returns whether it could be read.
+pub(crate) fn apply(ledger: &mut Ledger, entry: &[u8]) -> bool {
+    let index = ledger.applied() + 1;
+    if let Ok((attachment, _)) = Attachment::decode(entry) {
+        let _ = ledger.attach(index, &attachment);
+        return true;
+    }
+    let Ok(command) = Command::decode(entry) else { return false };
+    assert_eq!(Command::decode(&command.encode()).as_ref().ok(), Some(&command));
+    let _ = ledger.apply(index, &command);
+    true
 }

@@ -1,5 +1,6 @@
 //! Archives of images, their manifests, and their layers.
 
-pub(crate) fn check(data: &[u8]) {
-    let _ = multibeam_images::read_as_anything(data, &std::env::temp_dir().join("multibeam-fuzz"));
+pub(crate) fn check(data: &[u8]) -> bool {
+    let folder = std::env::temp_dir().join("multibeam-fuzz");
+    multibeam_images::read_as_anything(data, &folder).contains(&true)
 }

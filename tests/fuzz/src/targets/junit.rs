@@ -2,8 +2,9 @@
 
 use multibeam_conformance::junit::Junit;
 
-pub(crate) fn check(data: &[u8]) {
-    match Junit::read(data) {
+pub(crate) fn check(data: &[u8]) -> bool {
+    let read = Junit::read(data);
+    match &read {
         Ok(junit) => {
             let lines = 1 + data.iter().filter(|byte| **byte == b'\n').count() as u64;
             for case in &junit.cases {
@@ -15,4 +16,5 @@ pub(crate) fn check(data: &[u8]) {
         }
         Err(error) => assert!(!error.to_string().is_empty() && error.line() != Some(0)),
     }
+    read.is_ok()
 }

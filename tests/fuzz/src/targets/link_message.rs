@@ -5,20 +5,19 @@ use multibeam_model::link::{CoordinatorMessage, WorkerMessage};
 use multibeam_proto::coordinator::v1 as wire;
 use prost::Message as _;
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let _ = serde_json::from_slice::<multibeam_model::remark::Remark>(data);
-    let Some((&way, data)) = data.split_first() else { return };
+    let Some((&way, data)) = data.split_first() else { return false };
     if way & 1 == 0 {
-        let Ok(read) = wire::WorkerMessage::decode(data) else { return };
-        if let Ok(message) = WorkerMessage::try_from(read) {
-            let again = wire::WorkerMessage::from(message.clone());
-            assert_eq!(WorkerMessage::try_from(again), Ok(message));
-        }
+        let Ok(read) = wire::WorkerMessage::decode(data) else { return false };
+        let Ok(message) = WorkerMessage::try_from(read) else { return false };
+        let again = wire::WorkerMessage::from(message.clone());
+        assert_eq!(WorkerMessage::try_from(again), Ok(message));
     } else {
-        let Ok(read) = wire::CoordinatorMessage::decode(data) else { return };
-        if let Ok(message) = CoordinatorMessage::try_from(read) {
-            let again = wire::CoordinatorMessage::from(message.clone());
-            assert_eq!(CoordinatorMessage::try_from(again), Ok(message));
-        }
+        let Ok(read) = wire::CoordinatorMessage::decode(data) else { return false };
+        let Ok(message) = CoordinatorMessage::try_from(read) else { return false };
+        let again = wire::CoordinatorMessage::from(message.clone());
+        assert_eq!(CoordinatorMessage::try_from(again), Ok(message));
     }
+    true
 }

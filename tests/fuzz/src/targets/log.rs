@@ -35,14 +35,15 @@ fn probe(data: &[u8]) {
     let _ = (diagnose(&seen), doubts(&seen));
 }
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     probe(data);
     let whole = Log::read(data);
-    if let Ok(log) = &whole {
-        assert!(log.specs.values().all(|mention| (1..=log.lines).contains(&mention.line)));
-    }
+    let dripped = Log::read(Dripping(data));
+    let Ok(log) = whole else { return false };
+    assert!(log.specs.values().all(|mention| (1..=log.lines).contains(&mention.line)));
     // What a log begins with may come in pieces, too; only its first bytes tell the encoding.
-    if let (Ok(whole), Ok(dripped)) = (whole, Log::read(Dripping(data))) {
-        assert_eq!(whole, dripped);
+    if let Ok(dripped) = dripped {
+        assert_eq!(log, dripped);
     }
+    !log.specs.is_empty()
 }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use multibeam_ledger::node::envelope::Received;
 
-pub(crate) fn check(data: &[u8]) {
-    if let Ok(received) = Received::decode(&Bytes::copy_from_slice(data)) {
-        let _ = (received.from(), received.to(), received.is_snapshot(), received.snapshot_index());
-    }
+pub(crate) fn check(data: &[u8]) -> bool {
+    let Ok(received) = Received::decode(&Bytes::copy_from_slice(data)) else { return false };
+    let _ = (received.from(), received.to(), received.is_snapshot(), received.snapshot_index());
+    true
 }

@@ -11,11 +11,13 @@ static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {
     Redactor::of_values(["hunter22", "postgres", "a: \"b\"\n<c>&d</c>"].map(str::to_owned).into())
 });
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let cleaner = Cleaner::new(&REDACTOR);
+    let mut is_copied = false;
     for name in ["a", "a.yaml", "a.log"] {
         let mut out = Vec::new();
-        let _ = cleaner.copy_file(name, Cursor::new(data), &mut out).expect("memory can be read");
+        let copied = cleaner.copy_file(name, Cursor::new(data), &mut out);
+        is_copied |= copied.expect("memory can be read").is_ok();
         assert!(!out.windows(8).any(|bytes| bytes == b"hunter22"));
     }
     let _ = cleaner.report(data);
@@ -23,4 +25,5 @@ pub(crate) fn check(data: &[u8]) {
     masks.read_text(data);
     masks.read_report(data);
     let _ = REDACTOR.redact(&mask_text(&String::from_utf8_lossy(data)));
+    is_copied
 }

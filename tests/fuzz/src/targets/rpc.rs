@@ -4,11 +4,13 @@ use bytes::BytesMut;
 use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};
 use multibeam_ginkgo::protocol::{Answer, Peer};
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let mut codec = Codec::new(1 << 16, NewerFields::IfRecent);
-    let (mut input, mut peer) = (BytesMut::from(data), Peer::default());
+    let mut input = BytesMut::from(data);
+    let mut peer = Peer::default();
     while let Ok(Some((call, body))) = codec.read(&mut input) {
         let _ = peer.read(call.method, call.path, body.bytes.clone());
         let _ = codec.answer(call, Answer::Json(body.bytes));
     }
+    input.is_empty()
 }

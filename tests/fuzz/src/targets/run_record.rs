@@ -5,12 +5,14 @@ use std::time::Duration;
 use multibeam_model::record::{RunLine, RunRecord};
 use multibeam_sched::Recovered;
 
-pub(crate) fn check(data: &[u8]) {
-    if let Ok(line) = RunLine::decode(data) {
-        assert_eq!(RunLine::decode(&line.encode()).expect("what was written is read"), line);
+pub(crate) fn check(data: &[u8]) -> bool {
+    let line = RunLine::decode(data);
+    if let Ok(line) = &line {
+        assert_eq!(&RunLine::decode(&line.encode()).expect("what was written is read"), line);
     }
-    let Ok(record) = RunRecord::decode(data) else { return };
+    let Ok(record) = RunRecord::decode(data) else { return line.is_ok() };
     assert_eq!(RunRecord::decode(&record.encode()).expect("what was written is read"), record);
     let _ = (record.line(), record.live().count(), record.queued());
     let _ = Recovered::take_over(&record, Duration::from_secs(60));
+    true
 }

@@ -1,17 +1,16 @@
-//! A state as it came from another member. The hash in front of it is made right: without that,
-//! nothing behind it would be looked at.
+//! A state as it came from another member. The hash after its first byte, the format, is made
+//! right: without that, nothing behind it would be looked at.
 
-use multibeam_ledger::{Ledger, SNAPSHOT_FORMAT};
+use multibeam_ledger::Ledger;
 use sha2::{Digest, Sha256};
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
     let _ = Ledger::from_snapshot(data);
-    let mut bytes = vec![SNAPSHOT_FORMAT];
-    bytes.extend_from_slice(&Sha256::digest(data));
-    bytes.extend_from_slice(data);
-    if let Ok(ledger) = Ledger::from_snapshot(&bytes) {
-        let _ = ledger.payloads(..);
-        let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
-        assert_eq!(again.hash(), ledger.hash());
-    }
+    let Some((format, state)) = data.split_at_checked(1) else { return false };
+    let bytes = [format, &Sha256::digest(state), state].concat();
+    let Ok(ledger) = Ledger::from_snapshot(&bytes) else { return false };
+    let _ = ledger.payloads(..);
+    let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
+    assert_eq!(again.hash(), ledger.hash());
+    true
 }

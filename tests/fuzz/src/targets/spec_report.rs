@@ -7,9 +7,11 @@ use multibeam_ginkgo::report::cut::Cutter;
 use multibeam_ginkgo::report::{Report, SpecReport, SpecSummary, SuiteHeader, parse_reports};
 use multibeam_ginkgo::version::Version;
 
-pub(crate) fn check(data: &[u8]) {
+pub(crate) fn check(data: &[u8]) -> bool {
+    let mut is_read = false;
     for path in ["/did-run", "/suite-did-end", "/before-suite-completed"] {
         let request = protocol::Request::parse("POST", path, Bytes::copy_from_slice(data));
+        is_read |= matches!(request, Ok(protocol::Request::BeforeSuiteCompleted(_)));
         if let Ok(protocol::Request::SuiteDidEnd(report)) = request {
             let _ = report.spec_reports();
         }
@@ -23,22 +25,24 @@ pub(crate) fn check(data: &[u8]) {
     if let Ok(report) = SpecReport::parse(data) {
         let _ = (report.labels(), report.component_sem_ver_constraints());
         assert!(SpecSummary::parse(data).is_ok());
-        render(MemorySource::new(SuiteHeader::default(), [data.to_vec()]));
+        is_read |= render(MemorySource::new(SuiteHeader::default(), [data.to_vec()]));
     }
     if let Ok(report) = Report::parse(data) {
-        render(MemorySource::try_from(report));
+        is_read |= render(MemorySource::try_from(report));
     }
     for report in parse_reports(data).into_iter().flatten() {
-        render(MemorySource::try_from(report));
+        is_read |= render(MemorySource::try_from(report));
     }
+    is_read
 }
 
-fn render<E>(source: Result<MemorySource, E>) {
-    let Ok(source) = source else { return };
+fn render<E>(source: Result<MemorySource, E>) -> bool {
+    let Ok(source) = source else { return false };
     let mut out = Vec::new();
     for dialect in [Dialect::OLDEST, Version::new(2, 99, 0)].map(Dialect::new) {
         let _ = junit::write(&source, dialect, &mut out);
         let _ = console::write(&source, dialect, &mut out);
     }
     let _ = json::write(&source, &mut out);
+    true
 }

@@ -10,8 +10,8 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1::InstallRequest;
 use prost::Message as _;
 
-pub(crate) fn check(data: &[u8]) {
-    let Some((&flags, rest)) = data.split_first() else { return };
+pub(crate) fn check(data: &[u8]) -> bool {
+    let Some((&flags, rest)) = data.split_first() else { return false };
     let mut sum = Sum::default();
     let mut requests = crate::parts::split(rest).into_iter().map_while(|part| {
         let mut request = InstallRequest::decode(part).ok()?;
@@ -21,8 +21,8 @@ pub(crate) fn check(data: &[u8]) {
         Some(request)
     });
     let config = PeerConfig::new(NodeId(2), "east", "", Acquaintances::unwritten(2));
-    let Some(first) = requests.next() else { return };
-    let Ok(mut assembler) = Assembler::begin(&config, first) else { return };
+    let Some(first) = requests.next() else { return false };
+    let Ok(mut assembler) = Assembler::begin(&config, first) else { return false };
     let mut last = u64::from(flags >> 1);
     assembler.set_has(last);
     let mut check = |entries: Vec<multibeam_ledger::node::disk::LogEntry>| {
@@ -38,9 +38,10 @@ pub(crate) fn check(data: &[u8]) {
             Ok(Step::All(whole)) => {
                 check(whole.rest);
                 assert!(last <= whole.message.snapshot_index().max(u64::from(flags >> 1)));
-                return;
+                return true;
             }
-            Err(_) => return,
+            Err(_) => return false,
         }
     }
+    false
 }

@@ -1,0 +1,104 @@
+//! What a suite sends or writes.
+
+use std::io;
+
+use bytes::Bytes;
+use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::catalog::{Catalog, GroupIndex, Placement, SerialIndex, Spec, SpecIndex};
+use multibeam_ginkgo::dryrun::{PreRunStats, Selection};
+use multibeam_ginkgo::sample;
+use multibeam_ginkgo::spec::CodeLocation;
+use serde_json::json;
+
+/// What process 1 of the suite `quirks` has sent to the real `ginkgo`.
+pub(crate) const RPC_CALLS: &[u8] = include_bytes!("rpc-calls.gob");
+
+/// A suite's catalog and dry run, as they stand and packed.
+pub(crate) fn admissions() -> io::Result<Vec<Vec<u8>>> {
+    let spec = |index: u32, placement| Spec {
+        containers: vec!["[sig-a] Pods".to_owned()],
+        leaf: format!("spec {index}"),
+        location: CodeLocation { file: "a_test.go".to_owned(), line: index },
+        ordinal: 0,
+        labels: vec!["slow".to_owned()],
+        selection: Selection::Selected,
+        placement,
+    };
+    let catalog = Catalog {
+        pre_run_stats: PreRunStats { total_specs: 3, specs_that_will_run: 3 },
+        specs: vec![
+            spec(0, Placement::Parallel(GroupIndex(0))),
+            spec(1, Placement::Parallel(GroupIndex(0))),
+            spec(2, Placement::Serial(SerialIndex(0))),
+        ],
+        groups: vec![vec![SpecIndex(0), SpecIndex(1)]],
+        serial_groups: vec![vec![SpecIndex(2)]],
+        ..sample::catalog([])
+    };
+    let dry_run = r#"[{"SuitePath": "/p", "SuiteConfig": {"RandomSeed": 7}, "SpecReports": [
+        {"LeafNodeType": "BeforeSuite", "State": "passed"},
+        {"LeafNodeType": "It", "LeafNodeText": "spec 0", "State": "passed"}]}]"#;
+    let plain = Admission::encode(&catalog, dry_run.as_bytes());
+    Admission::decode(&Bytes::from(plain.clone())).expect("the targets begin with a whole one");
+    let packed = zstd::encode_all(&plain[..], 3)?;
+    Ok(vec![plain, packed])
+}
+
+pub(crate) fn reports() -> Vec<Vec<u8>> {
+    let place = json!({"FileName": "a_test.go", "LineNumber": 7, "FullStackTrace": "a\n\tb:7"});
+    let at = json!({"Order": 1, "Offset": 5, "Time": "2026-01-01T00:00:01.5+01:00"});
+    let failure = json!({
+        "Message": "expected {{red}}1{{/}} to be 2", "Location": place, "ForwardedPanic": "boom",
+        "FailureNodeContext": 1, "FailureNodeType": "It", "FailureNodeLocation": place,
+        "FailureNodeContainerIndex": 0, "TimelineLocation": at,
+    });
+    let progress = json!({
+        "Message": "stuck", "ParallelProcess": 1, "RunningInParallel": true,
+        "ContainerHierarchyTexts": ["a"], "LeafNodeText": "b", "LeafNodeLocation": place,
+        "SpecStartTime": "2026-01-01T00:00:00Z", "CurrentNodeType": "It",
+        "CurrentNodeText": "b", "CurrentNodeLocation": place,
+        "CurrentNodeStartTime": "2026-01-01T00:00:00Z", "CurrentStepText": "c",
+        "CurrentStepLocation": place, "CurrentStepStartTime": "2026-01-01T00:00:00Z",
+        "TimelineLocation": at, "CapturedGinkgoWriterOutput": "w", "AdditionalReports": ["r"],
+        "Goroutines": [{"ID": 1, "State": "running", "IsSpecGoroutine": true, "Stack": [
+            {"Function": "f", "Filename": "a.go", "Line": 3, "Highlight": true,
+             "Source": ["x", "y"], "SourceHighlight": 1},
+        ]}],
+    });
+    let spec = json!({
+        "ContainerHierarchyTexts": ["[sig-node]", "Pods"],
+        "ContainerHierarchyLocations": [place, place],
+        "ContainerHierarchyLabels": [["slow"], null],
+        "ContainerHierarchySemVerConstraints": [[">1"], []],
+        "ContainerHierarchyComponentSemVerConstraints": [{"a": [">1"]}, null],
+        "LeafNodeType": "It", "LeafNodeLocation": place, "LeafNodeLabels": ["x"],
+        "LeafNodeSemVerConstraints": ["<2"], "LeafNodeComponentSemVerConstraints": {"a": ["<2"]},
+        "LeafNodeText": "works", "State": "failed", "StartTime": "2026-01-01T00:00:00Z",
+        "EndTime": "2026-01-01T00:00:02Z", "RunTime": 2_000_000_000_i64, "ParallelProcess": 2,
+        "Failure": failure, "NumAttempts": 2, "MaxFlakeAttempts": 2, "MaxMustPassRepeatedly": 0,
+        "CapturedGinkgoWriterOutput": "one\ntwo\n", "CapturedStdOutErr": "out",
+        "ReportEntries": [{"Visibility": "", "Location": place, "Time": "2026-01-01T00:00:01Z",
+            "Name": "n", "TimelineLocation": at,
+            "Value": {"Representation": "v", "AsJSON": "{\"a\":1}"}}],
+        "ProgressReports": [progress],
+        "AdditionalFailures": [{"State": "panicked", "Failure": failure}],
+        "SpecEvents": [{"SpecEventType": "By", "CodeLocation": place, "TimelineLocation": at,
+            "Message": "step", "Duration": 5, "NodeType": "It", "Attempt": 1}],
+    });
+    let passed = json!({
+        "LeafNodeType": "BeforeSuite", "LeafNodeLocation": place, "State": "passed",
+        "StartTime": "2026-01-01T00:00:00Z", "EndTime": "2026-01-01T00:00:02Z",
+    });
+    let suite = json!({
+        "SuitePath": "/p", "SuiteDescription": "d", "SuiteLabels": ["l"], "SuiteSucceeded": false,
+        "SpecialSuiteFailureReasons": ["r"],
+        "PreRunStats": {"TotalSpecs": 3, "SpecsThatWillRun": 2},
+        "StartTime": "2026-01-01T00:00:00Z", "EndTime": "2026-01-01T00:01:00Z",
+        "RunTime": 60_000_000_000_i64,
+        "SuiteConfig": {"RandomSeed": 7, "FocusStrings": ["f"], "ParallelTotal": 2},
+        "SpecReports": [spec, passed],
+    });
+    let before = json!({"State": "passed", "Data": "ZGF0YQ=="});
+    let list = json!([suite]);
+    [spec, passed, suite, list, before].map(|value| value.to_string().into_bytes()).into()
+}

@@ -1,0 +1,44 @@
+//! Our own files among the results, which `merge` and `report` read.
+
+use multibeam_evidence::cause::{Failed, cause};
+use multibeam_evidence::message::fold;
+use multibeam_evidence::record::Evidence;
+use multibeam_results::triage::Triage;
+use multibeam_shards::command::{FoundCommand, judge};
+use multibeam_shards::merge::{Job, sort};
+use multibeam_shards::{Merged, Record};
+use serde_json::Value;
+
+pub(crate) fn check(data: &[u8]) -> bool {
+    let is_merged = Merged::read(data).is_ok();
+    let is_triage = serde_json::from_slice::<Triage>(data).is_ok();
+    [is_merged, is_triage, shard(data), evidence(data), command(data)].contains(&true)
+}
+
+fn shard(data: &[u8]) -> bool {
+    let Ok(record) = Record::read(data) else { return false };
+    let job = Job {
+        record: Some(record),
+        summary: Err(String::new()),
+        timeline: Default::default(),
+        plugins: Default::default(),
+    };
+    assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
+    true
+}
+
+fn evidence(data: &[u8]) -> bool {
+    let Ok(evidence) = Evidence::read(data) else { return false };
+    let Some(spec) = &evidence.spec else { return false };
+    let text = String::from_utf8_lossy(data);
+    let _ = cause(Failed { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
+    true
+}
+
+/// A `.job` file. Its hash is not checked, because that would refuse every damaged record.
+fn command(data: &[u8]) -> bool {
+    let Ok(Value::Object(mut file)) = serde_json::from_slice(data) else { return false };
+    let Some(Ok(record)) = file.remove("command").map(serde_json::from_value) else { return false };
+    let _ = judge(vec![FoundCommand::new(record, String::new(), false)], &[]);
+    true
+}
