@@ -1,5 +1,5 @@
 //! Each module has a function `check`, which gives an input to a decoder, and returns whether the
-//! decoder has accepted it.
+//! decoder has accepted it and found something in it.
 
 pub(crate) mod admission;
 pub(crate) mod archive;

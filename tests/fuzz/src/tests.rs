@@ -1,10 +1,11 @@
 //! Fuzzing without a fuzzer: the same damaged seeds in every run.
 
+use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
 use fastrand::Rng;
 
-use crate::{TARGETS, Target};
+use crate::{TARGETS, Target, seeds};
 
 pub(crate) fn check_damaged_seeds(name: &str, inputs: usize) {
     let target = Target::named(name).unwrap();
@@ -13,6 +14,10 @@ pub(crate) fn check_damaged_seeds(name: &str, inputs: usize) {
     assert!(!seeds.is_empty(), "{name} has no seeds");
     for seed in &seeds {
         assert!(target.check(seed), "{name} refuses its seed b\"{}\"", seed.escape_ascii());
+    }
+    // A target that accepts these would accept a broken seed too.
+    for junk in ["", "junk", "{}", "[{}]", r#"{"a": 1}"#] {
+        assert!(!target.check(junk.as_bytes()), "{name} accepts {junk:?}");
     }
     let mut rng = Rng::with_seed(0);
     for input in seeds.iter().cycle().take(inputs).map(|seed| damage(seed, &mut rng)) {
@@ -54,4 +59,10 @@ fn every_file_in_targets_is_a_target() {
 fn a_decoder_that_allocates_too_much_fails() {
     let check = |input: &[u8]| std::hint::black_box(input.repeat(1000)).is_empty();
     Target { name: "greedy", check, seeds: || Ok(Vec::new()), max_bytes: 1999 }.check(b"ab");
+}
+
+#[test]
+fn the_seeds_have_every_format_of_a_state() {
+    let formats: BTreeSet<u8> = seeds::ledger::snapshots().iter().map(|state| state[0]).collect();
+    assert_eq!(formats, (2..=multibeam_ledger::SNAPSHOT_FORMAT).collect());
 }

@@ -4,6 +4,8 @@ use std::io;
 
 use serde_json::json;
 
+use super::suite::suite_report;
+
 /// JSON, YAML, and XML with the secrets of the target `redact`.
 const WITH_SECRETS: [&str; 3] = [
     r#"{"postgres":["hunter2\u0032"],"CapturedGinkgoWriterOutput":"hunter22","Offset":8}"#,
@@ -54,7 +56,7 @@ pub(crate) fn archives() -> io::Result<Vec<Vec<u8>>> {
     let place = "v1.36/turbo";
     for (name, text) in [
         ("PRODUCT.yaml", PRODUCT),
-        ("README.md", "how to"),
+        ("README.md", "how to log in with hunter22"),
         ("e2e.log", LOG),
         ("junit_01.xml", JUNIT),
         (&"long/".repeat(30), "behind a long name"),
@@ -78,10 +80,15 @@ pub(crate) fn with_secrets() -> io::Result<Vec<Vec<u8>>> {
     Ok([archives()?, WITH_SECRETS.map(Vec::from).into()].concat())
 }
 
-/// JUnit, the output of `go test -json`, and Sonobuoy's YAML.
+/// JUnit, the output of `go test -json`, Sonobuoy's YAML, Prow's `finished.json`, checksums, and
+/// Ginkgo's JSON.
 pub(crate) fn results() -> Vec<Vec<u8>> {
     let event = |action| json!({"Action": action, "Package": "p", "Test": "TestA"}).to_string();
     let sonobuoy =
         "name: e2e\nstatus: failed\nitems:\n- {name: a, status: failed, details: {b: c}}\n";
-    vec![JUNIT.into(), ["run", "fail"].map(event).join("\n").into(), sonobuoy.into()]
+    let go_test = ["run", "fail"].map(event).join("\n");
+    let finished = r#"{"timestamp": 1767225600, "passed": false, "result": "FAILURE"}"#;
+    let checksums = format!("{0}  junit.xml\n{0}  a/run.json\n", "0".repeat(64));
+    let ginkgo = json!([suite_report()]).to_string();
+    [JUNIT, &go_test, sonobuoy, finished, &checksums, &ginkgo].map(Vec::from).into()
 }

@@ -11,7 +11,10 @@ use multibeam_ledger::node::disk::{EntryKind, HardState, LogEntry, NodeId, Write
 use multibeam_ledger::node::founding;
 use multibeam_model::attachment::{Attachment, Share, Subject};
 use multibeam_model::command::{Change, Command, Decision, Report, SuiteNode};
+use multibeam_model::incident::Incident;
+use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
+use multibeam_model::plan::Planned;
 use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     TargetId, Timestamp, WorkerId,
@@ -60,6 +63,12 @@ fn entries() -> Vec<Vec<u8>> {
             at,
         }),
         decide(Decision::OpenSession { session, target, cluster: ClusterId(0) }),
+        decide(Decision::StartProcess {
+            process,
+            worker: worker.clone(),
+            total: 2,
+            share: vec![GroupId(0)],
+        }),
         Change::SuiteNode(node),
         decide(hand_out(0, 1, 1)),
         report(0, 0, SpecState::Passed),
@@ -72,6 +81,7 @@ fn entries() -> Vec<Vec<u8>> {
         decide(Decision::GiveUp { target, group: GroupId(1), cause: cause() }),
         decide(Decision::Clean { cluster: ClusterId(0), removed: vec!["namespace x".to_owned()] }),
         Change::Cancel { by: "me".to_owned(), force: false, at },
+        decide(Decision::EndProcess { process, complete: false }),
         decide(Decision::CloseSession { session, lost: true }),
         decide(Decision::EndTarget { target, verdict: Verdict::Failed, cause: None, at }),
         decide(Decision::EndRun { at }),
@@ -84,6 +94,19 @@ fn entries() -> Vec<Vec<u8>> {
     ];
     let in_run = |change| Command::Run { run: run.clone(), change };
     commands.extend(changes.into_iter().map(in_run));
+    let durations = vec![Took { spec: "a spec".to_owned(), millis: 7 }];
+    commands.push(Command::Learn(Measurement { at, durations, ..Measurement::default() }));
+    commands.push(Command::Plan { run: run.clone(), target, planned: Planned::default() });
+    let incidents = [
+        Incident::OverLimit { attempt: attempt(0, 1), spec: SpecIndex(0), limit_ms: 7 },
+        Incident::WorkerRefused {
+            target,
+            worker: worker.clone(),
+            cluster: ClusterId(0),
+            reason: Some("full".to_owned()),
+        },
+    ];
+    commands.extend(incidents.map(|incident| Command::Note { run: run.clone(), incident }));
     commands.push(Command::Witness { index: 3, hash: [0; 32] });
     commands.push(Command::Raise { format: 2 });
     let subjects = [

@@ -201,5 +201,10 @@ pub(crate) fn link_messages() -> Vec<Vec<u8>> {
         let message = wire::CoordinatorMessage { kind: Some(kind), ..Default::default() };
         [vec![1], message.encode_to_vec()].concat()
     });
-    coordinator.into_iter().chain(worker).collect()
+    let remark = json!({
+        "remark": "waiting", "note": "a pod",
+        "process": {"session": 1, "number": 2, "incarnation": 3},
+        "attempt": {"target": 1, "group": 2, "number": 3},
+    });
+    coordinator.into_iter().chain(worker).chain([remark.to_string().into_bytes()]).collect()
 }

@@ -8,7 +8,7 @@ use multibeam_ginkgo::catalog::{Catalog, GroupIndex, Placement, SerialIndex, Spe
 use multibeam_ginkgo::dryrun::{PreRunStats, Selection};
 use multibeam_ginkgo::sample;
 use multibeam_ginkgo::spec::CodeLocation;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// What process 1 of the suite `quirks` has sent to the real `ginkgo`.
 pub(crate) const RPC_CALLS: &[u8] = include_bytes!("rpc-calls.gob");
@@ -44,12 +44,13 @@ pub(crate) fn admissions() -> io::Result<Vec<Vec<u8>>> {
     Ok(vec![plain, packed])
 }
 
-pub(crate) fn reports() -> Vec<Vec<u8>> {
+/// The report of a suite with a failed spec and a `BeforeSuite`.
+pub(super) fn suite_report() -> Value {
     let place = json!({"FileName": "a_test.go", "LineNumber": 7, "FullStackTrace": "a\n\tb:7"});
     let at = json!({"Order": 1, "Offset": 5, "Time": "2026-01-01T00:00:01.5+01:00"});
     let failure = json!({
         "Message": "expected {{red}}1{{/}} to be 2", "Location": place, "ForwardedPanic": "boom",
-        "FailureNodeContext": 1, "FailureNodeType": "It", "FailureNodeLocation": place,
+        "FailureNodeContext": "leaf-node", "FailureNodeType": "It", "FailureNodeLocation": place,
         "FailureNodeContainerIndex": 0, "TimelineLocation": at,
     });
     let progress = json!({
@@ -89,7 +90,7 @@ pub(crate) fn reports() -> Vec<Vec<u8>> {
         "LeafNodeType": "BeforeSuite", "LeafNodeLocation": place, "State": "passed",
         "StartTime": "2026-01-01T00:00:00Z", "EndTime": "2026-01-01T00:00:02Z",
     });
-    let suite = json!({
+    json!({
         "SuitePath": "/p", "SuiteDescription": "d", "SuiteLabels": ["l"], "SuiteSucceeded": false,
         "SpecialSuiteFailureReasons": ["r"],
         "PreRunStats": {"TotalSpecs": 3, "SpecsThatWillRun": 2},
@@ -97,8 +98,15 @@ pub(crate) fn reports() -> Vec<Vec<u8>> {
         "RunTime": 60_000_000_000_i64,
         "SuiteConfig": {"RandomSeed": 7, "FocusStrings": ["f"], "ParallelTotal": 2},
         "SpecReports": [spec, passed],
-    });
+    })
+}
+
+/// The parts of a report, a list of reports, the result of a `BeforeSuite`, and a coverage profile.
+pub(crate) fn reports() -> Vec<Vec<u8>> {
+    let suite = suite_report();
+    let specs = &suite["SpecReports"];
     let before = json!({"State": "passed", "Data": "ZGF0YQ=="});
-    let list = json!([suite]);
-    [spec, passed, suite, list, before].map(|value| value.to_string().into_bytes()).into()
+    let json = [&specs[0], &specs[1], &suite, &json!([suite]), &before].map(Value::to_string);
+    let profile = "mode: count\na/b.go:1.2,3.4 5 6\na/b.go:1.2,3.4 5 1\n".to_owned();
+    json.into_iter().chain([profile]).map(String::into_bytes).collect()
 }

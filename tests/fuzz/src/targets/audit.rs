@@ -15,13 +15,14 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
 static LIVE: LazyLock<Mutex<Live>> = LazyLock::new(|| Live::new(Vec::new(), "e2e.test").into());
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let mut is_read = LIVE.lock().expect("no input follows a panic").read(data).is_ok();
-    is_read |= reduce(data).is_ok();
-    is_read |= Description::parse(data).is_ok();
+    let _ = LIVE.lock().expect("no input follows a panic").read(data);
+    let has_events = reduce(data).is_ok_and(|events| !events.is_empty());
+    let is_description = Description::parse(data).is_ok();
     let text = String::from_utf8_lossy(data);
+    let mut are_requests = !text.is_empty();
     for line in text.lines() {
         let (verb, uri) = line.split_once(' ').unwrap_or(("get", line));
-        is_read |= ROUTER.find(verb, uri).is_ok();
+        are_requests &= ROUTER.find(verb, uri).is_ok();
     }
-    is_read
+    has_events || is_description || are_requests
 }

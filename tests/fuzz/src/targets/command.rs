@@ -6,8 +6,9 @@ use multibeam_model::command::Command;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut ledger = Ledger::default();
-    let mut all_are_read = true;
-    for entry in crate::parts::split(data) {
+    let entries = crate::parts::split(data);
+    let mut all_are_read = !entries.is_empty();
+    for entry in entries {
         all_are_read &= apply(&mut ledger, entry);
     }
     let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");

@@ -2,11 +2,14 @@
 //! the same.
 
 use multibeam_model::link::{CoordinatorMessage, WorkerMessage};
+use multibeam_model::remark::Remark;
 use multibeam_proto::coordinator::v1 as wire;
 use prost::Message as _;
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let _ = serde_json::from_slice::<multibeam_model::remark::Remark>(data);
+    if serde_json::from_slice::<Remark>(data).is_ok() {
+        return true;
+    }
     let Some((&way, data)) = data.split_first() else { return false };
     if way & 1 == 0 {
         let Ok(read) = wire::WorkerMessage::decode(data) else { return false };

@@ -2,7 +2,7 @@
 
 use multibeam_evidence::cause::{Failed, cause};
 use multibeam_evidence::message::fold;
-use multibeam_evidence::record::Evidence;
+use multibeam_evidence::record;
 use multibeam_results::triage::Triage;
 use multibeam_shards::command::{FoundCommand, judge};
 use multibeam_shards::merge::{Job, sort};
@@ -28,7 +28,7 @@ fn shard(data: &[u8]) -> bool {
 }
 
 fn evidence(data: &[u8]) -> bool {
-    let Ok(evidence) = Evidence::read(data) else { return false };
+    let Ok(record::Record { evidence, .. }) = record::Record::read(data) else { return false };
     let Some(spec) = &evidence.spec else { return false };
     let text = String::from_utf8_lossy(data);
     let _ = cause(Failed { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);

@@ -1,4 +1,5 @@
-//! A file of a suite or a plugin, of each kind, from which secrets are taken.
+//! A file of a suite or a plugin, of each kind, from which secrets are taken. It counts as
+//! accepted if a secret was found.
 
 use std::io::Cursor;
 use std::sync::LazyLock;
@@ -13,11 +14,11 @@ static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let cleaner = Cleaner::new(&REDACTOR);
-    let mut is_copied = false;
+    let mut has_secret = false;
     for name in ["a", "a.yaml", "a.log"] {
         let mut out = Vec::new();
         let copied = cleaner.copy_file(name, Cursor::new(data), &mut out);
-        is_copied |= copied.expect("memory can be read").is_ok();
+        has_secret |= copied.expect("memory can be read").is_err() || out != data;
         assert!(!out.windows(8).any(|bytes| bytes == b"hunter22"));
     }
     let _ = cleaner.report(data);
@@ -25,5 +26,5 @@ pub(crate) fn check(data: &[u8]) -> bool {
     masks.read_text(data);
     masks.read_report(data);
     let _ = REDACTOR.redact(&mask_text(&String::from_utf8_lossy(data)));
-    is_copied
+    has_secret
 }

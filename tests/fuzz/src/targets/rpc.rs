@@ -8,9 +8,15 @@ pub(crate) fn check(data: &[u8]) -> bool {
     let mut codec = Codec::new(1 << 16, NewerFields::IfRecent);
     let mut input = BytesMut::from(data);
     let mut peer = Peer::default();
-    while let Ok(Some((call, body))) = codec.read(&mut input) {
-        let _ = peer.read(call.method, call.path, body.bytes.clone());
-        let _ = codec.answer(call, Answer::Json(body.bytes));
+    let mut all_are_read = !input.is_empty();
+    loop {
+        match codec.read(&mut input) {
+            Ok(Some((call, body))) => {
+                all_are_read &= peer.read(call.method, call.path, body.bytes.clone()).is_ok();
+                let _ = codec.answer(call, Answer::Json(body.bytes));
+            }
+            Ok(None) => return all_are_read && input.is_empty(),
+            Err(_) => return false,
+        }
     }
-    input.is_empty()
 }

@@ -4,16 +4,25 @@ use bytes::Bytes;
 use multibeam_ginkgo::protocol;
 use multibeam_ginkgo::render::{Dialect, MemorySource, console, json, junit};
 use multibeam_ginkgo::report::cut::Cutter;
-use multibeam_ginkgo::report::{Report, SpecReport, SpecSummary, SuiteHeader, parse_reports};
+use multibeam_ginkgo::report::{
+    NodeType, Report, SpecReport, SpecSummary, SuiteHeader, parse_reports,
+};
+use multibeam_ginkgo::spec::SpecState;
 use multibeam_ginkgo::version::Version;
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let mut is_read = false;
+    let text = String::from_utf8_lossy(data);
+    let mut is_read =
+        multibeam_ginkgo::cover::merge(&[&text]).is_ok_and(|sum| sum.lines().count() > 1);
     for path in ["/did-run", "/suite-did-end", "/before-suite-completed"] {
         let request = protocol::Request::parse("POST", path, Bytes::copy_from_slice(data));
-        is_read |= matches!(request, Ok(protocol::Request::BeforeSuiteCompleted(_)));
-        if let Ok(protocol::Request::SuiteDidEnd(report)) = request {
-            let _ = report.spec_reports();
+        match request {
+            Ok(protocol::Request::SuiteDidEnd(report)) => _ = report.spec_reports(),
+            // Any report has a state, but only this message has data.
+            Ok(protocol::Request::BeforeSuiteCompleted(before)) => {
+                is_read |= before.state == SpecState::Passed && text.contains(r#""Data":"#);
+            }
+            _ => {}
         }
     }
     for mut cutter in [Cutter::of_spec(1 << 16), Cutter::of_suite(1 << 16)] {
@@ -21,17 +30,15 @@ pub(crate) fn check(data: &[u8]) -> bool {
     }
     let begin = Bytes::copy_from_slice(data);
     let _ = protocol::Peer::default().read("POST", "/suite-will-begin", begin);
-    let _ = multibeam_ginkgo::cover::merge(&[&String::from_utf8_lossy(data)]);
     if let Ok(report) = SpecReport::parse(data) {
         let _ = (report.labels(), report.component_sem_ver_constraints());
         assert!(SpecSummary::parse(data).is_ok());
-        is_read |= render(MemorySource::new(SuiteHeader::default(), [data.to_vec()]));
+        let is_rendered = render(MemorySource::new(SuiteHeader::default(), [data.to_vec()]));
+        is_read |= is_rendered && report.leaf_node_type != NodeType::default();
     }
-    if let Ok(report) = Report::parse(data) {
-        is_read |= render(MemorySource::try_from(report));
-    }
-    for report in parse_reports(data).into_iter().flatten() {
-        is_read |= render(MemorySource::try_from(report));
+    for report in Report::parse(data).into_iter().chain(parse_reports(data).into_iter().flatten()) {
+        let has_specs = !report.specs.is_empty();
+        is_read |= render(MemorySource::try_from(report)) && has_specs;
     }
     is_read
 }
@@ -39,10 +46,10 @@ pub(crate) fn check(data: &[u8]) -> bool {
 fn render<E>(source: Result<MemorySource, E>) -> bool {
     let Ok(source) = source else { return false };
     let mut out = Vec::new();
+    let mut is_written = json::write(&source, &mut out).is_ok();
     for dialect in [Dialect::OLDEST, Version::new(2, 99, 0)].map(Dialect::new) {
-        let _ = junit::write(&source, dialect, &mut out);
-        let _ = console::write(&source, dialect, &mut out);
+        is_written &= junit::write(&source, dialect, &mut out).is_ok();
+        is_written &= console::write(&source, dialect, &mut out).is_ok();
     }
-    let _ = json::write(&source, &mut out);
-    true
+    is_written
 }
