@@ -99,9 +99,15 @@ impl Step<'_> {
     /// `None` if a process has exited with 0 or 197 outside of a spec. `ginkgo` does not notice that, but we may.
     fn verdict(&self) -> Option<Verdict> {
         let has_crashed_in_spec = self.crashes().any(|crash| !crash.spec.is_empty());
+        // An older `ginkgo` waits one second for such a process, and then has no time to repeat.
+        let is_out_of_time = self.options.has("timeout")
+            && self.options.has("repeat")
+            && self.crashes().next().is_some()
+            && self.crashes().all(|crash| crash.spec.is_empty() && crash.is_quiet_exit());
         match self.theirs.statuses[0] {
             0 | FOCUSED if has_crashed_in_spec => Some(Verdict::Failed),
             0 | FOCUSED if self.crashes().next().is_some() => None,
+            _ if is_out_of_time => None,
             0 => Some(Verdict::Passed),
             FOCUSED => Some(Verdict::Focused),
             _ => Some(Verdict::Failed),
@@ -233,8 +239,12 @@ impl Step<'_> {
         let has_all = theirs.specs.len() == theirs.total;
         let is_listed = |spec: &&Spec| has_all && !self.may_be_stale() || spec.attempts > 0;
         for ours in &self.ours.reports {
-            let [want, got] =
-                [theirs, ours].map(|report| Vec::from_iter(report.specs.iter().filter(is_listed)));
+            let [want, mut got]: [Vec<Spec>; 2] = [theirs, ours]
+                .map(|report| report.specs.iter().filter(is_listed).cloned().collect());
+            // The engine says why it did not get to a spec (docs/ginkgo.md).
+            if self.has_stopped() && !self.options.is_direct() {
+                got.iter_mut().for_each(Spec::forget_why_not_run);
+            }
             assert_same("a report has other outcomes", want, got);
             let [want, got] = [theirs, ours].map(|report| (report.selected, report.total));
             assert_eq!(got, want, "a report has other numbers of selected and of all specs");

@@ -65,6 +65,11 @@ impl Event {
         is_crash(&self.does)
     }
 
+    /// Whether it ends the process with the status of a suite that has passed.
+    pub(super) fn is_quiet_exit(&self) -> bool {
+        matches!(self.does.as_str(), "exit=0" | "exit=197")
+    }
+
     /// Whether it is a failure before the first spec.
     pub(super) fn keeps_specs_from_running(&self) -> bool {
         let is_early = matches!(self.kind.as_str(), "TestMain" | "Describe")
@@ -126,6 +131,12 @@ impl Spec {
             attempts: spec["NumAttempts"].as_u64().unwrap(),
             message: spec["Failure"]["Message"].as_str().unwrap_or_default().to_owned(),
             labels: labels.flat_map(list).map(|label| label.as_str().unwrap().to_owned()).collect(),
+        }
+    }
+
+    pub(super) fn forget_why_not_run(&mut self) {
+        if self.message.starts_with("not run: ") {
+            self.message.clear();
         }
     }
 
