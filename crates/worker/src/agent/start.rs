@@ -206,7 +206,7 @@ fn arguments(context: &Context, host: &str, reports: &str) -> Result<Vec<String>
 }
 
 /// Serial groups are numbered after the parallel ones.
-fn serial_index(catalog: &Catalog, group: GroupId) -> Option<SerialIndex> {
+pub(super) fn serial_index(catalog: &Catalog, group: GroupId) -> Option<SerialIndex> {
     let parallel = u32::try_from(catalog.groups.len()).ok()?;
     group.0.checked_sub(parallel).map(SerialIndex)
 }

@@ -4,6 +4,7 @@ use multibeam_e2e::{Results, RunFile, Scratch, assert_rendered_as_by_ginkgo, sui
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
+use crate::support::generated::{Generated, marked, node};
 use crate::support::processes;
 use crate::support::system::System;
 
@@ -169,4 +170,19 @@ fn settings_in_a_suites_code_are_listed_in_a_certified_run() {
         );
     }
     assert!(!notes.contains("none: "), "{notes}");
+}
+
+/// On the cluster without the serial spec, the filters of process 1 match both specs.
+#[test]
+fn a_parallel_and_a_serial_spec_with_one_text_end_on_two_clusters() {
+    let [parallel, serial] =
+        [1, 2].map(|line| json!({"kind": "It", "text": "writes", "line": line}));
+    let halves = [node("FirstBeforeSuite", &["pass"]), node("BeforeSuite", &["pass"])];
+    let before = json!({"kind": "SynchronizedBeforeSuite", "children": halves});
+    let suite = Generated::new(&[parallel, marked("Serial", serial), before]);
+    let target = json!({"name": "t", "clusters": [{"name": "east"}, {"name": "west"}]});
+    suite.run_file(|file| file.set(&["targets"], json!([target])));
+    let output = suite.output("run --plain -f run.yaml", 0);
+    assert!(output.contains("passed: 2 of 2 specs, 2 passed"), "{output}");
+    assert_eq!(suite.runs_of("It").iter().filter(|run| run["node"] == 1).count(), 1);
 }

@@ -1,8 +1,12 @@
 //! The groups that process 1 goes through although they are not assigned to it. Their results do not count.
 
-use multibeam_ginkgo::catalog::{Catalog, Placement};
+use std::collections::BTreeSet;
+
+use multibeam_ginkgo::catalog::{Catalog, Placement, Spec};
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::GroupId;
+
+use crate::agent::start::serial_index;
 
 /// The text of an empty spec of Kubernetes. The suite checks its API server at the end only if it sees that this spec
 /// has passed.
@@ -16,13 +20,24 @@ pub(super) fn marker_group(catalog: &Catalog) -> Option<GroupId> {
     (catalog.groups[group.0 as usize].len() == 1).then_some(GroupId(group.0))
 }
 
-/// A serial group to run once more, if a process with this share would select no spec. Ginkgo would leave out its
-/// after-suite, which is what such a process is started for.
+/// A serial group to run once more, if a process 1 with this share would select no spec. Ginkgo
+/// would then leave out its before-suite, for which the other processes wait, and its after-suite.
 pub(super) fn stand_in(catalog: &Catalog, share: &[GroupId]) -> Option<GroupId> {
-    if !share.is_empty() || catalog.selected_groups().next().is_some() {
+    if !share.is_empty() || has_spec_beside_serial_texts(catalog) {
         return None;
     }
-    catalog.planned().iter().min_by_key(|group| group.selected.len()).map(|group| group.id)
+    let serial =
+        catalog.planned().into_iter().filter(|group| serial_index(catalog, group.id).is_some());
+    serial.min_by_key(|group| group.selected.len()).map(|group| group.id)
+}
+
+/// Whether a selected spec is left when all serial ones are skipped. Their patterns also match
+/// parallel specs with the same text.
+fn has_spec_beside_serial_texts(catalog: &Catalog) -> bool {
+    let selected = || catalog.specs.iter().filter(|spec| spec.is_selected());
+    let serial = selected().filter(|spec| matches!(spec.placement, Placement::Serial(_)));
+    let serial_texts: BTreeSet<String> = serial.map(Spec::match_text).collect();
+    selected().any(|spec| !serial_texts.contains(&spec.match_text()))
 }
 
 /// The parallel groups without a selected spec that reporting nodes get to see. Kubernetes' suite has thousands that are

@@ -133,6 +133,18 @@ impl Step<'_> {
     fn may_repeat_serial_specs(&self) -> bool {
         (self.names == Names::Equal || self.suite.has_serial_spec_with_random_name())
             && self.crashes().any(|crash| crash.is_serial)
+            || self.may_need_stand_in()
+    }
+
+    /// If all specs have the text of a serial one, each cluster runs a serial one (docs/run-file.md).
+    fn may_need_stand_in(&self) -> bool {
+        let runs =
+            || self.calm.as_ref().unwrap_or(&self.theirs).runs().filter(|run| !run.spec.is_empty());
+        let serial_texts: BTreeSet<_> =
+            runs().filter(|run| run.is_serial).map(Event::text).collect();
+        self.options.way == Way::RunOnTwoClusters
+            && runs().any(|run| !run.is_serial)
+            && runs().all(|run| serial_texts.contains(&run.text()))
     }
 
     /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/ginkgo.md).
@@ -143,7 +155,9 @@ impl Step<'_> {
     fn is_certain(&self) -> bool {
         let stops_alike =
             self.has_same_order() && !self.suite.has_mark("Serial") && !self.options.has("timeout");
-        self.crashes().next().is_none() && (!self.has_stopped() || stops_alike)
+        self.crashes().next().is_none()
+            && !self.may_need_stand_in()
+            && (!self.has_stopped() || stops_alike)
     }
 
     /// The report of `ginkgo` that has all specs.

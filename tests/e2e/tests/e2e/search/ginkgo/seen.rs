@@ -65,6 +65,12 @@ impl Event {
         is_crash(&self.does)
     }
 
+    /// The parts of the text of its spec.
+    pub(super) fn text(&self) -> Vec<&str> {
+        let texts = self.spec.rsplit_once('@').map_or("", |(texts, _)| texts);
+        texts.split('/').filter(|text| !text.is_empty()).collect()
+    }
+
     /// Whether it ends the process with the status of a suite that has passed.
     pub(super) fn is_quiet_exit(&self) -> bool {
         matches!(self.does.as_str(), "exit=0" | "exit=197")
