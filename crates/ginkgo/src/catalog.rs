@@ -316,6 +316,13 @@ impl Catalog {
             .collect()
     }
 
+    /// Whether a selected spec is left for a process 1 that skips all serial groups.
+    #[doc(hidden)]
+    pub fn has_spec_beside_serial_skips(&self) -> bool {
+        let texts = self.selected_serial_texts(|_| true);
+        self.specs.iter().any(|spec| spec.is_selected() && !texts.contains(&spec.match_text()))
+    }
+
     /// A text that one of these groups has too is left out. So a spec may run again beside its twin, or that one
     /// would never run.
     fn serial_texts_elsewhere(&self, here: &BTreeSet<SerialIndex>) -> BTreeSet<String> {

@@ -60,8 +60,11 @@ pub(super) async fn run(
     inbox: mpsc::Receiver<ToProcess>,
 ) {
     let is_first = context.process.number.is_first();
-    let stand_in =
-        extra::stand_in(&context.target.catalog, &context.start.serial_share).filter(|_| is_first);
+    let stand_in = if is_first {
+        extra::stand_in(&context.target.catalog, &context.start.serial_share)
+    } else {
+        None
+    };
     context.start.serial_share.extend(stand_in);
     let mut inbox = Inbox::new(inbox);
     let (turn, node_flags) = starts::turn_after(node_flags, queue, &mut inbox).await.unzip();

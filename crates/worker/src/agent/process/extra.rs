@@ -1,8 +1,6 @@
 //! The groups that process 1 goes through although they are not assigned to it. Their results do not count.
 
-use std::collections::BTreeSet;
-
-use multibeam_ginkgo::catalog::{Catalog, Placement, Spec};
+use multibeam_ginkgo::catalog::{Catalog, Placement};
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::GroupId;
 
@@ -23,21 +21,12 @@ pub(super) fn marker_group(catalog: &Catalog) -> Option<GroupId> {
 /// A serial group to run once more, if a process 1 with this share would select no spec. Ginkgo
 /// would then leave out its before-suite, for which the other processes wait, and its after-suite.
 pub(super) fn stand_in(catalog: &Catalog, share: &[GroupId]) -> Option<GroupId> {
-    if !share.is_empty() || has_spec_beside_serial_texts(catalog) {
+    if !share.is_empty() || catalog.has_spec_beside_serial_skips() {
         return None;
     }
     let serial =
         catalog.planned().into_iter().filter(|group| serial_index(catalog, group.id).is_some());
     serial.min_by_key(|group| group.selected.len()).map(|group| group.id)
-}
-
-/// Whether a selected spec is left when all serial ones are skipped. Their patterns also match
-/// parallel specs with the same text.
-fn has_spec_beside_serial_texts(catalog: &Catalog) -> bool {
-    let selected = || catalog.specs.iter().filter(|spec| spec.is_selected());
-    let serial = selected().filter(|spec| matches!(spec.placement, Placement::Serial(_)));
-    let serial_texts: BTreeSet<String> = serial.map(Spec::match_text).collect();
-    selected().any(|spec| !serial_texts.contains(&spec.match_text()))
 }
 
 /// The parallel groups without a selected spec that reporting nodes get to see. Kubernetes' suite has thousands that are
