@@ -4,14 +4,17 @@ use std::io::{self, IsTerminal as _, Write};
 
 use multibeam_files::Waiting;
 use multibeam_model::SpecState;
-use multibeam_proto::aggregator::v1::FollowRequest;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
+use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_runner::runs::conclusion::is_under_way;
 use multibeam_runner::runs::fetch::summary;
-use multibeam_runner::runs::find::{Found, has_only_files, look};
+use multibeam_runner::runs::find::{Asked, ask, has_only_files};
 use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
 use multibeam_runner::runs::stored::Stored;
+use multibeam_runner::services::served::Served;
 use multibeam_text::ci::AsText;
+use tonic::Streaming;
 
 use crate::args::LogsArgs;
 use crate::error::{CliError, Exit};
@@ -24,11 +27,18 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     if has_only_files(&location, args.run.as_deref()) {
         return print_files(&args);
     }
-    match look(&location, args.run.as_deref(), &notices()).await? {
-        Found::Served(served) => print(&served.results, &served.run, &args, args.follow).await,
-        Found::Left(directory) => {
+    let log =
+        async |served: &mut Served| open(&served.results, &served.run, &args, args.follow).await;
+    match ask(&location, args.run.as_deref(), &notices(), log).await? {
+        Asked::Served(_, log) => print(log, &args).await,
+        // A program that is at its last steps has written the files, and may need its ledger.
+        Asked::Left(directory) if is_under_way(&directory) => print_files(&args),
+        Asked::Left(directory) => {
             let stored = Stored::open(&directory).await?;
-            let printed = print(&stored.results, &stored.record.run.0, &args, false).await;
+            let printed = match open(&stored.results, &stored.record.run.0, &args, false).await {
+                Ok(log) => print(log, &args).await,
+                Err(error) => Err(error),
+            };
             stored.close().await;
             printed
         }
@@ -59,34 +69,44 @@ fn print_files(args: &LogsArgs) -> Result<Exit, CliError> {
     Ok(finish(args, printed))
 }
 
-async fn print(
+/// The lines of a log as they come, and the names of the run's targets.
+struct Log {
+    lines: Streaming<FollowResponse>,
+    targets: Vec<String>,
+}
+
+async fn open(
     results: &ResultsClient<Endpoints>,
     run: &str,
     args: &LogsArgs,
     follow: bool,
-) -> Result<Exit, CliError> {
+) -> Result<Log, CliError> {
     let summary = summary(results, run).await?;
+    let targets: Vec<String> = summary.targets.into_iter().map(|target| target.name).collect();
     let target = match &args.target {
         None => None,
-        Some(name) => match (0u32..).zip(&summary.targets).find(|(_, t)| t.name == *name) {
+        Some(name) => match (0u32..).zip(&targets).find(|(_, known)| *known == name) {
             Some((index, _)) => Some(index),
             None => {
-                let known: Vec<&str> = summary.targets.iter().map(|t| t.name.as_str()).collect();
-                let known = known.join(", ");
+                let known = targets.join(", ");
                 return Err(CliError::input(format!("no target {name}, expected one of {known}")));
             }
         },
     };
     let request =
         FollowRequest { run: run.to_owned(), target, spec: args.spec.clone(), until_now: !follow };
-    let mut lines = results.clone().follow(request).await?.into_inner();
+    let lines = results.clone().follow(request).await?.into_inner();
+    Ok(Log { lines, targets })
+}
+
+async fn print(mut log: Log, args: &LogsArgs) -> Result<Exit, CliError> {
     let mut out = AsText::new(Waiting(io::stdout().lock()));
     let on_terminal = io::stdout().is_terminal();
     let (mut printed, mut wanted) = (false, true);
-    while let Some(part) = lines.message().await? {
+    while let Some(part) = log.lines.message().await? {
         for line in part.lines {
             if args.failed && !line.starts_with(INDENT) {
-                wanted = summary.targets.iter().any(|target| has_failed(&line, &target.name));
+                wanted = log.targets.iter().any(|target| has_failed(&line, target));
             }
             if wanted {
                 printed = true;

@@ -6,10 +6,11 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 use multibeam_runner::Conclusion;
 use multibeam_runner::runs::conclusion::{conclude, is_under_way, of_service};
-use multibeam_runner::runs::find::{Found, look};
+use multibeam_runner::runs::find::{Asked, Found, ask, look};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::runs::stored::Stored;
+use multibeam_runner::services::served::Served;
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};
@@ -32,19 +33,20 @@ struct Printed<'a> {
 
 /// Shows the state of a run.
 pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let found = look(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
-    let directory = found.directory(args.location.results());
+    let location = (&args.location).into();
     if args.watch {
+        let found = look(&location, args.run.as_deref(), &notices()).await?;
+        let directory = found.directory(args.location.results());
         return watch(&found, &directory, Look { json: args.json, plain: false, color }).await;
     }
-    match &found {
-        Found::Served(served) => {
-            let status = current(served).await?;
+    let status = async |served: &mut Served| current(served).await;
+    match ask(&location, args.run.as_deref(), &notices(), status).await? {
+        Asked::Served(served, status) => {
             let has_ended = served.is_service() && status.verdict.is_some();
-            let conclusion = if has_ended { Some(of_service(served).await?) } else { None };
+            let conclusion = if has_ended { Some(of_service(&served).await?) } else { None };
             show(&status, conclusion.as_ref(), args.json, color)?;
         }
-        Found::Left(_) => drop(show_left(&directory, args.json, color).await?),
+        Asked::Left(directory) => drop(show_left(&directory, args.json, color).await?),
     }
     Ok(Exit::SUCCESS)
 }

@@ -49,6 +49,7 @@ use crate::runs::checksums::{reopen, write_listed};
 use crate::runs::fetch::unmark_stopped;
 use crate::runs::find;
 use crate::runs::paste::{RunAt, command};
+use crate::runs::turn::Turn;
 use crate::services::directory::{self, unfinished_mark};
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
@@ -154,6 +155,12 @@ async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Resu
                 Ok(()) => follow(&run, &started, &front).await,
                 Err(error) => Err(error),
             };
+            // A run on services may have no directory yet. Writing its files shows why it cannot be made.
+            if followed.is_ok() {
+                let _ = std::fs::create_dir_all(started.directory.path());
+            }
+            // It lasts until the ledger is closed, so no other writer loses its source halfway.
+            let _turn = Turn::of_run(started.directory.path(), &run.notices).await;
             let collected = collect(&run, &mut started, followed, &front).await;
             // If both fail, the error has both messages.
             both(collected, clean_up(started).await)?
@@ -163,7 +170,7 @@ async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Resu
     // Another command may have taken checksums while the snapshots were still written.
     reopen(ended.directory.path());
     let examined = examine_results(&run, &mut ended, &front.control).await;
-    let outcome = both(add_page(&run, ended), examined)?;
+    let outcome = both(add_page(&run, ended).await, examined)?;
     confirm_failures(&run, &outcome, &front.control).await;
     Ok(outcome)
 }
@@ -307,8 +314,9 @@ async fn run_plugins(
     Ok(Ended { status, summary, ..ended })
 }
 
-fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
+async fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
     let Ended { directory, status, summary, report_dir_filled } = ended;
+    let _turn = Turn::of_run(directory.path(), &run.notices).await;
     let page = page::add(directory.path(), directory.results(), place(run), &run.notices);
     // This error comes last, so that the page is written in any case.
     report_dir_filled.map(|()| Outcome { status, summary, directory, page })

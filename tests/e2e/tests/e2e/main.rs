@@ -29,6 +29,7 @@ mod in_cluster;
 mod input;
 mod jobs;
 mod large_reports;
+mod last_steps;
 mod library;
 mod network;
 mod nights;

@@ -20,6 +20,9 @@ use crate::services::served::Served;
 const CLAIM_TRIES: u32 = 4;
 const CLAIM_PAUSE: Duration = Duration::from_millis(200);
 
+/// How often the program of a run is asked the same question.
+const ASK_TRIES: u32 = 3;
+
 /// The summary of a run, if this version can read it.
 pub(crate) fn summary(run: &RunDirectory) -> Option<RunJson> {
     RunResults::of(run.path()).map(|found| found.summary)
@@ -155,6 +158,41 @@ pub async fn look(
             Ok(Found::Left(directory))
         }
         Err(error) => Err(Error::from_source(ErrorKind::Environment, error)),
+    }
+}
+
+/// What [`ask`] has found.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum Asked<T> {
+    /// The answer, and who gave it.
+    Served(Box<Served>, T),
+    /// No program serves the run. This is its directory.
+    Left(RunDirectory),
+}
+
+/// Finds a run as [`look`] does, and asks whoever serves it. The program of a run closes its socket when the suite has
+/// ended, which may be just now. So after an error, this looks for the run again.
+///
+/// # Errors
+/// As [`look`], and those of `question`.
+#[doc(hidden)]
+pub async fn ask<T, E: From<Error>>(
+    location: &Location,
+    run: Option<&str>,
+    notices: &Notices,
+    question: impl AsyncFn(&mut Served) -> Result<T, E>,
+) -> Result<Asked<T>, E> {
+    let mut tries = 1;
+    loop {
+        let mut served = match look(location, run, notices).await? {
+            Found::Served(served) => served,
+            Found::Left(directory) => return Ok(Asked::Left(directory)),
+        };
+        match question(&mut served).await {
+            Err(_) if !served.is_service() && tries < ASK_TRIES => tries += 1,
+            answer => return Ok(Asked::Served(served, answer?)),
+        }
     }
 }
 

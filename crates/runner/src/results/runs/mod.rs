@@ -19,5 +19,7 @@ pub mod status;
 pub mod stop;
 pub mod stored;
 pub mod timeline;
+#[doc(hidden)]
+pub mod turn;
 
 pub use compat::rerun;

@@ -1,0 +1,97 @@
+//! Programs take turns to write the files of a run. Otherwise `multibeam results` could replace the final files with
+//! those that it had fetched a moment before the end.
+
+use std::fs::{self, File, TryLockError};
+use std::path::Path;
+use std::time::Duration;
+
+use super::find::{Found, find, look};
+use crate::error::Error;
+use crate::location::Location;
+use crate::notice::Notices;
+
+/// How long a run waits for its turn. A command that is suspended must not keep it from its end.
+const RUN_WAITS: Duration = Duration::from_secs(120);
+
+/// How often to look whether the other program is done.
+const POLL: Duration = Duration::from_millis(50);
+
+/// The right to write into the directory of a run, until this is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct Turn {
+    _lock: Option<File>,
+}
+
+impl Turn {
+    /// Waits until no other program writes into a directory. One that is missing, or cannot be locked, is not waited for.
+    async fn wait(directory: &Path, notices: &Notices) -> Self {
+        let lock = File::open(directory).ok();
+        let is_taken = || {
+            lock.as_ref().is_some_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
+        };
+        if is_taken() {
+            notices.info(format_args!(
+                "waiting while another program writes into {}",
+                directory.display()
+            ));
+            while is_taken() {
+                tokio::time::sleep(POLL).await;
+            }
+        }
+        Self { _lock: lock }
+    }
+
+    /// Waits for a limited time, as the program of the run does. Then it writes in any case.
+    pub(crate) async fn of_run(directory: &Path, notices: &Notices) -> Option<Self> {
+        let turn = tokio::time::timeout(RUN_WAITS, Self::wait(directory, notices)).await.ok();
+        if turn.is_none() {
+            notices.warn("the other program may replace files of this run (hint: when it has ended, `multibeam results` writes them again)");
+        }
+        turn
+    }
+}
+
+/// Finds a run as [`look`] does, for a command that writes its files, to its own directory unless `to` names another.
+/// During the turn, the program of a run on this machine keeps serving it, or has closed its ledger.
+///
+/// # Errors
+/// As [`look`].
+pub async fn look_in_turn(
+    location: &Location,
+    run: Option<&str>,
+    to: Option<&Path>,
+    notices: &Notices,
+) -> Result<(Found, Turn), Error> {
+    if location.endpoint.is_none() {
+        let directory = find(location.results(), run)?;
+        let turn = Turn::wait(directory.path(), notices).await;
+        // A newer run may have begun meanwhile.
+        let name = directory.name();
+        return Ok((look(location, run.or(Some(&name)), notices).await?, turn));
+    }
+    let found = look(location, run, notices).await?;
+    let own = found.directory(location.results());
+    let directory = to.unwrap_or(own.path());
+    // Writing the files shows why it cannot be made.
+    let _ = fs::create_dir_all(directory);
+    let turn = Turn::wait(directory, notices).await;
+    Ok((found, turn))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_waits_until_its_turn_and_a_run_only_for_a_while() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, notices) = (directory.path(), &Notices::default());
+        let first = Turn::wait(path, notices).await;
+        assert!(Turn::of_run(path, notices).await.is_none());
+        assert!(tokio::time::timeout(2 * RUN_WAITS, Turn::wait(path, notices)).await.is_err());
+        drop(first);
+        drop(Turn::wait(path, notices).await);
+        assert!(Turn::of_run(&path.join("missing"), notices).await.is_some());
+    }
+}
