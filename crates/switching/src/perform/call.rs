@@ -1,12 +1,14 @@
 //! Starts the `multibeam` program with a translated command line, and prints the output of the commands that need no call.
 
 use std::io::{self, Write};
+use std::os::fd::AsFd as _;
 use std::process::Stdio;
 
 use multibeam_files::READER_GONE;
 use multibeam_kubernetes::host::Executable;
 use multibeam_runner::{Error, Notices};
 use multibeam_text::ci::as_text;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::AsyncReadExt as _;
@@ -55,6 +57,14 @@ pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<Strin
         return Err(Error::environment("nobody reads the output any more, and the run goes on"));
     }
     Ok(status.success().then_some(text))
+}
+
+/// Whether nobody reads the output any more, as after `| head`.
+pub(super) fn is_reader_gone() -> bool {
+    let stdout = io::stdout();
+    // Without a request, only errors and hang-ups are reported.
+    let mut output = [PollFd::new(stdout.as_fd(), PollFlags::empty())];
+    poll(&mut output, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
 }
 
 /// Prints a text, in which a CI runner finds no command. Returns `true`, for a command that has succeeded.

@@ -2,7 +2,7 @@
 //! leads to it, so that commands find it from any working directory. The link belongs to an address, at which there may be
 //! another cluster later. So the run also notes the identity of its cluster.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -17,6 +17,7 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
 use multibeam_runner::files::{read, read_text, unwritten, write_file};
 use multibeam_runner::run_file::clusters::without_cluster;
+use multibeam_runner::runs::conclusion::{is_under_way, written};
 use multibeam_runner::runs::export::sonobuoy_archive_with;
 use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::paste::{RunAt, command};
@@ -30,9 +31,6 @@ use sha2::{Digest as _, Sha256};
 
 use crate::native::Native;
 use crate::request::{Place, Tool};
-
-/// How often to look whether a run's program has ended.
-const POLL: Duration = Duration::from_millis(200);
 
 /// How long a cluster may take to say which one it is.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -207,13 +205,11 @@ impl Run {
 
     /// Whether a program works on the run.
     pub(super) fn is_under_way(&self) -> bool {
-        File::open(self.directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
+        is_under_way(&self.directory)
     }
 
     pub(super) async fn until_over(&self) {
-        while self.is_under_way() {
-            tokio::time::sleep(POLL).await;
-        }
+        written(&self.directory).await;
     }
 
     /// The status of the run's suite, as long as its program serves that.

@@ -134,8 +134,8 @@ pub(super) async fn logs(
     let mut native = run.native("logs");
     native.words.extend(follow.then(|| "--follow".to_owned()));
     let has_succeeded = call::start(&native, Stdio::inherit()).await?.is_some();
-    if follow && has_succeeded && run.status().await.is_none_or(|status| status.verdict.is_some()) {
-        // The next command of a script fetches the results.
+    if follow && has_succeeded && !call::is_reader_gone() {
+        // The log has ended, and the next command of a script fetches the results.
         run.until_over().await;
     }
     Ok(has_succeeded)

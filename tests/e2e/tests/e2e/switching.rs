@@ -230,3 +230,19 @@ fn a_wait_that_nobody_reads_ends_and_is_no_success() {
         sonobuoy wait";
     assert!(sh(&prepared(&east), &east, script).expect(0).stdout.contains("ended with 1"));
 }
+
+#[test]
+fn a_log_that_nobody_reads_ends_before_its_run() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let script = "
+        SHAPED_GATE=$PWD/gate sonobuoy run --plugin=e2e --e2e-focus 'Kubectl diff|NodeSelector is respected if matching' --e2e-skip ''
+        touch gate.parallel
+        bash -c 'exec 3> >(:); wait $!; sonobuoy logs -f >&3'
+        sonobuoy status
+        touch gate.serial
+        sonobuoy logs -f
+        sonobuoy retrieve";
+    let stdout = sh(&prepared(&east), &east, script).expect(0).stdout;
+    assert!(stdout.contains("Sonobuoy is still running"), "{stdout}");
+}

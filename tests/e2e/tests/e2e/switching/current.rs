@@ -4,10 +4,11 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
-use multibeam_e2e::{Ended, Scratch, program_path};
+use multibeam_e2e::{Ended, Scratch, program_path, wait_for};
 use serde_json::json;
 
 use super::{prepared, sh};
+use crate::last_steps::lock;
 use crate::support::lab::{Cluster, Lab};
 
 const RUN: &str = "sonobuoy run -p e2e --mode quick --wait";
@@ -182,4 +183,25 @@ fn delete_waits_until_the_namespaces_of_its_runs_are_gone() {
     assert!(exists() && !east.has("ours"), "it should be terminating");
     let _ = sh(&scratch, &east, "sonobuoy delete --wait").expect(0);
     assert!(!exists());
+}
+
+#[test]
+fn delete_waits_for_a_program_that_takes_no_more_requests() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = prepared(&east);
+    let _ =
+        sh(&scratch, &east, &format!("{RUN}; ln -s state/*/results/*/.multibeam/owner.lock owner"))
+            .expect(0);
+    let owner = lock(&scratch.path().join("owner"));
+    let errors = scratch.write("errors", "");
+    let was_refused = || fs::read_to_string(&errors).unwrap().contains("not under way");
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            wait_for("a refusal", || was_refused().then_some(()));
+            drop(owner);
+        });
+        let _ = sh(&scratch, &east, "sonobuoy delete 2> errors").expect(0);
+    });
+    assert_no_run(&scratch, &east, "sonobuoy status");
 }
