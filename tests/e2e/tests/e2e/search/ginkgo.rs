@@ -74,6 +74,10 @@ fn compare(
     if suite.padding > 0 && options.way.is_run() {
         options.way = Way::GinkgoWithResults;
     }
+    // Shards take the names of Kubernetes' suite as fixed.
+    if suite.padding > 0 && matches!(names, Names::Random | Names::RandomOrder) {
+        options.shards = None;
+    }
     // No filter can exclude a serial spec whose name changes, so it would run in each shard and on each cluster.
     if suite.has_serial_spec_with_random_name() {
         options.use_one_session();
