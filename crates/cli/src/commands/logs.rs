@@ -7,7 +7,7 @@ use multibeam_model::SpecState;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::runs::conclusion::is_under_way;
+use multibeam_runner::runs::conclusion::is_at_last_steps;
 use multibeam_runner::runs::fetch::summary;
 use multibeam_runner::runs::find::{Asked, ask, has_only_files};
 use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
@@ -25,14 +25,15 @@ use crate::terminal::{OutputError, clean, note, without_colours};
 pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     let location = (&args.location).into();
     if has_only_files(&location, args.run.as_deref()) {
-        return print_files(&args);
+        return print_files(args.run.as_deref(), &args);
     }
     let log =
         async |served: &mut Served| open(&served.results, &served.run, &args, args.follow).await;
     match ask(&location, args.run.as_deref(), &notices(), log).await? {
         Asked::Served(_, log) => print(log, &args).await,
-        // A program that is at its last steps has written the files, and may need its ledger.
-        Asked::Left(directory) if is_under_way(&directory) => print_files(&args),
+        Asked::Left(directory) if is_at_last_steps(&directory) => {
+            print_files(args.run.as_deref().or(Some(&directory.name())), &args)
+        }
         Asked::Left(directory) => {
             let stored = Stored::open(&directory).await?;
             let printed = match open(&stored.results, &stored.record.run.0, &args, false).await {
@@ -45,26 +46,20 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     }
 }
 
-fn print_files(args: &LogsArgs) -> Result<Exit, CliError> {
+fn print_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliError> {
     let filter = Filter { target: args.target.as_deref(), spec: args.spec.as_deref() };
     let (mut out, mut printed, mut written) =
         (AsText::new(Waiting(io::stdout().lock())), false, Ok(()));
     let on_terminal = io::stdout().is_terminal();
-    from_files(
-        args.location.results(),
-        args.run.as_deref(),
-        filter,
-        &notices(),
-        &mut |target, lines| {
-            if written.is_ok()
-                && lines.first().is_some_and(|head| !args.failed || has_failed(head, target))
-            {
-                printed = true;
-                written =
-                    lines.into_iter().try_for_each(|line| print_line(&mut out, line, on_terminal));
-            }
-        },
-    )?;
+    from_files(args.location.results(), run, filter, &notices(), &mut |target, lines| {
+        if written.is_ok()
+            && lines.first().is_some_and(|head| !args.failed || has_failed(head, target))
+        {
+            printed = true;
+            written =
+                lines.into_iter().try_for_each(|line| print_line(&mut out, line, on_terminal));
+        }
+    })?;
     written?;
     Ok(finish(args, printed))
 }

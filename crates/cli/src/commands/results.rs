@@ -5,7 +5,7 @@ use multibeam_results::status::status_of;
 use multibeam_runner::Location;
 use multibeam_runner::coverage::collect::collect;
 use multibeam_runner::page::{self, Written};
-use multibeam_runner::runs::conclusion::{add_findings, conclude, is_under_way};
+use multibeam_runner::runs::conclusion::{add_findings, conclude, is_at_last_steps};
 use multibeam_runner::runs::fetch::fetch_all;
 use multibeam_runner::runs::find::Found;
 use multibeam_runner::runs::paste::RunAt;
@@ -27,7 +27,7 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         look_in_turn(&location, args.run.as_deref(), args.to.as_deref(), &notices()).await?;
     let has_coordinator = matches!(run, Found::Served(_));
     let (found, page) = match run {
-        Found::Left(run) if args.to.is_none() && is_under_way(&run) => at_last_steps(&run)?,
+        Found::Left(run) if args.to.is_none() && is_at_last_steps(&run) => at_last_steps(&run)?,
         run => write_all(run, &args, &location).await?,
     };
     drop(turn);

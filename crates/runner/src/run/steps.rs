@@ -17,6 +17,7 @@
 //! What happens to a test during step 5 is in docs/architecture.md.
 
 use std::future::pending;
+use std::path::Path;
 
 use futures::future::OptionFuture;
 use multibeam_model::outcome::Verdict;
@@ -27,6 +28,7 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 
 use super::context::Contexts;
+use super::control::Control;
 use super::describe::Run;
 use super::handle::{Event, FrontEnd, Handle};
 use super::outcome::{Detached, Outcome};
@@ -82,6 +84,11 @@ impl Resolved {
     /// Starts the run.
     pub fn start(self) -> Handle<Outcome> {
         Handle::new(|front| execute(self, front))
+    }
+
+    /// Waits until no command writes into the run's directory.
+    pub(super) async fn turn(&self, directory: &Path, control: &Control) -> Option<Turn> {
+        Turn::of_run(directory, control.next_request(), &self.notices).await
     }
 
     /// Checks the run. Then saves it for a later resume, or submits it to the service without following it.
@@ -155,13 +162,19 @@ async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Resu
                 Ok(()) => follow(&run, &started, &front).await,
                 Err(error) => Err(error),
             };
-            // A run on services may have no directory yet. Writing its files shows why it cannot be made.
-            if followed.is_ok() {
-                let _ = std::fs::create_dir_all(started.directory.path());
-            }
-            // It lasts until the ledger is closed, so no other writer loses its source halfway.
-            let _turn = Turn::of_run(started.directory.path(), &run.notices).await;
+            let directory = started.directory.clone();
+            // The turn lasts until the ledger is closed, so no other writer loses its source halfway.
+            let _turn = if followed.is_ok() {
+                // A run on services may have no directory yet. Writing its files shows why it cannot be made.
+                let _ = std::fs::create_dir_all(directory.path());
+                run.turn(directory.path(), &front.control).await
+            } else {
+                None
+            };
             let collected = collect(&run, &mut started, followed, &front).await;
+            if collected.is_ok() {
+                directory::begin_last_steps(&directory);
+            }
             // If both fail, the error has both messages.
             both(collected, clean_up(started).await)?
         }
@@ -170,7 +183,7 @@ async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Resu
     // Another command may have taken checksums while the snapshots were still written.
     reopen(ended.directory.path());
     let examined = examine_results(&run, &mut ended, &front.control).await;
-    let outcome = both(add_page(&run, ended).await, examined)?;
+    let outcome = both(add_page(&run, ended, &front.control).await, examined)?;
     confirm_failures(&run, &outcome, &front.control).await;
     Ok(outcome)
 }
@@ -295,6 +308,7 @@ async fn earlier_results(
     };
     reopen(directory.path());
     begin(run, &directory)?;
+    directory::begin_last_steps(&directory);
     front.send(Event::Starting { resume: resume_command(run, &directory) }).await;
     front.send(Event::Ended).await;
     Ok(Some(Ended { directory, status: status_of(&summary), summary, report_dir_filled: Ok(()) }))
@@ -314,9 +328,9 @@ async fn run_plugins(
     Ok(Ended { status, summary, ..ended })
 }
 
-async fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
+async fn add_page(run: &Resolved, ended: Ended, control: &Control) -> Result<Outcome, Error> {
     let Ended { directory, status, summary, report_dir_filled } = ended;
-    let _turn = Turn::of_run(directory.path(), &run.notices).await;
+    let _turn = run.turn(directory.path(), control).await;
     let page = page::add(directory.path(), directory.results(), place(run), &run.notices);
     // This error comes last, so that the page is written in any case.
     report_dir_filled.map(|()| Outcome { status, summary, directory, page })

@@ -44,7 +44,7 @@ pub(super) async fn examine_results(
     let mut triage = examine(&found, criteria, &run.notices)?;
     if Conclusion::new(&found.summary, triage.clone()).has_only_known_failures() {
         let is_here = run.location.endpoint.is_none();
-        let spec = if is_here { Some(submitted(run, &found).await?) } else { None };
+        let spec = if is_here { Some(submitted(run, &found, control).await?) } else { None };
         match spec.filter(|spec| spec.pods.is_none()) {
             Some(spec) if masked::is_possible(&spec).await => {
                 triage.problems =
@@ -81,7 +81,8 @@ pub(super) async fn confirm_failures(run: &Resolved, outcome: &Outcome, control:
             tries.drive(control, notices).await?;
             tries.findings(notices).await?
         } else {
-            let again = Again::new(submitted(run, &found).await?, &found, control, notices)?;
+            let again =
+                Again::new(submitted(run, &found, control).await?, &found, control, notices)?;
             let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
             confirm(again, options, known).await?
         };
@@ -90,14 +91,21 @@ pub(super) async fn confirm_failures(run: &Resolved, outcome: &Outcome, control:
     if let Err(error) = confirmed.await {
         run.notices.warn(format_args!("cannot confirm the failures: {error}"));
     }
+    let _turn = run.turn(directory.path(), control).await;
     page::add(directory.path(), directory.results(), RunAt::of(&run.location), &run.notices);
 }
 
-async fn submitted(run: &Resolved, found: &RunResults) -> Result<RunSpec, Error> {
+async fn submitted(
+    run: &Resolved,
+    found: &RunResults,
+    control: &Control,
+) -> Result<RunSpec, Error> {
     match &run.start {
         Start::New(spec) => Ok((**spec).clone()),
         Start::Resume { .. } => {
             let name = run.resumes.as_deref().unwrap_or(&found.summary.run);
+            // `multibeam results --to` may have the ledger open.
+            let _turn = run.turn(&found.directory, control).await;
             Ok(earlier::submitted(&run.location, name, &run.notices).await?.0)
         }
     }

@@ -1,7 +1,7 @@
 //! The directory of a run in one process: making it, and making sure that only one program works in it.
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -54,6 +54,14 @@ pub(crate) fn is_unfinished(directory: &RunDirectory) -> bool {
     unfinished_mark(directory).exists()
 }
 
+/// Tells other programs that the one with the claim has written the reports, and is at the last steps of the run. The
+/// mark is the content of the lock file, so the next claim removes it.
+pub(crate) fn begin_last_steps(directory: &RunDirectory) {
+    // A run on services has no such file.
+    let lock = File::options().write(true).open(directory.owner());
+    let _ = lock.and_then(|mut lock| lock.write_all(b"last steps\n"));
+}
+
 /// The results directory of the specs that run again after a run.
 pub(crate) fn tries(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("confirm")
@@ -83,7 +91,7 @@ pub(crate) fn make_private(directory: &RunDirectory) {
 pub(crate) fn claim(directory: &RunDirectory) -> io::Result<Option<Claim>> {
     let lock = File::options().create(true).append(true).open(directory.owner())?;
     match lock.try_lock() {
-        Ok(()) => Ok(Some(Claim { _lock: Arc::new(lock) })),
+        Ok(()) => lock.set_len(0).map(|()| Some(Claim { _lock: Arc::new(lock) })),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }

@@ -6,6 +6,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 
 use multibeam_e2e::{Program, RunFile, Scratch, suites, wait_for};
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 fn file() -> RunFile {
@@ -69,7 +70,8 @@ fn commands_look_for_a_run_again_if_its_socket_closes() {
         fs::rename(scratch.path().join("s"), &socket).unwrap();
         let program = scratch.start([command]);
         // The first connection only shows that somebody listens.
-        let connections = [listener.accept().unwrap(), listener.accept().unwrap()];
+        listener.set_nonblocking(true).unwrap();
+        let connections = [(); 2].map(|()| wait_for("a connection", || listener.accept().ok()));
         drop((listener, connections));
         let ended = program.wait().expect(code);
         assert_eq!((ended.stdout, ended.stderr), (expected.stdout, expected.stderr));
@@ -91,4 +93,28 @@ fn commands_leave_the_ledger_and_the_files_to_a_program_at_its_last_steps() {
     assert_eq!(sorted_lines(&scratch.run(["logs", "-f"]).expect(0).stdout), sorted_lines(&log));
     assert_eq!(scratch.run(["results"]).expect(0).stdout, summary);
     assert_eq!(fs::metadata(&path).unwrap().ino(), written.metadata().unwrap().ino());
+}
+
+#[test]
+fn a_run_that_is_being_resumed_is_not_taken_for_one_at_its_last_steps() {
+    let scratch = Scratch::new();
+    let path = scratch.run_file("run.yaml", scratch.gated(file()));
+    let run = scratch.start(["run", "--plain", "-f", path.to_str().unwrap()]);
+    scratch.wait_for_a_spec("a");
+    run.signal(Signal::SIGTERM);
+    let _ = run.wait().expect(2);
+    let hidden = scratch.results().path().join(".multibeam");
+
+    // A resume waits for the suite processes of the earlier program before it serves the run.
+    let processes = lock(&hidden.join("alive.lock"));
+    let resumed = scratch.start(["run", "--plain", "--resume"]);
+    wait_for("the resume to wait", || {
+        resumed.stderr().contains("earlier suite processes").then_some(())
+    });
+    for command in [&["logs", "-f"][..], &["results"]] {
+        assert_eq!(scratch.run(command).expect(4).stdout, "");
+    }
+    drop(processes);
+    scratch.open_gate();
+    let _ = resumed.wait().expect(0);
 }

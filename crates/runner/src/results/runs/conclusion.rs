@@ -94,6 +94,13 @@ pub fn is_under_way(directory: &RunDirectory) -> bool {
     File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
 }
 
+/// Whether that program has written the reports. What is left to do, such as plugins, may need the ledger.
+#[doc(hidden)]
+#[must_use]
+pub fn is_at_last_steps(directory: &RunDirectory) -> bool {
+    is_under_way(directory) && directory.owner().metadata().is_ok_and(|mark| mark.len() > 0)
+}
+
 /// Waits until the program of a run has written all of its files.
 pub async fn written(directory: &RunDirectory) {
     while is_under_way(directory) {

@@ -183,14 +183,18 @@ pub async fn ask<T, E: From<Error>>(
     notices: &Notices,
     question: impl AsyncFn(&mut Served) -> Result<T, E>,
 ) -> Result<Asked<T>, E> {
-    let mut tries = 1;
+    let (mut run, mut tries) = (run.map(str::to_owned), 1);
     loop {
-        let mut served = match look(location, run, notices).await? {
+        let mut served = match look(location, run.as_deref(), notices).await? {
             Found::Served(served) => served,
             Found::Left(directory) => return Ok(Asked::Left(directory)),
         };
         match question(&mut served).await {
-            Err(_) if !served.is_service() && tries < ASK_TRIES => tries += 1,
+            Err(_) if !served.is_service() && tries < ASK_TRIES => {
+                // A newer run may begin meanwhile.
+                run.get_or_insert(served.run);
+                tries += 1;
+            }
             answer => return Ok(Asked::Served(served, answer?)),
         }
     }

@@ -5,13 +5,14 @@ use std::fs::{self, File, TryLockError};
 use std::path::Path;
 use std::time::Duration;
 
+use super::fetch::summary;
 use super::find::{Found, find, look};
 use crate::error::Error;
 use crate::location::Location;
 use crate::notice::Notices;
 
 /// How long a run waits for its turn. A command that is suspended must not keep it from its end.
-const RUN_WAITS: Duration = Duration::from_secs(120);
+const RUN_WAITS: Duration = Duration::from_secs(60);
 
 /// How often to look whether the other program is done.
 const POLL: Duration = Duration::from_millis(50);
@@ -42,18 +43,24 @@ impl Turn {
         Self { _lock: lock }
     }
 
-    /// Waits for a limited time, as the program of the run does. Then it writes in any case.
-    pub(crate) async fn of_run(directory: &Path, notices: &Notices) -> Option<Self> {
-        let turn = tokio::time::timeout(RUN_WAITS, Self::wait(directory, notices)).await.ok();
-        if turn.is_none() {
-            notices.warn("the other program may replace files of this run (hint: when it has ended, `multibeam results` writes them again)");
+    /// Waits as the program of the run does: for a limited time, or until it is `interrupted`. Then it goes on without.
+    pub(crate) async fn of_run(
+        directory: &Path,
+        interrupted: impl Future<Output = ()>,
+        notices: &Notices,
+    ) -> Option<Self> {
+        tokio::select! {
+            biased;
+            turn = Self::wait(directory, notices) => return Some(turn),
+            _ = tokio::time::timeout(RUN_WAITS, interrupted) => {}
         }
-        turn
+        notices.warn("the other program may replace files of this run (hint: when it has ended, `multibeam results` writes them again)");
+        None
     }
 }
 
 /// Finds a run as [`look`] does, for a command that writes its files, to its own directory unless `to` names another.
-/// During the turn, the program of a run on this machine keeps serving it, or has closed its ledger.
+/// A program on this machine that serves the run goes on doing so during the turn.
 ///
 /// # Errors
 /// As [`look`].
@@ -73,14 +80,20 @@ pub async fn look_in_turn(
     let found = look(location, run, notices).await?;
     let own = found.directory(location.results());
     let directory = to.unwrap_or(own.path());
-    // Writing the files shows why it cannot be made.
-    let _ = fs::create_dir_all(directory);
+    // Writing the files shows why there is no such run, or why the directory cannot be made.
+    if let Found::Served(served) = &found
+        && summary(&served.results, &served.run).await.is_ok()
+    {
+        let _ = fs::create_dir_all(directory);
+    }
     let turn = Turn::wait(directory, notices).await;
     Ok((found, turn))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::future::pending;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
@@ -88,10 +101,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let (path, notices) = (directory.path(), &Notices::default());
         let first = Turn::wait(path, notices).await;
-        assert!(Turn::of_run(path, notices).await.is_none());
+        assert!(Turn::of_run(path, pending(), notices).await.is_none());
+        let interrupted = Turn::of_run(path, async {}, notices);
+        assert!(tokio::time::timeout(POLL, interrupted).await.unwrap().is_none());
         assert!(tokio::time::timeout(2 * RUN_WAITS, Turn::wait(path, notices)).await.is_err());
         drop(first);
         drop(Turn::wait(path, notices).await);
-        assert!(Turn::of_run(&path.join("missing"), notices).await.is_some());
+        assert!(Turn::of_run(&path.join("missing"), pending(), notices).await.is_some());
     }
 }

@@ -195,10 +195,10 @@ fn delete_waits_for_a_program_that_takes_no_more_requests() {
             .expect(0);
     let owner = lock(&scratch.path().join("owner"));
     let errors = scratch.write("errors", "");
-    let was_refused = || fs::read_to_string(&errors).unwrap().contains("not under way");
+    let was_refused = || fs::read_to_string(&errors).unwrap().matches("not under way").count() > 1;
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            wait_for("a refusal", || was_refused().then_some(()));
+            wait_for("a second refusal", || was_refused().then_some(()));
             drop(owner);
         });
         let _ = sh(&scratch, &east, "sonobuoy delete 2> errors").expect(0);
