@@ -9,6 +9,7 @@ mod proxy;
 mod select;
 mod streams;
 
+use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -128,6 +129,8 @@ struct State {
     kubelet: Option<Kubelet>,
     /// Breaks the connections to pods when it changes.
     cut: watch::Sender<u64>,
+    /// For each of the next commands in pods, whether its connection breaks before its status.
+    breaks: VecDeque<bool>,
 }
 
 /// A running stand-in with its certificate authority.
@@ -223,6 +226,7 @@ impl StandIn {
             log: Vec::new(),
             kubelet: None,
             cut: watch::Sender::new(0),
+            breaks: VecDeque::new(),
         }));
         #[expect(clippy::disallowed_methods, reason = "tests end their own tasks")]
         let server = tokio::spawn(serve(listener, acceptor, Arc::clone(&state)));
@@ -290,6 +294,11 @@ impl StandIn {
         self.kubeconfig("{client-certificate: me.crt, client-key: me.key}")
     }
 
+    /// Says for each of the next commands in pods whether its connection breaks after it has run, before its status.
+    pub fn break_commands(&self, which: &[bool]) {
+        self.state.lock().unwrap().breaks = which.iter().copied().collect();
+    }
+
     /// Simulates a crash: closes the port and all connections.
     pub async fn die(&mut self) {
         self.cut_streams();
@@ -344,15 +353,16 @@ async fn answer(
         && let Some((path, wanted)) =
             Wanted::read(request.uri().path(), request.uri().query().unwrap_or_default())
     {
-        let (pod, cut) = {
-            let state = state.lock().unwrap();
+        let (pod, cut, breaks) = {
+            let mut state = state.lock().unwrap();
             (
                 state.kubelet.as_ref().and_then(|kubelet| kubelet.pod(&path, &state.objects)),
                 state.cut.subscribe(),
+                matches!(wanted, Wanted::Exec(..)) && state.breaks.pop_front() == Some(true),
             )
         };
         return Ok(match pod {
-            Some(pod) => streams::answer(request, pod, wanted, cut),
+            Some(pod) => streams::answer(request, pod, wanted, cut, breaks),
             None => {
                 let reply = Reply::failure(404, "NotFound", &format!("{path} not found"));
                 Response::builder().status(404).body(Full::new(Bytes::from(reply.body))).unwrap()

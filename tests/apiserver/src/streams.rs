@@ -76,12 +76,13 @@ pub(crate) fn decoded(text: &str) -> String {
 }
 
 /// Changes to the protocol that the client wants, and does the work in a task of its own. It ends when `cut`
-/// changes.
+/// changes. With `breaks`, a command gets no status.
 pub(crate) fn answer(
     mut request: Request<Incoming>,
     pod: Pod,
     wanted: Wanted,
     mut cut: watch::Receiver<u64>,
+    breaks: bool,
 ) -> Response<Full<Bytes>> {
     // Kubelets forward ports with the older protocol.
     let protocol = match wanted {
@@ -104,7 +105,7 @@ pub(crate) fn answer(
         let socket = WebSocketStream::from_raw_socket(io, Role::Server, None).await;
         let work = async {
             match wanted {
-                Wanted::Exec(line, stdout) => exec(socket, &pod, &line, stdout).await,
+                Wanted::Exec(line, stdout) => exec(socket, &pod, &line, stdout, breaks).await,
                 Wanted::Forward(port) => forward(socket, &pod, port).await,
             }
         };
@@ -135,7 +136,13 @@ async fn send_all(
     }
 }
 
-async fn exec(socket: Socket, pod: &Pod, line: &[String], stdout: bool) -> Option<()> {
+async fn exec(
+    socket: Socket,
+    pod: &Pod,
+    line: &[String],
+    stdout: bool,
+    breaks: bool,
+) -> Option<()> {
     let mut command = tokio::process::Command::from(pod.command(line));
     command
         .stdin(Stdio::piped())
@@ -165,6 +172,9 @@ async fn exec(socket: Socket, pod: &Pod, line: &[String], stdout: bool) -> Optio
         }
         send_all(&mut sender, 2, stderr).await?;
         let code = child.wait().await.ok()?.code().unwrap_or(-1);
+        if breaks {
+            return None;
+        }
         let status = match code {
             0 => json!({"metadata": {}, "status": "Success"}),
             _ => json!({"metadata": {}, "status": "Failure", "reason": "NonZeroExitCode",

@@ -1,7 +1,7 @@
 //! Runs a command in a pod.
 
 use bytes::Bytes;
-use futures::future::{Either, join, join3, select};
+use futures::future::{Either, join, select, try_join};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::Api;
@@ -52,10 +52,10 @@ pub(super) async fn run(
         std::future::pending::<()>().await;
     };
     let listen = beginning(stderr, MAX_STDERR_BYTES);
-    let (write, end) = (std::pin::pin!(write), std::pin::pin!(join(status, listen)));
+    let (write, end) = (std::pin::pin!(write), std::pin::pin!(unless_broken(status, listen)));
     match select(end, write).await {
-        Either::Left(((status, said), _)) => Ok(ended(status.as_ref(), &said)),
-        Either::Right(((), _)) => Ok(Ended::Unknown),
+        Either::Left((Some((status, said)), _)) => Ok(ended(&status, &said)),
+        _ => Ok(Ended::Unknown),
     }
 }
 
@@ -73,9 +73,20 @@ pub(crate) async fn output(
     let (Some(stdout), Some(stderr), Some(status)) = (stdout, stderr, status) else {
         return Ok((Ended::Unknown, Vec::new()));
     };
-    let (status, printed, said) =
-        join3(status, beginning(stdout, most), beginning(stderr, MAX_STDERR_BYTES)).await;
-    Ok((ended(status.as_ref(), &said), printed))
+    let listen = join(beginning(stdout, most), beginning(stderr, MAX_STDERR_BYTES));
+    Ok(match unless_broken(status, listen).await {
+        Some((status, (printed, said))) => (ended(&status, &said), printed),
+        None => (Ended::Unknown, Vec::new()),
+    })
+}
+
+/// Waits for the status of a command, and for the end of its output. If the connection breaks, `kube` gives up the status
+/// but never ends the output, so this gives `None` at once.
+async fn unless_broken<T>(
+    status: impl Future<Output = Option<Status>>,
+    output: impl Future<Output = T>,
+) -> Option<(Status, T)> {
+    try_join(async { status.await.ok_or(()) }, async { Ok(output.await) }).await.ok()
 }
 
 /// Reads a stream to its end, and keeps the first `most` bytes.
@@ -87,9 +98,8 @@ async fn beginning(mut stream: impl AsyncRead + Unpin, most: u64) -> Vec<u8> {
     kept
 }
 
-fn ended(status: Option<&Status>, said: &[u8]) -> Ended {
+fn ended(status: &Status, said: &[u8]) -> Ended {
     let said = String::from_utf8_lossy(said).trim().to_owned();
-    let Some(status) = status else { return Ended::Unknown };
     if status.status.as_deref() == Some("Success") {
         return Ended::Well;
     }

@@ -17,6 +17,12 @@ pub const INPUTS: &str = "/run/multibeam/inputs";
 /// How long it may take to copy a file into a pod.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
+/// How long each of the other commands may take.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often the installation begins if the connection breaks, or a command takes too long.
+const TRIES: u32 = 3;
+
 /// Succeeds if the program is in the pod already.
 const IS_THERE: &str = "test -x multibeam";
 
@@ -40,7 +46,7 @@ impl RunPods {
     /// Copies the program into a running pod, where it starts by itself. Does nothing if it is there.
     ///
     /// # Errors
-    /// If it does not run there, or the connection breaks.
+    /// If it does not run there, or the connection breaks again and again.
     pub async fn install(&self, pod: &str, image: &str, program: &Program) -> Result<(), PodError> {
         self.install_with(pod, image, program, &BTreeMap::new()).await
     }
@@ -56,19 +62,12 @@ impl RunPods {
         program: &Program,
         inputs: &BTreeMap<String, Vec<u8>>,
     ) -> Result<(), PodError> {
-        if self.run(pod, &[(IS_THERE, None)]).await? == Ended::Well {
-            return Ok(());
-        }
-        let inputs = inputs.iter().map(|(path, content)| {
-            pack(format!("inputs{path}"), content)
-                .map_err(|source| ProgramError::Unreadable { path: path.into(), source })
-        });
-        let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
-        let files = inputs.iter().chain([program.packed().await?]);
-        let steps: Vec<Step<'_>> = files.map(|file| (UNPACK, Some(file))).collect();
-        let mut ended = self.run(pod, &steps).await?;
-        if ended == Ended::Well {
-            ended = self.activate(pod, program).await?;
+        let mut ended = Ended::Unknown;
+        for _ in 0..TRIES {
+            ended = self.try_to_install(pod, program, inputs).await?;
+            if ended != Ended::Unknown {
+                break;
+            }
         }
         let why = match ended {
             Ended::Well => return Ok(()),
@@ -80,6 +79,29 @@ impl RunPods {
             image: image.to_owned(),
             why,
         })
+    }
+
+    async fn try_to_install(
+        &self,
+        pod: &str,
+        program: &Program,
+        inputs: &BTreeMap<String, Vec<u8>>,
+    ) -> Result<Ended, PodError> {
+        match self.run(pod, &[(IS_THERE, None)]).await? {
+            Ended::Badly(_) => {}
+            other => return Ok(other),
+        }
+        let inputs = inputs.iter().map(|(path, content)| {
+            pack(format!("inputs{path}"), content)
+                .map_err(|source| ProgramError::Unreadable { path: path.into(), source })
+        });
+        let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
+        let files = inputs.iter().chain([program.packed().await?]);
+        let steps: Vec<Step<'_>> = files.map(|file| (UNPACK, Some(file))).collect();
+        match self.run(pod, &steps).await? {
+            Ended::Well => self.activate(pod, program).await,
+            other => Ok(other),
+        }
     }
 
     async fn activate(&self, pod: &str, program: &Program) -> Result<Ended, PodError> {
@@ -102,7 +124,8 @@ impl RunPods {
             let size = input.len().to_string();
             let mut command = vec!["/bin/sh", "-c", &script, "install"];
             command.extend(file.iter().flat_map(|file| [size.as_str(), &file.sha256, &file.name]));
-            let ended = timeout(COPY_TIMEOUT, exec::run(&pods, pod, &command, input)).await;
+            let limit = if file.is_some() { COPY_TIMEOUT } else { COMMAND_TIMEOUT };
+            let ended = timeout(limit, exec::run(&pods, pod, &command, input)).await;
             let ended = async { ended.unwrap_or(Ok(Ended::Unknown)) };
             match self.ask("run a command in a worker pod", ended).await? {
                 Ended::Well => {}

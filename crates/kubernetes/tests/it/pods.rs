@@ -58,6 +58,34 @@ async fn a_pod_gets_its_program_and_leaves_nothing() {
     assert_eq!(objects(&server), [""; 0]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_connection_does_not_keep_a_pod_from_its_program() {
+    let server = StandIn::start().await;
+    let place = place(&server, None).await;
+    place.prepare().await.unwrap();
+    let program = Program::at(Path::new("/bin/sleep")).unwrap();
+    // The commands look for the program, unpack it, and activate it.
+    let cases: [(&[bool], bool); 4] = [
+        (&[true], true),
+        (&[false, true], true),
+        (&[false, false, true], true),
+        (&[true; 3], false),
+    ];
+    for (number, (breaks, is_installed)) in (1..).zip(cases) {
+        let pod = place.create(&worker(number), 1).await.unwrap();
+        place.started(&pod, |_| {}).await.unwrap();
+        server.break_commands(breaks);
+        // This is shorter than every time limit, so none of them can stand in for noticing the break.
+        let install = place.install(&pod, "image", &program);
+        let installed = tokio::time::timeout(Duration::from_secs(55), install).await.unwrap();
+        match installed {
+            Ok(()) => assert!(is_installed, "{breaks:?}"),
+            Err(error) => assert!(!is_installed && error.to_string().contains("broke"), "{error}"),
+        }
+    }
+    place.remove(GRACE).await.unwrap();
+}
+
 /// A pod that tolerates all taints could get a lost node, where it never starts.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pod_keeps_away_from_a_lost_node() {
