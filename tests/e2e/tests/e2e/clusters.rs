@@ -139,6 +139,8 @@ fn the_api_server_dies_in_the_serial_phase() {
         // There are only Serial specs, so both clusters begin with them at once.
         shaped(200)
             .set(&["suite", "focus"], json!([r"\[Serial\]"]))
+            // Such a spec may have stopped the server itself, so its failure would count.
+            .set(&["suite", "skip"], json!([r"\[Disruptive\]"]))
             .set(&["limits", "clusterUnreadyGiveUp"], "4s")
             .target_json(target("serial", &[a, b]))
     };
