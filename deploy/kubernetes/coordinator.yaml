@@ -71,7 +71,7 @@ spec:
                     app.kubernetes.io/part-of: multibeam
       containers:
         - name: coordinator
-          image: multibeam:0.4.0
+          image: multibeam:0.6.0
           args:
             - coordinator
             - --name=$(POD_NAME)

@@ -49,7 +49,7 @@ spec:
       initContainers:
         # Copies multibeam to a volume, because the image with the suite does not have it.
         - name: program
-          image: multibeam:0.4.0
+          image: multibeam:0.6.0
           args:
             - install
             - /program

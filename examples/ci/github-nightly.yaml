@@ -22,7 +22,7 @@ jobs:
       cells: ${{ steps.list.outputs.cells }}
     steps:
       - uses: actions/checkout@v6
-      - uses: OWNER/multibeam@v0.4.0
+      - uses: OWNER/multibeam@v0.6.0
         with:
           command: durations
       - id: list
@@ -55,7 +55,7 @@ jobs:
           nodes: [{role: control-plane}, {role: worker}, {role: worker}]
           EOF
           kubectl --kubeconfig kubeconfig wait --for condition=Ready nodes --all --timeout 5m
-      - uses: OWNER/multibeam@v0.4.0
+      - uses: OWNER/multibeam@v0.6.0
         # The gate decides: a flake or a known failure does not fail the night.
         continue-on-error: true
         with:
@@ -73,7 +73,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
-      - uses: OWNER/multibeam@v0.4.0
+      - uses: OWNER/multibeam@v0.6.0
         id: merge
         continue-on-error: true
         with:
