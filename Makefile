@@ -6,48 +6,48 @@ help: ## list the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
 
 build: ## build the multibeam binary (target/release/multibeam)
-	@tests/need cargo
+	@tools/need cargo
 	cargo build --release --locked -p multibeam
 
 suites: ## build the Ginkgo suites that tests, demo, and benchmark run
-	@tests/need go
+	@tools/need go
 	tests/suites/build
 
 newest-ginkgo: ## try the newest Ginkgo that the Go module proxy has: same results and report files as its own
-	@tests/need cargo go
+	@tools/need cargo go
 	tests/suites/try-newest
 
 demo: ## three versions of a real Ginkgo suite over six clusters, half a minute once it is built; results in ./results
-	@tests/need cargo go
-	tests/demo/run
+	@tools/need cargo go
+	tools/demo/run
 
 test: ## the tests of all crates, and the end-to-end tests, except the slowest; .ci/run has the rest
-	@tests/need cargo go
-	tests/run
+	@tools/need cargo go
+	tools/test
 
 test-slow: ## what `make test` leaves out: searches, simulations, large inputs, and long outages
-	@tests/need cargo go
-	tests/run --slow
+	@tools/need cargo go
+	tools/test --slow
 
 test-real: ## tests with a real control plane, which micromamba gets, and as root with a real node
 	tests/real-cluster/run
 
 quick: ## tests of the crates that you have changed, and of those that use them directly
-	@tests/quick
+	@tools/quick
 
 lint: ## formatting, lints, and the notices of dependencies
-	@tests/need cargo python3
+	@tools/need cargo python3
 	python3 deploy/licenses/notices.py
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --features multibeam-fuzz/libfuzzer --locked -- -D warnings
 
 check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
-	tests/deny
+	tools/deny
 	cargo test --locked -p multibeam-repository
 
 api: ## the public functions and types are still those of the last release
-	@tests/need cargo
-	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} cargo test --workspace --locked --test api
+	@tools/need cargo
+	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} cargo test --locked -p multibeam-api
 
 docs: ## check all links, and build the manual as a book in target/manual; needs Node.js
 	tools/manual/build
@@ -57,29 +57,29 @@ reference: ## generate docs/reference and the values in docs/limits.md
 	UPDATE=1 cargo test --quiet --locked -p multibeam-repository limits_page::
 
 bench: ## against `ginkgo -p`, against the limit in virtual time, and the ledger beside etcd
-	@tests/need cargo go
-	tests/bench/run
+	@tools/need cargo go
+	tests/benchmarks/ginkgo/run
 	cargo run --release --locked -p multibeam-packing
 	cargo bench --locked -p multibeam-packing
-	tests/bench-ledger/run
+	tests/benchmarks/ledger/run
 
-bench-ledger: ## only the ledger beside etcd and 1,000 workers, some ten minutes; options: tests/bench-ledger/run -h
-	@tests/need cargo
-	tests/bench-ledger/run
+bench-ledger: ## only the ledger beside etcd and 1,000 workers, some ten minutes; options: tests/benchmarks/ledger/run -h
+	@tools/need cargo
+	tests/benchmarks/ledger/run
 
 trial: ## kill -9 in each step of the ledger's life while 500 reports/s arrive, a minute
-	@tests/need cargo
-	tests/bench-ledger/run trial
+	@tools/need cargo
+	tests/benchmarks/ledger/run trial
 
 soak: ## the simulation and the four searches, side by side, for SOAK_MINUTES (60)
-	@tests/soak
+	@tools/soak
 
 image: ## the static container image, checked; needs no container engine
-	@tests/need cargo python3 strip
+	@tools/need cargo python3 strip
 	deploy/image/test
 
 dist: ## what a release consists of, in dist/: static programs, archives, Debian packages, images, checksums
-	@tests/need cargo python3
+	@tools/need cargo python3
 	deploy/dist dist
 
 fuzz: ## libFuzzer on every decoder, for FUZZ_SECONDS (10) each; needs a C++ compiler

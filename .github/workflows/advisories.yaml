@@ -24,4 +24,4 @@ jobs:
         with:
           init-shell: none
       - run: rustup update stable
-      - run: tests/deny advisories
+      - run: tools/deny advisories

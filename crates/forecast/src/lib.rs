@@ -2,7 +2,7 @@
 //! in virtual time.
 //!
 //! The same code is used for four things: `multibeam plan`, the remaining time of a run under way, how close
-//! the schedule comes to the theoretical limit (tests/packing), and the effect of changes in the
+//! the schedule comes to the theoretical limit (tests/benchmarks/packing), and the effect of changes in the
 //! scheduler. It is pure: it reads no clock and does no I/O, and the same scene gives the same course.
 
 mod bound;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Trial};
-use multibeam_host::{WAIT_TIMEOUT, suites};
+use multibeam_fixtures::{WAIT_TIMEOUT, suites};
 use multibeam_runner::model::event::What;
 use multibeam_runner::model::outcome::Verdict;
 use multibeam_runner::{ErrorKind, Event, Handle, Location, Outcome, Run};

@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, ExitCode};
 
 use libtest_mimic::{Arguments, Trial};
-use multibeam_host::{WAIT_TIMEOUT, loopback, wait_for};
+use multibeam_fixtures::{WAIT_TIMEOUT, loopback, wait_for};
 use multibeam_rt::tls::Security;
 use multibeam_runner::{Error, Notices, Tls};
 use multibeam_services::group::Group;

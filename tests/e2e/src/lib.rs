@@ -23,7 +23,7 @@ pub mod trace;
 
 pub use events::fold;
 pub use junit::{Case, Junit};
-pub use multibeam_host::{WAIT_TIMEOUT, loopback, suites, wait_for};
+pub use multibeam_fixtures::{WAIT_TIMEOUT, loopback, suites, wait_for};
 pub use oracle::assert_rendered_as_by_ginkgo;
 pub use outcome::{Outcome, assert_plain_zoo, assert_same};
 pub use program::{Ended, Program, copy as copy_program, path as program_path};

@@ -1,5 +1,5 @@
 //! Everything that programs of users rely on since the last release, with one line for each thing in
-//! `tests/surface`. Tests compare the current state with that: nothing may disappear or change its meaning.
+//! `tests/compatibility/surface`. Tests compare the current state with that: nothing may disappear or change its meaning.
 //! Additions are always allowed, and are recorded at the next release.
 
 mod json;
@@ -166,7 +166,7 @@ impl Surface {
 }
 
 fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../surface").join(file).with_extension("txt")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/surface").join(file).with_extension("txt")
 }
 
 fn line(name: &str, fact: &Fact) -> String {

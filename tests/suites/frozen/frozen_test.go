@@ -1,4 +1,4 @@
-// Package frozen is the suite of the runs that released versions left in tests/stored. A run goes on
+// Package frozen is the suite of the runs that released versions left in tests/compatibility/stored. A run goes on
 // only with the specs that it began with, so nothing here ever changes, line numbers included.
 package frozen
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use crate::disk::*;
 use multibeam_aggregator::StoreError;
 use multibeam_aggregator::store::{Disk, Store, check};
-use multibeam_host::SmallDisk;
+use multibeam_fixtures::SmallDisk;
 
 const DIR: &str = "MULTIBEAM_TEST_DAMAGED_DIR";
 

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use hyper_util::client::legacy::connect::HttpConnector;
 use multibeam_conformance::UrlAnswer;
-use multibeam_host::ClosedPort;
+use multibeam_fixtures::ClosedPort;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;

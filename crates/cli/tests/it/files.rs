@@ -3,7 +3,7 @@
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-use multibeam_host::SmallDisk;
+use multibeam_fixtures::SmallDisk;
 
 use crate::common::{multibeam, run};
 use crate::results::results;

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use multibeam_host::ImageRegistry;
+use multibeam_fixtures::ImageRegistry;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use crate::common::{multibeam, run, suite};
-use multibeam_host::ClosedPort;
+use multibeam_fixtures::ClosedPort;
 use serde_json::Value;
 
 const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\n";

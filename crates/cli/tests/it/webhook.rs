@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-use multibeam_host::skip;
+use multibeam_fixtures::skip;
 use serde_json::Value;
 
 use crate::common::run;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use multibeam_host::{ClosedPort, ImageRegistry};
+use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use multibeam_images::{
     ImageError, MirrorTarget, Mirrored, Mirroring, SuiteSource, images_in, mirror_with, plan, suite,
 };

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use multibeam_host::{ClosedPort, ImageRegistry};
+use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use multibeam_images::{
     ImageError, MirrorTarget, Mirroring, RegistryAccess, SuiteFiles, SuiteSource, mirror_with,
     suite_with,

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 
-use multibeam_host::{ClosedPort, SmallDisk};
+use multibeam_fixtures::{ClosedPort, SmallDisk};
 use multibeam_images::{ImageError, Progress, SuiteFiles, SuiteSource, suite, suite_with};
 use tempfile::tempdir;
 

@@ -58,14 +58,14 @@ fn there_is_a_sample_of_every_event() {
     assert_eq!(printed.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
 }
 
-/// The keys that the last release had are in tests/surface.
+/// The keys that the last release had are in tests/compatibility/surface.
 #[test]
 fn the_page_has_every_key_of_a_summary() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let page = std::fs::read_to_string(root.join("docs/json.md")).unwrap();
     let (_, section) = page.split_once("\n## Summary of a run\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
-    let surface = std::fs::read_to_string(root.join("tests/surface/documents.txt")).unwrap();
+    let surface = std::fs::read_to_string(root.join("tests/compatibility/surface/documents.txt")).unwrap();
     let keys = surface.lines().filter_map(|line| line.strip_prefix("results --json."));
     let keys = keys.map(|line| line.split(" -> ").next().unwrap().rsplit('.').next().unwrap());
     let keys: BTreeSet<&str> = keys.map(|key| key.trim_end_matches("[]")).collect();

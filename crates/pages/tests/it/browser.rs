@@ -14,7 +14,7 @@ fn open(query: &str) -> Option<String> {
         .arg(format!("file://{path}{query}"))
         .output();
     let Ok(output) = output else {
-        multibeam_host::skip("chromium is not on the PATH", "MULTIBEAM_BROWSER_TESTS");
+        multibeam_fixtures::skip("chromium is not on the PATH", "MULTIBEAM_BROWSER_TESTS");
         return None;
     };
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

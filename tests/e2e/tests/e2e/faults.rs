@@ -6,7 +6,7 @@ use multibeam_e2e::{
     Ended, Program, Report, Results, RunFile, Scratch, SpecLine, assert_rendered_as_by_ginkgo,
     suites, trace, wait_for, zoo,
 };
-use multibeam_host::SmallDisk;
+use multibeam_fixtures::SmallDisk;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -308,7 +308,7 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     container.args(["--mount", "sh", "-c", within]).arg(&group);
     let can = Command::new("unshare").args(["--mount", "true"]).output();
     if !can.is_ok_and(|output| output.status.success()) {
-        return multibeam_host::skip("mount namespaces are not available", "MULTIBEAM_DISK_TESTS");
+        return multibeam_fixtures::skip("mount namespaces are not available", "MULTIBEAM_DISK_TESTS");
     }
     let file = file(json!({"ZOO_SLOW_MS": "300"}), &[]);
     let path = scratch.run_file("run.yaml", file);

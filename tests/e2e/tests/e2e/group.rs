@@ -4,7 +4,7 @@
 use multibeam_e2e::{
     Program, RunFile, Scratch, assert_rendered_as_by_ginkgo, suites, trace, wait_for,
 };
-use multibeam_host::SmallDisk;
+use multibeam_fixtures::SmallDisk;
 use nix::sys::signal::Signal;
 use nix::sys::statvfs::statvfs;
 use serde_json::{Value, json};

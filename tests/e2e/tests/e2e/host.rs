@@ -200,7 +200,7 @@ fn a_program_brings_the_libraries_that_its_pods_lack() {
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
     east.server.run_pods();
     let Some(program) = patched(&scratch, &program_path(), "libgcc_s.so", "libnewer.so") else {
-        return multibeam_host::skip("the program is static", "MULTIBEAM_LIBRARY_TESTS");
+        return multibeam_fixtures::skip("the program is static", "MULTIBEAM_LIBRARY_TESTS");
     };
     let maps = fs::read_to_string("/proc/self/maps").unwrap();
     let library = maps.split_whitespace().find(|word| word.contains("/libgcc_s")).unwrap();

@@ -414,7 +414,7 @@ fn mistakes_start_nothing_and_a_refusal_is_named() {
 fn progress_is_shown() {
     if Command::new("busybox").args(["wget", "--help"]).output().is_err() {
         let obstacle = "the sidecar needs busybox to take progress updates";
-        return multibeam_host::skip(obstacle, "MULTIBEAM_PLUGIN_TESTS");
+        return multibeam_fixtures::skip(obstacle, "MULTIBEAM_PLUGIN_TESTS");
     }
     let lab = Lab::new();
     let site = Site::new(&lab);

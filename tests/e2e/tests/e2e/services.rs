@@ -4,7 +4,7 @@ use multibeam_e2e::{
     Outcome, Results, RunFile, Scratch, assert_plain_zoo, assert_rendered_as_by_ginkgo,
     assert_same, suites, trace, wait_for, zoo,
 };
-use multibeam_host::ClosedPort;
+use multibeam_fixtures::ClosedPort;
 use nix::sys::signal::Signal;
 use serde_json::json;
 

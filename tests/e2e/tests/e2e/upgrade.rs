@@ -1,4 +1,4 @@
-//! Services of two versions work together, as they have to during an upgrade. `tests/upgrade/run` builds the
+//! Services of two versions work together, as they have to during an upgrade. `tests/compatibility/upgrade` builds the
 //! last release, and sets `MULTIBEAM_RELEASED` to the path of its program.
 
 use std::collections::BTreeMap;
@@ -16,8 +16,8 @@ use crate::support::trio::{certificate, words};
 fn released() -> Option<PathBuf> {
     let program = std::env::var_os("MULTIBEAM_RELEASED");
     if program.is_none() {
-        let obstacle = "the last release is not built (hint: tests/upgrade/run builds it)";
-        multibeam_host::skip(obstacle, "MULTIBEAM_UPGRADE_TESTS");
+        let obstacle = "the last release is not built (hint: tests/compatibility/upgrade builds it)";
+        multibeam_fixtures::skip(obstacle, "MULTIBEAM_UPGRADE_TESTS");
     }
     program.map(PathBuf::from)
 }

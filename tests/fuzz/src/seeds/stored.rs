@@ -1,4 +1,4 @@
-//! Files that releases have written, from `tests/stored`.
+//! Files that releases have written, from `tests/compatibility/stored`.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -11,7 +11,7 @@ const ARCHIVES: [&str; 2] = ["0.3.0/real-cluster.tar.zst", "0.4.0/data.tar.zst"]
 const RECORDS: [&str; 5] = ["shard.json", "merged.json", "triage.json", "evidence.json", ".job"];
 
 pub(crate) fn records() -> io::Result<Vec<Vec<u8>>> {
-    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../stored");
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/stored");
     let mut records = BTreeSet::new();
     for archive in ARCHIVES {
         let mut archive = tar::Archive::new(zstd::Decoder::new(File::open(stored.join(archive))?)?);

@@ -1,4 +1,4 @@
-//! Data that users of earlier releases have on disk. There is one folder in `tests/stored` for each release.
+//! Data that users of earlier releases have on disk. There is one folder in `tests/compatibility/stored` for each release.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub(crate) fn releases_since(first: &str) -> Vec<Stored> {
 }
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../stored").canonicalize().unwrap()
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/stored").canonicalize().unwrap()
 }
 
 /// Copies a suite to where the stored runs expect it.

@@ -8,7 +8,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use multibeam_e2e::wait_for;
-use multibeam_host::skip;
+use multibeam_fixtures::skip;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

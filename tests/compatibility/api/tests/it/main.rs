@@ -1,0 +1,82 @@
+//! The public functions and types of the shipped crates are still those of the last release, in
+//! `tests/compatibility/surface/api.txt`. Additions are allowed, if they can grow later.
+//!
+//! cargo-semver-checks would find most breaks too. But CI gets no build of it from conda-forge, and
+//! has no time to compile it and to document a second release. It would also accept a new type that
+//! cannot grow.
+#![allow(clippy::unwrap_used, reason = "a failed test may panic")]
+
+mod changes;
+mod crates;
+mod listing;
+mod signature;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use multibeam_e2e::Surface;
+use serde_json::Value;
+
+use crate::crates::Crates;
+use crate::listing::Listing;
+
+/// The format of rustdoc's JSON in the oldest Rust that builds Multibeam. Later ones are tried all the same.
+const FORMAT: u64 = 57;
+
+#[test]
+fn the_crates_keep_their_promises() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["test", "--doc", "--workspace", "--locked"]).env("RUSTDOC", rustdoc());
+    run(cargo, folder.path());
+    let documents = crates::read(folder.path());
+
+    let (today, faults) = compare(&Surface::released("api"), &documents);
+    assert!(
+        faults.is_empty(),
+        "{}\n(hint: CONTRIBUTING.md, \"Public items\", says what to do){}",
+        faults.join("\n"),
+        format_hint(&documents)
+    );
+    today.hold("api");
+}
+
+/// Lists the crates, and says how they break the release or the rule for new types.
+fn compare(released: &Surface, documents: &[Value]) -> (Surface, Vec<String>) {
+    let Listing { surface, open } = Listing::new(&Crates::new(documents), released);
+    let mut faults = released.broken_by(&surface);
+    let new = open.into_iter().filter(|name| !released.has(name));
+    faults.extend(new.map(|name| format!("{name} is new, and should be non_exhaustive or hidden")));
+    (surface, faults)
+}
+
+/// Says that a failure may be the fault of this check, if rustdoc is newer than it.
+fn format_hint(documents: &[Value]) -> String {
+    match documents
+        .iter()
+        .map(|document| &document["format_version"])
+        .find(|found| **found != FORMAT)
+    {
+        None => String::new(),
+        Some(found) => format!(
+            "\n(hint: this check was written for format {FORMAT} of rustdoc's JSON, and this Rust writes {found}; \
+             if you have changed none of these items, try RUSTUP_TOOLCHAIN={})",
+            env!("CARGO_PKG_RUST_VERSION")
+        ),
+    }
+}
+
+/// The folder `tests` of the repository.
+fn tests() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
+}
+
+fn rustdoc() -> PathBuf {
+    tests().join("compatibility/api/rustdoc")
+}
+
+/// Runs a command. If it calls [`rustdoc`], the JSON goes to `folder`.
+fn run(mut command: Command, folder: &Path) {
+    let output = command.env("API_FOLDER", folder).env("API_UNSHIPPED", tests()).output().unwrap();
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
