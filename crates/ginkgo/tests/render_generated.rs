@@ -5,7 +5,7 @@ mod render_support;
 use std::fs;
 
 use render_support::generate::report;
-use render_support::{VERSIONS, compare_with_oracle};
+use render_support::{compare_with_oracle, versions};
 
 /// The number of reports for each version.
 const CASES: u64 = 100;
@@ -14,7 +14,7 @@ const CASES: u64 = 100;
 #[test]
 fn generated_reports_are_rendered_as_ginkgo_does() {
     let seed: u64 = std::env::var("MULTIBEAM_SEED").map_or(1, |seed| seed.parse().unwrap());
-    for version in VERSIONS {
+    for version in versions() {
         let dir = tempfile::tempdir().unwrap();
         for case in 0..CASES {
             let json = report(seed * 1_000_003 + case, version).to_string();

@@ -13,7 +13,7 @@ use multibeam_ginkgo::render::{MemorySource, ReportSource, json};
 use multibeam_ginkgo::report::{GoTime, Substitute, SuiteHeader, parse_reports};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_ginkgo::version::Version;
-use render_support::{VERSIONS, command, compare_with_oracle, fixture, run_oracle};
+use render_support::{command, compare_with_oracle, fixture, run_oracle, versions};
 
 /// The name of a run, its flags, and the switches of the zoo.
 type Run = (&'static str, &'static [&'static str], &'static [(&'static str, &'static str)]);
@@ -30,7 +30,7 @@ const RUNS: [Run; 7] = [
 
 #[test]
 fn real_reports_are_rendered_as_ginkgo_does() {
-    for version in VERSIONS {
+    for version in versions() {
         let (theirs, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let children: Vec<Child> =
             RUNS.iter().map(|run| start(version, run, theirs.path())).collect();

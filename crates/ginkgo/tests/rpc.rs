@@ -10,7 +10,7 @@ use bytes::BytesMut;
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_ginkgo::protocol::rpc::{CONNECT, CONNECTED, Codec, NewerFields};
 use multibeam_ginkgo::report::{SpecReport, parse_reports};
-use render_support::{VERSIONS, command, fixture};
+use render_support::{command, fixture, versions};
 
 /// JSON without the indentation of a report file.
 fn compact(json: &str) -> String {
@@ -23,7 +23,7 @@ fn compact(json: &str) -> String {
 
 #[test]
 fn reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
-    for version in VERSIONS {
+    for version in versions() {
         let directory = tempfile::tempdir().unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut suite = command(&fixture(version, "zoo.test"))

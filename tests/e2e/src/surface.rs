@@ -166,7 +166,10 @@ impl Surface {
 }
 
 fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/surface").join(file).with_extension("txt")
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../compatibility/surface")
+        .join(file)
+        .with_extension("txt")
 }
 
 fn line(name: &str, fact: &Fact) -> String {

@@ -12,7 +12,8 @@ mod tests;
 
 use std::io;
 
-use seeds::{files, images, ledger, messages, stored, suite};
+use multibeam_fixtures::images;
+use seeds::{files, ledger, messages, stored, suite};
 
 /// Gives each module in `targets` an entry in [`TARGETS`] and a test.
 macro_rules! targets {

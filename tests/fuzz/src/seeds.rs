@@ -2,7 +2,6 @@
 //! formats.
 
 pub(crate) mod files;
-pub(crate) mod images;
 pub(crate) mod ledger;
 pub(crate) mod messages;
 pub(crate) mod stored;

@@ -46,7 +46,7 @@ pub(crate) enum Purpose {
 impl World {
     pub(crate) fn call(&mut self, host: Host, purpose: Purpose, ask: Ask) {
         let id = self.number();
-        let node = self.rng.place(self.setting.nodes);
+        let node = self.rng.below(self.setting.nodes);
         let life = self.machines[host].life;
         self.calls.insert(id, Call { host, life, purpose, ask: Rc::new(ask), node, attempt: 0 });
         self.ask_again(id);

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::rc::Rc;
 
+use multibeam_fixtures::Rng;
 use multibeam_ledger::node::disk::{
     Base, Compact, HardState, Install, LogEntry, ReadLog, Recovered, Start, Write,
 };
-
-use crate::rng::Rng;
 
 /// A write to the disk.
 #[derive(Clone, Debug)]
@@ -122,7 +121,7 @@ impl Disk {
     /// Simulates a crash: of the writes that were not synced, a random number of the first ones survive.
     pub(crate) fn crash(&mut self, under_way: Vec<Op>, rng: &mut Rng) -> bool {
         self.pending.extend(under_way);
-        let survives = rng.place(self.pending.len() + 1);
+        let survives = rng.below(self.pending.len() + 1);
         let lost = survives < self.pending.len();
         for op in std::mem::take(&mut self.pending).into_iter().take(survives) {
             self.durable.apply(&op, self.defects);

@@ -11,7 +11,6 @@ mod fault;
 mod message;
 mod net;
 mod orders;
-mod rng;
 mod rules;
 mod scale;
 mod seen;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_fixtures::Rng;
 use multibeam_ledger::merge::PlannedGroup;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, SpecIndex, TargetId};
 use multibeam_sched::{RunShape, TargetShape};
 
-use crate::rng::Rng;
 use crate::scale;
 
 /// How a group behaves when it runs.
@@ -72,7 +72,7 @@ pub(crate) struct Setting {
 
 impl Setting {
     pub(crate) fn random(rng: &mut Rng, seed: u64) -> Self {
-        let clusters = [1, 1, 2, 2, 3][rng.place(5)];
+        let clusters = [1, 1, 2, 2, 3][rng.below(5)];
         let targets = if rng.chance(25) { 2 } else { 1 };
         let mut shape = RunShape {
             targets: Vec::new(),
@@ -111,15 +111,15 @@ impl Setting {
             seldom: (seed % 2 == 1).then_some(seed as usize / 2 % 12),
             groups,
             drift: if rng.chance(60) { 45_000 } else { 100 },
-            slowest: [3_000, 20_000, 150_000][rng.place(3)],
+            slowest: [3_000, 20_000, 150_000][rng.below(3)],
             loss: if rough { rng.range(1, 30) } else { 0 },
             double: if rough { rng.range(1, 30) } else { 0 },
-            sync: [2_000, 10_000, 60_000][rng.place(3)],
+            sync: [2_000, 10_000, 60_000][rng.below(3)],
             spec_death: if rng.chance(30) { rng.range(1, 40) } else { 0 },
             heal: Duration::from_secs(rng.range(20, 90)),
             troubles: rng.range(0, 8),
-            compact_every: [8, 12, 30, 200][rng.place(4)],
-            trailing: [2, 4, 12][rng.place(3)],
+            compact_every: [8, 12, 30, 200][rng.below(4)],
+            trailing: [2, 4, 12][rng.below(3)],
         }
     }
 
@@ -157,7 +157,7 @@ fn random_groups(rng: &mut Rng) -> BTreeMap<GroupId, SimGroup> {
     let parallel = u32::try_from(rng.range(1, 14)).unwrap_or(1);
     let serial = if rng.chance(70) { u32::try_from(rng.range(1, 4)).unwrap_or(1) } else { 0 };
     let mut groups = BTreeMap::new();
-    let longest = [1_500, 5_000, 12_000, 24_000][rng.place(4)];
+    let longest = [1_500, 5_000, 12_000, 24_000][rng.below(4)];
     for n in 0..parallel + serial {
         let nature = match rng.range(0, 99) {
             0..2 => Nature::Poison,

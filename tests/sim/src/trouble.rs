@@ -166,7 +166,7 @@ impl World {
                 let processes = self.suites_of(host);
                 if !processes.is_empty() {
                     self.seen.count("suite process killed");
-                    let process = processes[self.rng.place(processes.len())];
+                    let process = processes[self.rng.below(processes.len())];
                     self.kill(host, process, ProcessEnd::Signal(9), 5);
                 }
             }
@@ -198,7 +198,7 @@ impl World {
             (self.worker_host(0)..self.machines.len()).collect()
         };
         // Sometimes a node is on the same side of the partition, perhaps the leader.
-        let ally = self.rng.place(nodes * 2);
+        let ally = self.rng.below(nodes * 2);
         let mut links: Vec<(Host, Host)> = others
             .iter()
             .filter(|other| !from_nodes || **other != ally)

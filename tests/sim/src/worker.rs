@@ -86,7 +86,7 @@ impl World {
         self.boot(host);
         let number = self.number();
         let now = self.local(host);
-        let connection = Connection::new(self.rng.place(self.setting.coordinators));
+        let connection = Connection::new(self.rng.below(self.setting.coordinators));
         let worker = &mut self.workers[n];
         worker.id = WorkerId(format!("w{n}-{number}"));
         worker.agent = Agent { heard: now, sign: now, ready: true, connection, ..Agent::default() };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_fixtures::Rng;
 use multibeam_model::{Moment, ProcessId};
 
 use crate::aggregator::Aggregator;
@@ -12,7 +13,6 @@ use crate::coordinator::Coordinator;
 use crate::fault::Fault;
 use crate::message::{Frame, Packet};
 use crate::net::{FASTEST, Net};
-use crate::rng::Rng;
 use crate::rules::Rules;
 use crate::seen::Seen;
 use crate::setting::Setting;
@@ -144,7 +144,7 @@ pub(crate) use note;
 
 impl World {
     pub(crate) fn new(seed: u64, fault: Option<Fault>, traced: bool) -> Self {
-        let mut rng = Rng(seed);
+        let mut rng = Rng::new(seed);
         let setting = Setting::random(&mut rng, seed);
         let hosts = setting.nodes + setting.coordinators + setting.seats.len();
         let drift = setting.drift;

@@ -4,16 +4,18 @@
 use std::fs;
 use std::sync::OnceLock;
 
-use crate::support::fixtures::{
-    Change, OTHER_CASES, OTHER_HEADINGS, Run, blocks, cases, changed, found, other_case,
-    other_heading,
-};
-use crate::support::{Bundle, product_file, run_json, target};
 use multibeam_bundle::{FILES, parse};
 use multibeam_conformance::Verdict;
 use multibeam_conformance::product::REQUIRED;
+use multibeam_fixtures::run_json::{run_json, target};
+use multibeam_fixtures::submission::{
+    Change, OTHER_CASES, OTHER_HEADINGS, Run, blocks, cases, changed, found, other_case,
+    other_heading,
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+
+use crate::support::{Bundle, product_file};
 
 /// Text that may break out of Markdown, YAML, or a shell.
 fn text() -> impl Strategy<Value = String> {

@@ -1,12 +1,14 @@
 //! The texts of a submission, and which targets become submissions.
 
-use crate::support::fixtures::Run as Fixture;
-use crate::support::{Bundle, product_file, run_json, target};
 use multibeam_bundle::archive::{self, Checksums};
 use multibeam_bundle::{EXAMPLE, PlanError, of_the_example, parse, plan, pull_request, unused};
 use multibeam_conformance::product::Product;
+use multibeam_fixtures::run_json::{run_json, target};
+use multibeam_fixtures::submission::Run as Fixture;
 use multibeam_results::{Input, RunJson};
 use serde_json::{Value, json};
+
+use crate::support::{Bundle, product_file};
 
 fn facts(run: &Value) -> RunJson {
     RunJson::read(run.to_string().as_bytes()).unwrap()

@@ -5,12 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::common::multibeam;
-use crate::fixtures::Run;
-use crate::run_json::{run_json, target};
 use multibeam_conformance::Minor;
 use multibeam_conformance::catalog::Catalog;
+use multibeam_fixtures::run_json::{run_json, target};
+use multibeam_fixtures::submission::Run;
 use serde_json::{Value, json};
+
+use crate::common::multibeam;
 
 /// Releases with the version of the suite and of the API server.
 const RELEASES: [(Minor, &str, &str); 3] = [
@@ -174,7 +175,7 @@ fn a_list_is_of_one_release_and_a_place_counts_once() {
     results(at, &RELEASES);
     product(at);
     assert_eq!(run(at, &["bundle"]).0, 0);
-    let first = &crate::fixtures::Run::good().specs[0];
+    let first = &multibeam_fixtures::submission::Run::good().specs[0];
     let list = format!("- codename: '{first}'\n  release: v1.30\n");
     fs::write(at.join("required.yaml"), list).unwrap();
     let (code, text, errors) = run(at, &["verify", "bundle", "--required", "required.yaml"]);
@@ -202,7 +203,7 @@ fn what_verify_rejects_is_refused_unless_forced() {
     product(at);
     let junit = at.join(&directory).join("v1.37/junit_01.xml");
     let text = fs::read_to_string(&junit).unwrap();
-    let (begin, end) = crate::fixtures::cases(&text)[7];
+    let (begin, end) = multibeam_fixtures::submission::cases(&text)[7];
     fs::write(&junit, format!("{}{}", &text[..begin], &text[end..])).unwrap();
     let (code, text, errors) = run(at, &["bundle"]);
     assert_eq!(code, 1, "{text}");

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use multibeam_conformance::catalog::Catalog;
 use multibeam_conformance::{Minor, qualifying_with};
 use serde_json::Value;
+
+use crate::common::suite;
 
 /// Runs the program in a directory; gives exit status, standard output, and standard error.
 fn run(directory: &Path, args: &[&str]) -> (i32, String, String) {
@@ -18,17 +20,6 @@ fn run(directory: &Path, args: &[&str]) -> (i32, String, String) {
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
-}
-
-/// The oldest fixture suite that lists conformance tests; fails the test when there is none.
-fn suite() -> PathBuf {
-    let built = std::env::var_os("MULTIBEAM_SUITES").map_or_else(
-        || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/suites/bin"),
-        PathBuf::from,
-    );
-    let path = built.join("2.15.0/shaped.test");
-    assert!(path.is_file(), "{} is missing (hint: run tests/suites/build)", path.display());
-    fs::canonicalize(path).unwrap()
 }
 
 const TEST: &str = "[sig-zoo] Felines should purr [Conformance]";
@@ -221,7 +212,7 @@ fn lists_come_from_releases_files_and_suites() {
     assert_eq!(stats["all"]["serial"], 25);
     assert!(stats["all"]["seconds"].as_u64().unwrap().abs_diff(6263) <= 1, "{stats}");
 
-    let suite = suite();
+    let suite = suite("shaped.test");
     let (status, stdout, stderr) = run(at, &["conformance", "stats", suite.to_str().unwrap()]);
     assert_eq!(status, 0, "{stderr}");
     assert!(

@@ -1,12 +1,12 @@
 //! Any single change is found: a case that is deleted, renamed, or given another outcome.
 
-use crate::support::{
-    Change, OTHER_CASES, OTHER_HEADINGS, Submission, all_cases, blocks, cases, changed, found,
-    other_case, other_heading,
-};
 use multibeam_conformance::junit::Junit;
 use multibeam_conformance::log::Log;
 use multibeam_conformance::{Evidence, Request, Verdict, input, verify};
+use multibeam_fixtures::submission::{
+    Change, OTHER_CASES, OTHER_HEADINGS, Submission, all_cases, blocks, cases, changed, found,
+    other_case, other_heading,
+};
 use proptest::prelude::*;
 
 /// The evidence of a submission, with another text for one of its files.

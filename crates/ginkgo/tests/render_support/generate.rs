@@ -1,9 +1,8 @@
 //! Generates reports with everything that Ginkgo's types allow, whether it is plausible or not.
 
+use multibeam_fixtures::Rng;
 use multibeam_ginkgo::version::Version;
 use serde_json::{Map, Value, json};
-
-use super::random::Random;
 
 const WORDS: [&str; 45] = [
     "",
@@ -54,7 +53,7 @@ const WORDS: [&str; 45] = [
 ];
 
 /// A text of a few pieces, and sometimes a long one.
-pub(crate) fn text(random: &mut Random) -> String {
+pub(crate) fn text(random: &mut Rng) -> String {
     if random.chance(2) {
         return "a long line with {{no}} end ".repeat(200 + random.below(200));
     }
@@ -62,11 +61,11 @@ pub(crate) fn text(random: &mut Random) -> String {
 }
 
 /// A text that is usually not empty.
-fn some_text(random: &mut Random) -> String {
+fn some_text(random: &mut Rng) -> String {
     if random.chance(60) { format!("text {}", random.below(9)) } else { text(random) }
 }
 
-fn time(random: &mut Random) -> String {
+fn time(random: &mut Rng) -> String {
     if random.chance(8) {
         return "0001-01-01T00:00:00Z".to_owned();
     }
@@ -80,8 +79,8 @@ fn time(random: &mut Random) -> String {
     )
 }
 
-fn duration(random: &mut Random) -> i64 {
-    let nanos = i64::try_from(random.next() >> 1).unwrap();
+fn duration(random: &mut Rng) -> i64 {
+    let nanos = i64::try_from(random.bits() >> 1).unwrap();
     match random.below(8) {
         0 => 0,
         1 => nanos % 1_000,
@@ -94,7 +93,7 @@ fn duration(random: &mut Random) -> i64 {
     }
 }
 
-fn location(random: &mut Random) -> Value {
+fn location(random: &mut Rng) -> Value {
     match random.below(10) {
         0 => json!({}),
         1 => json!({"CustomMessage": some_text(random)}),
@@ -105,7 +104,7 @@ fn location(random: &mut Random) -> Value {
     }
 }
 
-fn node(random: &mut Random, version: Version) -> Value {
+fn node(random: &mut Rng, version: Version) -> Value {
     const NODES: [&str; 18] = [
         "BeforeEach",
         "JustBeforeEach",
@@ -134,7 +133,7 @@ fn node(random: &mut Random, version: Version) -> Value {
     }
 }
 
-fn state(random: &mut Random) -> Value {
+fn state(random: &mut Rng) -> Value {
     const STATES: [&str; 8] = [
         "pending",
         "skipped",
@@ -148,7 +147,7 @@ fn state(random: &mut Random) -> Value {
     if random.chance(2) { Value::Null } else { json!(random.pick(&STATES)) }
 }
 
-fn labels(random: &mut Random) -> Value {
+fn labels(random: &mut Rng) -> Value {
     const LABELS: [&str; 9] = [
         "a",
         "b",
@@ -164,7 +163,7 @@ fn labels(random: &mut Random) -> Value {
     if labels.is_empty() && random.chance(50) { Value::Null } else { json!(labels) }
 }
 
-fn constraints(random: &mut Random) -> Value {
+fn constraints(random: &mut Rng) -> Value {
     const CONSTRAINTS: [&str; 4] = [">= 1.0.0", "< 2.0.0", "~3.1", "!= 1.5"];
     let start = random.below(4);
     // Without equal neighbours in a list: Ginkgo merges lists in place, and would change its input.
@@ -172,7 +171,7 @@ fn constraints(random: &mut Random) -> Value {
     if list.is_empty() && random.chance(50) { Value::Null } else { json!(list) }
 }
 
-fn components(random: &mut Random) -> Value {
+fn components(random: &mut Rng) -> Value {
     let mut components = Map::new();
     for _ in 0..random.below(3) {
         let name = *random.pick(&["etcd", "api server", "{{red}}<cni>"]);
@@ -190,7 +189,7 @@ struct Clock {
 }
 
 impl Clock {
-    fn tick(&mut self, random: &mut Random) -> Value {
+    fn tick(&mut self, random: &mut Rng) -> Value {
         self.order += 1 + random.below(3);
         if self.wild {
             self.offset = random.below(self.length + 20);
@@ -203,7 +202,7 @@ impl Clock {
     }
 }
 
-fn goroutine(random: &mut Random) -> Value {
+fn goroutine(random: &mut Rng) -> Value {
     let stack = random.list(3, |random| {
         let source =
             random.list(4, |random| format!("{}{}", "\t ".repeat(random.below(3)), text(random)));
@@ -214,7 +213,7 @@ fn goroutine(random: &mut Random) -> Value {
         "IsSpecGoroutine": random.chance(30)})
 }
 
-fn progress(random: &mut Random, version: Version, clock: &mut Clock) -> Value {
+fn progress(random: &mut Rng, version: Version, clock: &mut Clock) -> Value {
     let lines = random.below(14);
     let output = (0..lines).map(|_| text(random) + "\n").collect::<String>();
     json!({"Message": text(random), "ParallelProcess": 2, "RunningInParallel": random.chance(50),
@@ -229,7 +228,7 @@ fn progress(random: &mut Random, version: Version, clock: &mut Clock) -> Value {
 }
 
 fn failure(
-    random: &mut Random,
+    random: &mut Rng,
     version: Version,
     clock: &mut Clock,
     containers: usize,
@@ -260,7 +259,7 @@ fn failure(
 }
 
 fn failure_of(
-    random: &mut Random,
+    random: &mut Rng,
     version: Version,
     clock: &mut Clock,
     containers: usize,
@@ -269,7 +268,7 @@ fn failure_of(
     failure(random, version, clock, containers, depth)
 }
 
-fn entry(random: &mut Random, clock: &mut Clock) -> Value {
+fn entry(random: &mut Rng, clock: &mut Clock) -> Value {
     const VALUES: [&str; 9] = [
         "null",
         "\"\"",
@@ -288,7 +287,7 @@ fn entry(random: &mut Random, clock: &mut Clock) -> Value {
         "Value": {"AsJSON": random.pick(&VALUES), "Representation": representation}})
 }
 
-fn event(random: &mut Random, version: Version, clock: &mut Clock) -> Value {
+fn event(random: &mut Rng, version: Version, clock: &mut Clock) -> Value {
     const EVENTS: [&str; 6] = ["By", "By (End)", "Node", "Node (End)", "Repeat", "Retry"];
     let kind = if random.chance(3) { Value::Null } else { json!(random.pick(&EVENTS)) };
     json!({"SpecEventType": kind, "CodeLocation": location(random), "TimelineLocation": clock.tick(random),
@@ -296,7 +295,7 @@ fn event(random: &mut Random, version: Version, clock: &mut Clock) -> Value {
         "Attempt": random.below(4)})
 }
 
-fn spec(random: &mut Random, version: Version) -> Value {
+fn spec(random: &mut Rng, version: Version) -> Value {
     let containers = random.below(4);
     let state = state(random);
     let output = if random.chance(50) { text(random) + &text(random) } else { String::new() };
@@ -305,7 +304,7 @@ fn spec(random: &mut Random, version: Version) -> Value {
     let mut clock = Clock { order: 0, offset: 0, length: output.len(), wild };
     // Go's sort is stable for up to 12 moments.
     let most = if wild { 2 } else { 6 };
-    let per_container = |random: &mut Random, item: fn(&mut Random) -> Value| -> Vec<Value> {
+    let per_container = |random: &mut Rng, item: fn(&mut Rng) -> Value| -> Vec<Value> {
         (0..containers).map(|_| item(random)).collect()
     };
     let mut spec = json!({
@@ -352,8 +351,8 @@ fn spec(random: &mut Random, version: Version) -> Value {
 
 /// A report file: a list with one suite report.
 pub(crate) fn report(seed: u64, version: Version) -> Value {
-    let random = &mut Random::new(seed);
-    let config = json!({"RandomSeed": random.next() as i64 >> 20, "RandomizeAllSpecs": random.chance(50),
+    let random = &mut Rng::new(seed);
+    let config = json!({"RandomSeed": random.bits() as i64 >> 20, "RandomizeAllSpecs": random.chance(50),
         "FocusStrings": random.list(2, text), "SkipStrings": random.list(2, text), "FocusFiles": null,
         "SkipFiles": random.list(2, text), "LabelFilter": text(random), "SemVerFilter": text(random),
         "FailOnPending": random.chance(50), "FailOnEmpty": random.chance(50),

@@ -1,39 +1,27 @@
 //! Shared by the rendering tests: the oracle, and the comparison of our renderers with it.
 
-#![allow(dead_code, reason = "each test binary uses a part")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 pub(crate) mod generate;
-pub(crate) mod random;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use multibeam_fixtures::suites;
 use multibeam_ginkgo::render::{Dialect, MemorySource, console, junit};
 use multibeam_ginkgo::report::parse_reports;
 use multibeam_ginkgo::version::Version;
 
 /// The versions that the suites and the oracle are built with.
-pub(crate) const VERSIONS: [Version; 7] = [
-    Version::new(2, 15, 0),
-    Version::new(2, 19, 0),
-    Version::new(2, 21, 0),
-    Version::new(2, 27, 2),
-    Version::new(2, 28, 0),
-    Version::new(2, 34, 0),
-    Version::NEWEST,
-];
+pub(crate) fn versions() -> [Version; 7] {
+    assert_eq!(Version::parse(suites::NEWEST), Some(Version::NEWEST));
+    suites::VERSIONS.map(|version| Version::parse(version).unwrap())
+}
 
-/// A program of the test suites, in a certain version. The test fails if it was not built.
+/// A binary of the test suites, in a certain version.
 pub(crate) fn fixture(version: Version, name: &str) -> PathBuf {
-    let bin = std::env::var_os("MULTIBEAM_SUITES").map_or_else(
-        || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/suites/bin"),
-        PathBuf::from,
-    );
-    let path = bin.join(version.to_string()).join(name);
-    assert!(path.is_file(), "{} is missing (hint: run tests/suites/build)", path.display());
-    path
+    suites::built(&version.to_string(), name)
 }
 
 /// A command without the environment variables that change Ginkgo's output.

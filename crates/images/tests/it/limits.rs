@@ -12,9 +12,6 @@ use crate::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::server::{Fault, Server};
 use crate::suite::{RELEASE, get, left, registry};
 
-#[path = "../../../../tests/fuzz/src/seeds/images.rs"]
-mod seeds;
-
 const SUITE: &str = "usr/local/bin/e2e.test";
 
 fn header(kind: EntryType, name: &str, size: u64) -> Vec<u8> {
@@ -187,7 +184,7 @@ async fn an_image_with_too_many_or_too_large_manifests_is_not_copied() {
 #[test]
 fn the_seeds_of_the_fuzzer_reach_every_reader() {
     let folder = tempdir().unwrap();
-    let seeds = seeds::images().unwrap();
+    let seeds = multibeam_fixtures::images::images().unwrap();
     let read: Vec<_> = seeds.iter().map(|seed| read_as_anything(seed, folder.path())).collect();
     let (layer, manifest, images) =
         ([true, false, false], [false, true, false], [false, false, true]);

@@ -1,6 +1,4 @@
 //! Tests of the model, and of the page about its JSON.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
-mod events;
 mod inventory;
-mod json_page;

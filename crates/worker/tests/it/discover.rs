@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::common::{guard, newest, suite, suites, versions};
 use bytes::Bytes;
+use multibeam_fixtures::suites::{NEWEST, VERSIONS, built};
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::dryrun::{DryRun, Selection};
 use multibeam_ginkgo::reorder::reorder;
@@ -15,6 +15,8 @@ use multibeam_worker::discover::{
     DiscoverError, DiscoverOptions, Discovery, discover, inspect, look_ahead,
 };
 use tempfile::TempDir;
+
+use crate::common::guard;
 
 fn options(suite: &Path, dir: &TempDir) -> DiscoverOptions {
     DiscoverOptions {
@@ -36,7 +38,7 @@ fn large(suite: &Path, dir: &TempDir) -> DiscoverOptions {
 
 /// A script that starts the shaped suite after these commands.
 fn wrapped(dir: &TempDir, commands: &str) -> PathBuf {
-    let shaped = suite(&newest(), "shaped.test");
+    let shaped = built(NEWEST, "shaped.test");
     let script = dir.path().join("wrapped.test");
     std::fs::write(&script, format!("#!/bin/sh\n{commands}\nexec '{}' \"$@\"\n", shaped.display()))
         .unwrap();
@@ -55,12 +57,12 @@ async fn fails(suite: &Path) -> DiscoverError {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn finds_the_zoo_of_every_version() {
-    for version in versions() {
+    for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let options = options(&suite(&version, "zoo.test"), &dir);
+        let options = options(&built(version, "zoo.test"), &dir);
         let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
         let catalog = &found.catalog;
-        assert_eq!(catalog.ginkgo.exact, Version::parse(&version), "{version}");
+        assert_eq!(catalog.ginkgo.exact, Version::parse(version), "{version}");
         assert_eq!(catalog.suite_version, None, "{version}");
         assert_eq!(catalog.required_tests, [], "{version}");
         assert!(!found.cached && !catalog.programmatic_focus, "{version}");
@@ -74,7 +76,7 @@ async fn finds_the_zoo_of_every_version() {
         assert!(catalog.specs.iter().any(|spec| spec.ordinal > 0), "duplicated names");
         assert!(catalog.specs.iter().any(|spec| spec.selection == Selection::Pending));
         // The probe finds the same serial specs that newer Ginkgo versions label as such.
-        if Version::parse(&version).unwrap() >= Version::new(2, 22, 0) {
+        if Version::parse(version).unwrap() >= Version::new(2, 22, 0) {
             for spec in &catalog.specs {
                 let labelled = spec.labels.iter().any(|label| label == "Serial");
                 assert_eq!(spec.is_serial(), labelled, "{version}: {}", spec.key());
@@ -87,9 +89,9 @@ async fn finds_the_zoo_of_every_version() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn finds_the_shaped_suite_of_every_version_and_keeps_it() {
-    for version in versions() {
+    for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let mut options = large(&suite(&version, "shaped.test"), &dir);
+        let mut options = large(&built(version, "shaped.test"), &dir);
         options.options.args = vec!["--provider=local".into(), "--report-dir=/nowhere".into()];
         let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
         let catalog = &found.catalog;
@@ -127,10 +129,10 @@ fn report_of(found: &Discovery) -> Bytes {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_order_with_another_seed_can_be_computed() {
-    let zoos = versions().into_iter().map(|version| (version, "zoo.test"));
-    for (version, name) in zoos.chain([(newest(), "shaped.test")]) {
+    let zoos = VERSIONS.into_iter().map(|version| (version, "zoo.test"));
+    for (version, name) in zoos.chain([(NEWEST, "shaped.test")]) {
         let dir = tempfile::tempdir().unwrap();
-        let mut options = options(&suite(&version, name), &dir);
+        let mut options = options(&built(version, name), &dir);
         options.options.randomize_all = true;
         let known = find(&options).await.unwrap();
         for seed in [3, i64::from(i32::MAX)] {
@@ -153,7 +155,7 @@ async fn the_order_with_another_seed_can_be_computed() {
 async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
     // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
-    let mut options = large(&suite("2.28.0", "shaped.test"), &dir);
+    let mut options = large(&built("2.28.0", "shaped.test"), &dir);
     let cases: [(&[&str], &[&str], bool); 5] = [
         (&["sig-node"], &[], false),
         (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], true),
@@ -183,7 +185,7 @@ async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_third_seed_of_a_large_suite_needs_no_listing() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
+    let mut options = large(&built(NEWEST, "shaped.test"), &dir);
     for (seed, is_remembered) in [(1, false), (2, false), (3, true)] {
         options.seed = seed;
         assert_eq!(find(&options).await.unwrap().cached, is_remembered, "{seed}");
@@ -231,7 +233,7 @@ async fn a_remembered_list_is_held_against_the_suite() {
 #[tokio::test]
 async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = large(&suite(&newest(), "shaped.test"), &dir);
+    let mut options = large(&built(NEWEST, "shaped.test"), &dir);
     let first = find(&options).await.unwrap();
     // As if the suite had been different with the first seed.
     let version = first.catalog.suite_version.unwrap();
@@ -252,7 +254,7 @@ async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
 #[tokio::test]
 async fn damaged_caches_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let options = large(&suite(&newest(), "shaped.test"), &dir);
+    let options = large(&built(NEWEST, "shaped.test"), &dir);
     let found = find(&options).await.unwrap();
     let files: Vec<PathBuf> =
         std::fs::read_dir(&options.cache).unwrap().map(|file| file.unwrap().path()).collect();
@@ -278,7 +280,7 @@ async fn damaged_caches_are_replaced() {
 #[tokio::test]
 async fn filters_are_the_suites_own() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = options(&suite(&newest(), "zoo.test"), &dir);
+    let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.skip = vec!["Dangerous".into(), "hostile".into()];
     options.options.label_filter = Some("!red".into());
     options.options.randomize_all = true;
@@ -320,16 +322,15 @@ async fn errors_name_files_that_are_not_suites() {
 
 #[tokio::test]
 async fn ginkgo_1_is_named() {
-    let error = fails(&suite("v1", "v1.test")).await;
+    let error = fails(&built("v1", "v1.test")).await;
     assert!(matches!(error, DiscoverError::GinkgoV1 { .. }), "{error}");
-    assert!(suites().is_dir());
 }
 
 #[tokio::test]
 async fn programmatic_focus_is_refused_unless_allowed() {
-    for version in versions() {
+    for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let mut options = options(&suite(&version, "zoo-focused.test"), &dir);
+        let mut options = options(&built(version, "zoo-focused.test"), &dir);
         for _ in 0..2 {
             let error = find(&options).await.unwrap_err();
             assert!(matches!(error, DiscoverError::ProgrammaticFocus { .. }), "{version}: {error}");
@@ -344,7 +345,7 @@ async fn programmatic_focus_is_refused_unless_allowed() {
 #[tokio::test]
 async fn a_selection_of_nothing_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = options(&suite(&newest(), "zoo.test"), &dir);
+    let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.focus = vec!["no spec is called this".into()];
     let error = find(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::NothingSelected { total, .. } if total > 50), "{error}");
@@ -353,7 +354,7 @@ async fn a_selection_of_nothing_is_an_error() {
 #[tokio::test]
 async fn a_suite_that_refuses_its_arguments_says_why() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = options(&suite(&newest(), "zoo.test"), &dir);
+    let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.args = vec!["--no-such-flag=1".into()];
     let error = find(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::DryRunFailed { .. }), "{error}");

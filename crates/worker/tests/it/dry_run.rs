@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use bytes::Bytes;
+use multibeam_fixtures::suites::{NEWEST, VERSIONS, WITH_COMMAND, built};
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::catalog::{Catalog, Discovered};
 use multibeam_ginkgo::dryrun::{DryRun, PlannedSpec};
@@ -16,7 +17,7 @@ use multibeam_worker::discover::{DiscoverOptions, discover};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
-use crate::common::{guard, newest, suite, suites, versions};
+use crate::common::guard;
 
 /// Variables that select what the suites do in their own code.
 const SET: [&str; 2] = ["REPORTING_CODE", "QUIRK"];
@@ -48,10 +49,6 @@ fn dry_run(options: &DiscoverOptions, further: i64) -> DryRun {
     suite.stdout(Stdio::null()).stderr(Stdio::null());
     suite.status().unwrap();
     DryRun::parse(&Bytes::from(std::fs::read(report).unwrap())).unwrap()
-}
-
-fn suites_of(version: &str) -> PathBuf {
-    suites().join(version)
 }
 
 fn headers(specs: &[PlannedSpec]) -> impl Iterator<Item = &SpecHeader> {
@@ -120,7 +117,7 @@ async fn look_into_set(
 ) -> (Catalog, Case) {
     let dir = tempfile::tempdir().unwrap();
     let told = dir.path().join("told");
-    let mut options = options(&suite(version, name), seed, settings, &dir);
+    let mut options = options(&built(version, name), seed, settings, &dir);
     let tell = ["MULTIBEAM_TRACE", "REPORTING_TO", "QUIRK_ONCE"];
     options.env = tell.map(|name| (name.into(), told.clone().into())).into();
     options.env.extend(SET.map(|name| (name.into(), code.into())));
@@ -170,15 +167,16 @@ async fn a_catalog_is_byte_for_byte_that_of_dry_runs() {
         ("reporting.test", true),
         ("quirks.test", true),
     ];
-    let built = versions().into_iter().flat_map(|version| {
-        suites.into_iter().map(move |(name, randomize_all)| (version.clone(), name, randomize_all))
+    let built = VERSIONS.into_iter().flat_map(|version| {
+        suites.into_iter().map(move |(name, randomize_all)| (version, name, randomize_all))
     });
-    let built = built.filter(|(version, name, _)| suites_of(version).join(name).is_file());
-    let others = [("frozen".to_owned(), "frozen.test", false)];
+    let built =
+        built.filter(|(version, name, _)| *name != "quirks.test" || WITH_COMMAND.contains(version));
+    let others = [("frozen", "frozen.test", false)];
     let cases =
         built.chain(others).zip(1..).map(|((version, name, randomize_all), seed)| async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
-            let (found, case) = look_into(&version, name, seed, settings).await;
+            let (found, case) = look_into(version, name, seed, settings).await;
             let expected = by_dry_runs(&case.options, &found);
             assert!(found.to_json() == expected.to_json(), "{version} {name} {seed}");
         });
@@ -207,7 +205,6 @@ async fn the_selection_is_that_of_a_dry_run() {
         ],
     ];
     let strings = |texts: &[&str]| texts.iter().map(ToString::to_string).collect();
-    let newest = newest();
     let cases = (0..27).map(|number| {
         // Every combination of any two of the four filters occurs.
         let (a, b, c) = (number % 3, number / 3 % 3, number / 9);
@@ -220,7 +217,7 @@ async fn the_selection_is_that_of_a_dry_run() {
         };
         let version = newest.clone();
         async move {
-            let (found, case) = look_into(&version, "reporting.test", 1, settings).await;
+            let (found, case) = look_into(version, "reporting.test", 1, settings).await;
             let expected = dry_run(&case.options, 0);
             let expected: Vec<_> = expected.specs.iter().map(PlannedSpec::selection).collect();
             let found: Vec<_> = found.specs.iter().map(|spec| spec.selection).collect();
@@ -237,7 +234,7 @@ async fn a_suite_writes_no_report_during_discovery() {
     let path = reports.path().display();
     let args = vec![format!("--report-dir={path}"), format!("--test.coverprofile={path}/cover")];
     let settings = SuiteOptions { args, ..SuiteOptions::default() };
-    look_into(&newest(), "reporting.test", 1, settings).await;
+    look_into(NEWEST, "reporting.test", 1, settings).await;
     assert_eq!(std::fs::read_dir(reports.path()).unwrap().count(), 0);
 }
 
@@ -255,29 +252,27 @@ async fn suites_that_configure_themselves_are_discovered_correctly() {
         "swapped filter",
         "strict",
     ];
-    let newest = newest();
     let cases = codes.into_iter().flat_map(|code| [(code, false), (code, true)]);
     let cases = cases.map(|(code, randomize_all)| {
         let version = newest.clone();
         async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
-            let (found, case) = look_into_set(&version, "reporting.test", 1, settings, code).await;
+            let (found, case) = look_into_set(version, "reporting.test", 1, settings, code).await;
             let expected = by_dry_runs(&case.options, &found);
             assert!(found.to_json() == expected.to_json(), "{code} {randomize_all}");
         }
     });
     all(cases).await;
-    look_into_set(&newest, "reporting.test", 1, SuiteOptions::default(), "reports").await;
+    look_into_set(NEWEST, "reporting.test", 1, SuiteOptions::default(), "reports").await;
 }
 
 /// Only the newest releases report priorities. Without these, the order of a run with one process is not
 /// known.
 #[tokio::test(flavor = "multi_thread")]
 async fn specs_with_priorities_are_found() {
-    let quirks = |version: &String| suites_of(version).join("quirks.test").is_file();
-    for version in versions().into_iter().filter(quirks) {
+    for version in WITH_COMMAND {
         let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
-        let (found, case) = look_into_set(&version, "quirks.test", 1, settings, "priority").await;
+        let (found, case) = look_into_set(version, "quirks.test", 1, settings, "priority").await;
         let keys = |specs: &mut dyn Iterator<Item = String>| specs.collect::<BTreeSet<_>>();
         let listed = dry_run(&case.options, 0);
         assert_eq!(
@@ -292,7 +287,7 @@ async fn specs_with_priorities_are_found() {
         // Other specs with consecutive priorities may also be kept together.
         assert!(groups.contains(&vec!["step 1", "step 2", "step 3"]), "{version}: {groups:?}");
         assert!(groups.len() >= 5, "{version}: {groups:?}");
-        if version == newest() {
+        if version == NEWEST {
             assert!(found.to_json() == by_dry_runs(&case.options, &found).to_json());
         }
     }

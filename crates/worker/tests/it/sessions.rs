@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::common::session::{Line, Outcome, Session, pool, read_trace};
-use crate::common::{guard, newest, suite, versions};
+use multibeam_fixtures::suites::{NEWEST, VERSIONS, built};
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_worker::discover::{DiscoverOptions, Discovery, discover};
 use tempfile::TempDir;
+
+use crate::common::guard;
+use crate::common::session::{Line, Outcome, Session, pool, read_trace};
 
 async fn find(path: &Path, options: &SuiteOptions, dir: &TempDir) -> Discovery {
     let options = DiscoverOptions {
@@ -124,18 +126,18 @@ fn expect_ordered_kept_together(version: &str, catalog: &Catalog, traces: &[Vec<
 async fn the_zoo_of_every_version_runs_once_over_two_clusters() {
     // All specs that pass in a normal run.
     let options = SuiteOptions { label_filter: Some("!red".into()), ..SuiteOptions::default() };
-    for version in versions() {
+    for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let discovery = find(&suite(&version, "zoo.test"), &options, &dir).await;
+        let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
         let catalog = &discovery.catalog;
         let (outcomes, traces) = run(&discovery, &options, &[3, 2], &dir, &[]).await;
 
-        expect_exactly_once(&version, catalog, &traces);
+        expect_exactly_once(version, catalog, &traces);
         for trace in &traces {
-            expect_serial_alone(&version, trace);
+            expect_serial_alone(version, trace);
             assert!(trace.iter().any(|line| line.serial), "{version}: both have serial specs");
         }
-        assert!(expect_ordered_kept_together(&version, catalog, &traces) > 0, "{version}");
+        assert!(expect_ordered_kept_together(version, catalog, &traces) > 0, "{version}");
         for outcome in &outcomes {
             assert!(outcome.exits.values().all(|exit| exit.is_success()), "{version}: {outcome:?}");
             assert_eq!(outcome.final_reports, outcome.exits.len(), "{version}");
@@ -145,12 +147,12 @@ async fn the_zoo_of_every_version_runs_once_over_two_clusters() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failures_come_back_as_ginkgo_saw_them() {
-    let version = newest();
+    let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions::default();
-    let discovery = find(&suite(&version, "zoo.test"), &options, &dir).await;
+    let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
     let (outcomes, traces) = run(&discovery, &options, &[3], &dir, &[]).await;
-    expect_serial_alone(&version, &traces[0]);
+    expect_serial_alone(version, &traces[0]);
     let catalog = &discovery.catalog;
     let specs: Vec<_> =
         outcomes[0].reports.iter().filter(|report| report.header.is_spec()).collect();
@@ -183,26 +185,26 @@ async fn failures_come_back_as_ginkgo_saw_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_process_alone_runs_everything() {
-    let version = newest();
+    let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions { label_filter: Some("!red".into()), ..SuiteOptions::default() };
-    let discovery = find(&suite(&version, "zoo.test"), &options, &dir).await;
+    let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
     let (outcomes, traces) = run(&discovery, &options, &[1], &dir, &[]).await;
-    expect_exactly_once(&version, &discovery.catalog, &traces);
+    expect_exactly_once(version, &discovery.catalog, &traces);
     assert!(outcomes[0].exits[&1].is_success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shaped_suite_runs_once_over_two_clusters() {
-    let version = newest();
+    let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions { args: vec!["--provider=local".into()], ..Default::default() };
-    let discovery = find(&suite(&version, "shaped.test"), &options, &dir).await;
+    let discovery = find(&built(version, "shaped.test"), &options, &dir).await;
     let env = [("SHAPED_SCALE", "5000".to_owned())];
     let (outcomes, traces) = run(&discovery, &options, &[2, 2], &dir, &env).await;
-    expect_exactly_once(&version, &discovery.catalog, &traces);
+    expect_exactly_once(version, &discovery.catalog, &traces);
     for (outcome, trace) in outcomes.iter().zip(&traces) {
-        expect_serial_alone(&version, trace);
+        expect_serial_alone(version, trace);
         assert!(outcome.exits.values().all(|exit| exit.is_success()), "{:?}", outcome.exits);
     }
 }

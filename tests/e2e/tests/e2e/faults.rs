@@ -308,7 +308,10 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     container.args(["--mount", "sh", "-c", within]).arg(&group);
     let can = Command::new("unshare").args(["--mount", "true"]).output();
     if !can.is_ok_and(|output| output.status.success()) {
-        return multibeam_fixtures::skip("mount namespaces are not available", "MULTIBEAM_DISK_TESTS");
+        return multibeam_fixtures::skip(
+            "mount namespaces are not available",
+            "MULTIBEAM_DISK_TESTS",
+        );
     }
     let file = file(json!({"ZOO_SLOW_MS": "300"}), &[]);
     let path = scratch.run_file("run.yaml", file);

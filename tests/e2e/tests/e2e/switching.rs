@@ -204,7 +204,8 @@ fn a_full_disk_does_not_cut_what_was_retrieved_before() {
     let east = lab.cluster("east");
     let scratch = prepared(&east);
     fs::create_dir(scratch.path().join("small")).unwrap();
-    let Some(_disk) = multibeam_fixtures::SmallDisk::mount(&scratch.path().join("small"), "8m") else {
+    let Some(_disk) = multibeam_fixtures::SmallDisk::mount(&scratch.path().join("small"), "8m")
+    else {
         return;
     };
     let script = "

@@ -16,7 +16,8 @@ use crate::support::trio::{certificate, words};
 fn released() -> Option<PathBuf> {
     let program = std::env::var_os("MULTIBEAM_RELEASED");
     if program.is_none() {
-        let obstacle = "the last release is not built (hint: tests/compatibility/upgrade builds it)";
+        let obstacle =
+            "the last release is not built (hint: tests/compatibility/upgrade builds it)";
         multibeam_fixtures::skip(obstacle, "MULTIBEAM_UPGRADE_TESTS");
     }
     program.map(PathBuf::from)

@@ -236,7 +236,7 @@ fn cores_have_no_runtime_no_sockets_and_no_randomness() {
 struct Graph {
     packages: BTreeMap<String, Value>,
     members: BTreeSet<String>,
-    /// Members of the workspace outside of tests/.
+    /// Members of the workspace outside of tests/ and tools/.
     shipped: BTreeSet<String>,
     uses: BTreeMap<String, BTreeSet<String>>,
 }
@@ -257,8 +257,13 @@ impl Graph {
             list(&metadata["packages"]).into_iter().map(|p| (text(&p["id"]), p)).collect();
         let members: BTreeSet<String> =
             list(&metadata["workspace_members"]).iter().map(text).collect();
-        let tests = format!("{}/tests/", text(&metadata["workspace_root"]));
-        let is_shipped = |id: &&String| !text(&packages[*id]["manifest_path"]).starts_with(&tests);
+        let root = text(&metadata["workspace_root"]);
+        let is_shipped = |id: &&String| {
+            let manifest = text(&packages[*id]["manifest_path"]);
+            !["tests", "tools"]
+                .iter()
+                .any(|folder| manifest.starts_with(&format!("{root}/{folder}/")))
+        };
         let shipped = members.iter().filter(is_shipped).cloned().collect();
         let is_normal = |dependency: &&Value| {
             list(&dependency["dep_kinds"]).iter().any(|kind| kind["kind"].is_null())

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use multibeam_fixtures::Rng;
+
 use super::Trouble;
-use crate::rng::Rng;
 use crate::world::{Event, Host, World};
 
 impl World {
@@ -25,8 +26,8 @@ impl World {
     fn plan_cut(&mut self, last: u64) {
         let seed = self.setting.seed;
         if seed % 4 == 1 {
-            let mut rng = Rng(seed);
-            let worker = rng.place(self.setting.seats.len());
+            let mut rng = Rng::new(seed);
+            let worker = rng.below(self.setting.seats.len());
             let (at, time) = (rng.range(500, last), rng.range(13_000, 40_000));
             let cut = Trouble::CutFromCoordinators(worker, Duration::from_millis(time));
             self.plan(Duration::from_millis(at), cut);
@@ -37,7 +38,7 @@ impl World {
     fn plan_restarts(&mut self, last: u64) {
         let seed = self.setting.seed;
         if seed % 8 == 7 {
-            let mut rng = Rng(seed);
+            let mut rng = Rng::new(seed);
             let mut at = Duration::from_millis(rng.range(500, last));
             for worker in 0..self.setting.seats.len() {
                 self.plan(at, Trouble::StopWorker(worker));
@@ -60,7 +61,7 @@ impl World {
     /// nothing.
     fn plan_hangs(&mut self, last: u64) {
         if self.setting.one_address {
-            let mut rng = Rng(self.setting.seed);
+            let mut rng = Rng::new(self.setting.seed);
             for _ in 0..2 {
                 let (at, time) = (rng.range(500, last), rng.range(2_000, 30_000));
                 let hang = Trouble::PauseActive(Duration::from_millis(time));
@@ -70,9 +71,9 @@ impl World {
     }
 
     fn plan_trouble(&mut self, at: Duration) {
-        let n = self.rng.place(self.setting.nodes);
-        let c = self.rng.place(self.setting.coordinators);
-        let w = self.rng.place(self.setting.seats.len());
+        let n = self.rng.below(self.setting.nodes);
+        let c = self.rng.below(self.setting.coordinators);
+        let w = self.rng.below(self.setting.seats.len());
         let hosts = self.machines.len();
         let short = self.some_ms(200, 6_000);
         let long = self.some_ms(3_000, 30_000);

@@ -64,7 +64,7 @@ impl World {
         let coordinators = self.setting.coordinators;
         let from = self.agent(host).connection.to;
         let to = if self.setting.one_address {
-            let to = self.rng.place(coordinators);
+            let to = self.rng.below(coordinators);
             if self.machines[self.coordinator_host(from)].paused {
                 self.seen.count("worker left a hung coordinator behind one address");
             }

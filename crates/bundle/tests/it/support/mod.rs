@@ -1,16 +1,12 @@
 //! Runs in a results directory, and submissions made from them.
 
-#[path = "../../../../conformance/tests/it/support/mod.rs"]
-pub(crate) mod fixtures;
-mod run_json;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_bundle::{ProductFile, Reproduction, Submission, parse, plan, product_yaml, readme};
 use multibeam_conformance::{Checked, PullRequest, Request, input, verify};
+use multibeam_fixtures::submission::Run;
 use multibeam_results::RunJson;
-pub(crate) use run_json::{run_json, target};
 use serde_json::Value;
 
 /// The product file of the example, with a target that is different.
@@ -37,7 +33,7 @@ pub(crate) struct Bundle {
 
 impl Bundle {
     /// Makes a submission of the one target of a run, whose files are those of the fixture.
-    pub(crate) fn from_run(run: &Value, file: &ProductFile, fixture: &fixtures::Run) -> Self {
+    pub(crate) fn from_run(run: &Value, file: &ProductFile, fixture: &Run) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let runs = [RunJson::read(run.to_string().as_bytes()).unwrap()];
         let submissions = plan(&runs, file, &[]).unwrap();

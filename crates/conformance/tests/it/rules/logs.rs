@@ -1,11 +1,11 @@
 //! What e2e.log says about specs and nodes, compared with junit_01.xml.
 
 use multibeam_conformance::rules::Rule;
-
-use crate::rules::spoil::{OTHER, SPEC, dots, put, rerun};
-use crate::support::{
+use multibeam_fixtures::submission::{
     Change, OTHER_CASES, Submission, all_cases, broken, changed, found, other_case,
 };
+
+use crate::rules::spoil::{OTHER, SPEC, dots, put, rerun};
 
 #[test]
 fn a_spec_that_skipped_itself_need_not_be_in_both() {

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use multibeam_conformance::rules::{Level, Origin, Rule, Status};
 use multibeam_conformance::{UrlAnswer, Verdict};
+use multibeam_fixtures::submission::{Submission, broken, found};
 
-use crate::support::{Submission, broken, found};
 use spoil::{answer, title};
 
 /// A submission with everything that is needed to check all rules.

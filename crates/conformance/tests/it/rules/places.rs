@@ -5,10 +5,10 @@ use multibeam_conformance::input::InputError;
 use multibeam_conformance::report::{self, Format, Paint};
 use multibeam_conformance::rules::{Rule, Status};
 use multibeam_conformance::{Request, Verdict, input, urls, verify};
+use multibeam_fixtures::submission::{self, Submission, broken};
 use serde_json::json;
 
 use crate::rules::spoil::{SPEC, changed, link, put, remove, rerun, without_dropped};
-use crate::support::{self, Submission, broken};
 
 #[test]
 fn a_link_is_listed_and_never_followed() {
@@ -29,7 +29,7 @@ fn an_unknown_release_gives_no_verdict_unless_there_is_a_mistake() {
     let text = submission.text("e2e.log").replace("v1.36.", "v1.99.");
     put(&mut submission, "e2e.log", &text);
     let checked = submission.verify();
-    assert_eq!(checked.verdict, Verdict::CouldNotTell, "{:?}", support::found(&checked));
+    assert_eq!(checked.verdict, Verdict::CouldNotTell, "{:?}", submission::found(&checked));
     assert_eq!(checked.origin, None);
     remove(&mut submission, "README.md");
     assert_eq!(submission.verify().verdict, Verdict::NotVerified);
@@ -49,8 +49,8 @@ fn a_list_that_is_given_overrides_the_built_in_one() {
 
 #[test]
 fn the_patch_release_decides_what_is_required() {
-    let whole = |run: &mut support::Run| assert_eq!(run.specs.len(), 446);
-    let check = |suite: &str, change: fn(&mut support::Run), asked: Option<&str>| {
+    let whole = |run: &mut submission::Run| assert_eq!(run.specs.len(), 446);
+    let check = |suite: &str, change: fn(&mut submission::Run), asked: Option<&str>| {
         let mut submission = Submission::good();
         rerun(&mut submission, change);
         let line = "e2e test version: v1.36.1";
@@ -97,7 +97,7 @@ fn an_answer_from_outdated_lists_says_so() {
         assert!(out.contains(said), "{format:?}: {out}");
     }
     // The built-in lists are not used if the suite's own list and the newest release are given.
-    let mut list = Catalog::built_in(support::MINOR).unwrap();
+    let mut list = Catalog::built_in(submission::MINOR).unwrap();
     list.origin = Origin::File("conformance.yaml".into());
     let given = Request { catalog: Some(list), ..request("2027-06-01") };
     assert!(check(given.clone()).outdated.is_some());
@@ -159,8 +159,8 @@ fn results_without_a_submission_get_their_release_from_the_log() {
         let found = input::collect(&paths).unwrap();
         assert_eq!(found.len(), 1);
         let checked = verify(&found[0], &submission.request);
-        assert_eq!(checked.verdict, Verdict::Verified, "{:?}", support::found(&checked));
-        assert_eq!(checked.claim.unwrap().minor, support::MINOR);
+        assert_eq!(checked.verdict, Verdict::Verified, "{:?}", submission::found(&checked));
+        assert_eq!(checked.claim.unwrap().minor, submission::MINOR);
         assert!(!checked.submission);
     }
     // One of the two files is not enough.
@@ -168,7 +168,7 @@ fn results_without_a_submission_get_their_release_from_the_log() {
     let junit = alone("junit_01.xml");
     assert_eq!(broken(&verify(&junit, &submission.request)), [Rule::FilesPresent]);
     // All tests of a list that was given are required, whatever release it is of.
-    let catalog = Catalog::built_in(support::MINOR);
+    let catalog = Catalog::built_in(submission::MINOR);
     let checked = verify(&junit, &Request { catalog, ..Request::default() });
     assert_eq!((checked.claim, checked.required, checked.passed), (None, 446, Some(446)));
     let open = checked.outcomes.iter().filter(|o| matches!(o.status, Status::CouldNotTell(_)));
@@ -259,7 +259,7 @@ fn what_ginkgo_prints_after_a_name_is_not_part_of_it() {
     submission.replace("junit_01.xml", SPEC, &format!("{SPEC} [kubelet: [>=1.35]]"));
     let checked = submission.verify();
     assert_eq!(broken(&checked), [Rule::TestsRequired]);
-    let said = support::found(&checked).concat();
+    let said = submission::found(&checked).concat();
     assert!(said.contains("with [kubelet: [>=1.35]] after its name"), "{said}");
 }
 
@@ -280,7 +280,12 @@ fn products_like_those_that_were_accepted_are_verified() {
         let mut submission = Submission::good();
         submission.replace("PRODUCT.yaml", field, value);
         let checked = submission.verify();
-        assert_eq!(checked.verdict, Verdict::Verified, "{value}: {:?}", support::found(&checked));
+        assert_eq!(
+            checked.verdict,
+            Verdict::Verified,
+            "{value}: {:?}",
+            submission::found(&checked)
+        );
     }
 }
 
@@ -294,5 +299,5 @@ fn the_release_comes_from_the_path_and_not_from_the_log() {
     assert_eq!(checked.verdict, Verdict::NotVerified);
     changed(&mut submission, &["v1.36/turbo/results/e2e.log"]);
     let checked = submission.verify();
-    assert_eq!(checked.verdict, Verdict::Verified, "{:?}", support::found(&checked));
+    assert_eq!(checked.verdict, Verdict::Verified, "{:?}", submission::found(&checked));
 }

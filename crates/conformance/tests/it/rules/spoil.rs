@@ -1,8 +1,7 @@
 //! Ways to put a mistake into a submission.
 
 use multibeam_conformance::{Online, UrlAnswer};
-
-use crate::support::{Run, Submission};
+use multibeam_fixtures::submission::{Run, Submission};
 
 /// The text of the first spec in the sorted JUnit file, which is also in the log.
 pub(crate) const SPEC: &str = "[sig-api-machinery] API priority and fairness should support FlowSchema API operations [Conformance]";

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_fixtures::Rng;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::{Concurrency, Limits, TagLimit};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 use multibeam_sched::{RunShape, TargetShape};
-
-use super::Rng;
 
 /// What a group does when it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,7 +143,7 @@ impl Setting {
         let refuse_cluster = some(rng, 8).map(|at| {
             let target = TargetId(rng.range(0, u64::from(targets) - 1) as u32);
             let serves = &shape.targets[target.0 as usize].clusters;
-            (target, serves[rng.next() as usize % serves.len()], at)
+            (target, serves[rng.bits() as usize % serves.len()], at)
         });
         let mut takeovers = Vec::new();
         if wild && rng.chance(25) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use multibeam_fixtures::Rng;
 use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::link::{ProcessNews, ProcessOrder};
 use multibeam_model::load::Load;
@@ -12,7 +13,6 @@ use multibeam_model::{
 };
 use multibeam_sched::{Input, Order, Recovered, Scheduler};
 
-use super::Rng;
 use super::ledger::Ledger;
 use super::plan::Setting;
 use super::process::SimProcess;
@@ -104,7 +104,7 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
-        let mut rng = Rng(seed);
+        let mut rng = Rng::new(seed);
         let setting = Setting::random(&mut rng);
         let mut world = Self::with(setting, rng);
         // Half of the worlds defer full passes, like runs with many processes.

@@ -2,7 +2,7 @@
 
 pub(crate) mod session;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use multibeam_worker::suite::process::GuardProgram;
@@ -10,43 +10,6 @@ use multibeam_worker::suite::process::GuardProgram;
 /// The guard for these tests.
 pub(crate) fn guard() -> GuardProgram {
     GuardProgram::at(env!("CARGO_BIN_EXE_guard-fixture"))
-}
-
-/// The directory of the fixture suites.
-pub(crate) fn suites() -> PathBuf {
-    match std::env::var_os("MULTIBEAM_SUITES") {
-        Some(directory) => directory.into(),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/suites/bin"),
-    }
-}
-
-/// A fixture suite. Fails the test if it is not built.
-pub(crate) fn suite(version: &str, name: &str) -> PathBuf {
-    let path = suites().join(version).join(name);
-    assert!(path.is_file(), "{} is missing (hint: run tests/suites/build)", path.display());
-    path
-}
-
-/// All Ginkgo versions that fixture suites are built with, at least one.
-pub(crate) fn versions() -> Vec<String> {
-    let directory = suites();
-    let entries = std::fs::read_dir(&directory).unwrap_or_else(|error| {
-        panic!("{}: {error} (hint: run tests/suites/build)", directory.display())
-    });
-    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut versions: Vec<String> =
-        names.filter(|name| name.starts_with(|first: char| first.is_ascii_digit())).collect();
-    versions.sort();
-    assert!(!versions.is_empty(), "no fixture suites (hint: run tests/suites/build)");
-    versions
-}
-
-/// The newest of these versions.
-pub(crate) fn newest() -> String {
-    let number = |version: &String| -> Vec<u32> {
-        version.split('.').map(|part| part.parse().unwrap()).collect()
-    };
-    versions().into_iter().max_by_key(number).unwrap()
 }
 
 /// Whether a process exists and is not a zombie.

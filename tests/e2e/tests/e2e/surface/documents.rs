@@ -1,14 +1,12 @@
 //! The JSON that commands print for scripts, with all paths and types, and the exit statuses.
 
 use multibeam_e2e::Surface;
+use multibeam_fixtures::events;
 use multibeam_model::Timestamp;
 use multibeam_model::event::Event;
 use serde_json::Value;
 
 use crate::support::stored::{Stored, every_release, releases_since, stop};
-
-#[path = "../../../../../crates/model/tests/it/events.rs"]
-mod events;
 
 /// Adds what a command prints.
 fn add(surface: &mut Surface, name: &str, stored: &Stored, args: &[&str]) -> Value {

@@ -7,8 +7,7 @@ mod product;
 mod pull_request;
 
 use multibeam_conformance::rules::Rule;
-
-use crate::support::Submission;
+use multibeam_fixtures::submission::Submission;
 
 /// The rule that is broken, a name for the mistake, the code that makes it, and how the finding begins.
 pub(crate) type Case = (Rule, &'static str, fn(&mut Submission), &'static str);

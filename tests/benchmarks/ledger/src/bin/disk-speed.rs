@@ -1,7 +1,7 @@
 //! How fast writes become durable, compared with what the disk itself can do.
 //!
 //! ```console
-//! cargo run --release -p multibeam-aggregator --example disk_speed [directory]
+//! cargo run --release -p multibeam-bench-ledger --bin disk-speed [directory]
 //! ```
 
 use std::error::Error;

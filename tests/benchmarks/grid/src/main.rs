@@ -1,5 +1,5 @@
 //! Writes the results of many nights, to look at a large grid and to measure it:
-//! `cargo run -p multibeam-grid --example nights -- DIRECTORY RUNS TARGETS`
+//! `cargo run -p multibeam-bench-grid -- DIRECTORY RUNS TARGETS`
 //!
 //! The tests have the names and usual durations of real conformance tests, and the real scheduler runs them in virtual
 //! time. The failures are made up.

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use multibeam_fixtures::events::samples;
 use multibeam_model::Timestamp;
 use multibeam_model::event::{EVENT_FORMAT, Event, What};
-
-use crate::events::samples;
 
 /// The fields of each event.
 type Events = BTreeMap<String, BTreeSet<String>>;
@@ -65,7 +64,8 @@ fn the_page_has_every_key_of_a_summary() {
     let page = std::fs::read_to_string(root.join("docs/json.md")).unwrap();
     let (_, section) = page.split_once("\n## Summary of a run\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
-    let surface = std::fs::read_to_string(root.join("tests/compatibility/surface/documents.txt")).unwrap();
+    let surface =
+        std::fs::read_to_string(root.join("tests/compatibility/surface/documents.txt")).unwrap();
     let keys = surface.lines().filter_map(|line| line.strip_prefix("results --json."));
     let keys = keys.map(|line| line.split(" -> ").next().unwrap().rsplit('.').next().unwrap());
     let keys: BTreeSet<&str> = keys.map(|key| key.trim_end_matches("[]")).collect();

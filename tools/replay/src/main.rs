@@ -1,7 +1,7 @@
 //! Plays the events of a run (`multibeam run --json > events.json`) to a view, to look at it:
 //!
 //! ```text
-//! cargo run --example replay -- events.json [SPEED [live|plain]]
+//! cargo run -p multibeam-replay -- events.json [SPEED [live|plain]]
 //! ```
 
 use std::error::Error;

@@ -2,15 +2,11 @@
 //! measures the XML file alone, and with other libraries: one that builds a tree, and one that reads a
 //! stream.
 //!
-//! Start it with `cargo bench -p multibeam-conformance`. It prints the best and the median of several rounds;
+//! Start it with `cargo run --release -p multibeam-bench-verify`. It prints the best and the median of several rounds;
 //! each of them reads the files again. With `MULTIBEAM=target/release/multibeam` it also measures the program
 //! itself, from its start to its end.
 
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
-#![allow(missing_docs, reason = "a program")]
-
-#[path = "../tests/it/support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::hint::black_box;
@@ -21,7 +17,7 @@ use std::time::{Duration, Instant};
 use multibeam_conformance::junit::Junit;
 use multibeam_conformance::log::Log;
 use multibeam_conformance::{Request, Verdict, input, verify};
-use support::{Run, Submission};
+use multibeam_fixtures::submission::{Run, Submission};
 use xml::reader::XmlEvent;
 
 const ROUNDS: usize = 21;
