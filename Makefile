@@ -59,8 +59,8 @@ reference: ## generate docs/reference and the values in docs/limits.md
 bench: ## against `ginkgo -p`, against the limit in virtual time, and the ledger beside etcd
 	@tools/need cargo go
 	tests/benchmarks/ginkgo/run
-	cargo run --release --locked -p multibeam-packing
-	cargo bench --locked -p multibeam-packing
+	cargo run --release --locked -p multibeam-packing --features benchmarks
+	cargo bench --locked -p multibeam-packing --features benchmarks
 	tests/benchmarks/ledger/run
 
 bench-ledger: ## only the ledger beside etcd and 1,000 workers, some ten minutes; options: tests/benchmarks/ledger/run -h

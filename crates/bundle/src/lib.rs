@@ -18,6 +18,9 @@ pub mod pull_request;
 mod readme;
 mod run_file;
 
+#[cfg(test)]
+mod tests;
+
 pub use plan::{PlanError, Submission, example_keys, of_the_example, plan, unused};
 pub use product_file::{
     EXAMPLE, FIELDS, FieldInfo, Parsed, Product, ProductFile, is_product_file, parse, schema,

@@ -16,6 +16,9 @@ pub mod history;
 pub mod message;
 pub mod show;
 
+#[cfg(test)]
+mod tests;
+
 pub use multibeam_reader::formats::ginkgo as report;
 pub use multibeam_reader::outcomes as input;
 

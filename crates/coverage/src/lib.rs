@@ -20,4 +20,7 @@ pub mod schedule;
 mod spec;
 mod store;
 
+#[cfg(test)]
+mod tests;
+
 pub use store::{Added, Log, Outdated, Store, StoreError, Trouble};

@@ -20,6 +20,9 @@ pub mod snapshot;
 pub mod store;
 pub mod titles;
 
+#[cfg(test)]
+mod tests;
+
 use multibeam_probe::state::{condition, containers, items, text};
 use serde_json::Value;
 

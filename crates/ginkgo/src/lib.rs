@@ -34,3 +34,6 @@ pub mod version;
 
 mod go_json;
 mod identity;
+
+#[cfg(test)]
+mod tests;

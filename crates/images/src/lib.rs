@@ -23,6 +23,9 @@ mod store;
 mod suite;
 mod unpack;
 
+#[cfg(test)]
+mod tests;
+
 pub use cache::SuiteFiles;
 pub use error::ImageError;
 pub use extract::Progress;

@@ -1,4 +1,4 @@
-//! Tests of the state machine and of the merge.
+//! Tests of the state machine, the merge, and replication.
 
 mod attachments;
 mod attempts;
@@ -7,6 +7,7 @@ mod incidents;
 mod merging;
 mod parts;
 mod properties;
+mod replication;
 mod runs;
 
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply, Report, SuiteNode};

@@ -38,6 +38,9 @@ pub mod status;
 pub mod time;
 pub mod timeline;
 
+#[cfg(test)]
+mod tests;
+
 pub use ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     TargetId, WorkerId,

@@ -27,6 +27,9 @@ mod site;
 pub mod state;
 mod words;
 
+#[cfg(test)]
+mod tests;
+
 pub use board::{Board, Round};
 pub use diagnose::{Probed, diagnose, doubts, untried};
 pub use fault::{Fault, Kind};

@@ -61,6 +61,9 @@ mod sonobuoy;
 mod time;
 pub mod trend;
 
+#[cfg(test)]
+mod tests;
+
 pub use archive::archive_files;
 pub use collect::SpecObserver;
 pub use end::{End, Reason, Stated};

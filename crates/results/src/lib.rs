@@ -29,6 +29,9 @@ pub mod status;
 #[doc(hidden)]
 pub mod triage;
 
+#[cfg(test)]
+mod tests;
+
 pub use conclusion::Conclusion;
 pub use error::ExportError;
 pub use input::Input;

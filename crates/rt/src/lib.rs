@@ -28,6 +28,9 @@ pub mod walk;
 mod layer;
 mod transport;
 
+#[cfg(test)]
+mod tests;
+
 /// The names of [`background`] before 0.3.0.
 pub mod leisure {
     pub use crate::background::{Priority as Leisure, in_background as at_leisure};

@@ -28,6 +28,9 @@ mod schema;
 mod settings;
 mod template;
 
+#[cfg(test)]
+mod tests;
+
 pub use compat::examine_with_plugins;
 pub use example::{Example, template};
 pub use mention::{Mention, Mentioned};

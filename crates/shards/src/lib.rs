@@ -14,6 +14,9 @@ pub mod merge;
 mod record;
 mod shard;
 
+#[cfg(test)]
+mod tests;
+
 pub use division::Division;
 #[doc(hidden)]
 pub use division::changing_places;

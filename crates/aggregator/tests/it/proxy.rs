@@ -1,5 +1,4 @@
 //! A network between two members that can be cut, with or without notifying them.
-#![allow(dead_code, reason = "each test binary uses its own part")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

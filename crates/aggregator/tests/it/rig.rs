@@ -1,5 +1,4 @@
 //! Members that reach each other over loopback, and an owner that keeps what arrives.
-#![allow(dead_code, reason = "each test binary uses its own part")]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! A log whose entries are generated when they are read, and an owner that checks what it gets.
-#![allow(dead_code, reason = "each test binary uses its own part")]
 
 use std::collections::BTreeSet;
 use std::error::Error;

@@ -1,5 +1,5 @@
 //! The time per input of the scheduler's core, for example for an assignment or a report: `cargo bench -p
-//! multibeam-packing`. This shows if it grows with the number of processes.
+//! multibeam-packing --features benchmarks`. This shows if it grows with the number of processes.
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use multibeam_packing::cost;

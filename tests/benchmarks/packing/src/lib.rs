@@ -1,6 +1,6 @@
 //! Measures how close the schedule comes to the theoretical limit, for the tables in README.md.
 //! Everything happens in virtual time, so the results are exact and the same on every machine. `cargo run
-//! --release -p multibeam-packing` prints the tables.
+//! --release -p multibeam-packing --features benchmarks` prints the tables.
 
 pub mod auto;
 pub mod baseline;
@@ -9,4 +9,5 @@ pub mod cost;
 pub mod optimum;
 pub mod overload;
 pub mod perturb;
+#[cfg(feature = "benchmarks")]
 pub mod plot;

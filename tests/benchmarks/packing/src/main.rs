@@ -1,4 +1,4 @@
-//! Prints the tables of README.md as Markdown: `cargo run --release -p multibeam-packing`. All
+//! Prints the tables of README.md as Markdown: `cargo run --release -p multibeam-packing --features benchmarks`. All
 //! times are virtual, except for the last tables, which show the allocations and the CPU time of the
 //! scheduler itself. `-- DIR` also writes the plots to that directory.
 

@@ -1,5 +1,6 @@
-//! Random worlds, and seeds that have found bugs.
+//! Random worlds, seeds that have found bugs, and planted faults.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 mod found;
+mod planted;
 mod simulation;

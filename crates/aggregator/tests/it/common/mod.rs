@@ -1,6 +1,5 @@
 //! A run with one target on a ledger in memory, and clients of its services without a socket.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
-#![allow(dead_code, reason = "each test binary uses its own part")]
 
 use std::collections::BTreeMap;
 use std::time::Duration;

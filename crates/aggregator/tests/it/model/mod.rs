@@ -1,5 +1,4 @@
 //! A disk that consists only of maps, and what can be done to disks.
-#![allow(dead_code, reason = "each test uses a part of it")]
 #![allow(unreachable_pub, reason = "it is a module of several tests")]
 
 use std::collections::BTreeMap;

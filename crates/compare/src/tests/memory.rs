@@ -1,0 +1,33 @@
+//! Reading a report with 64 MB of captured output needs little memory.
+
+use std::io::{BufReader, Read};
+
+use multibeam_fixtures::process::{peak_kib, ran_in_child};
+
+use crate::report;
+
+const SPECS: usize = 32;
+const OUTPUT: u64 = 2 << 20;
+const LIMIT_KIB: u64 = 24 * 1024;
+
+#[test]
+fn captured_output_is_skipped() {
+    if ran_in_child() {
+        return;
+    }
+    let mut file: Box<dyn Read> = Box::new(&br#"[{"SuiteDescription":"s","SpecReports":["#[..]);
+    for index in 0..SPECS {
+        let comma = if index == 0 { "" } else { "," };
+        let head = format!(
+            r#"{comma}{{"LeafNodeType":"It","LeafNodeText":"{index}","State":"passed","CapturedStdOutErr":""#
+        );
+        let head = std::io::Cursor::new(head);
+        let spec = head.chain(std::io::repeat(b'x').take(OUTPUT)).chain(&b"\"}"[..]);
+        file = Box::new(file.chain(spec));
+    }
+    let file = BufReader::new(file.chain(&b"]}]"[..]));
+    let found = report::read(file).unwrap();
+    assert_eq!(found.specs.len() - found.suite_nodes.len(), SPECS);
+    let peak = peak_kib();
+    assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
+}

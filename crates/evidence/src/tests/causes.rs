@@ -1,0 +1,153 @@
+//! What counts as the cause of a failure, and what only happened at the same time.
+
+use multibeam_probe::needs::{OWN_PODS, Unmet};
+use serde_json::{Value, from_value, json};
+
+use crate::SECOND;
+use crate::cause::{Failed, Seen, cause, explain};
+use crate::tests::at;
+
+const TIMEOUT: &str = "timed out waiting for the condition";
+
+/// The title for a spec that began at 100 s and failed at 200 s, with a running pod on node `a`.
+fn title(name: &str, message: &str, obstacles: Value, cluster: Value) -> String {
+    let spec = json!({
+        "name": name, "from": 100 * SECOND, "to": 201 * SECOND, "namespaces": ["own"], "obstacles": obstacles,
+        "pods": [{"name": "web", "node": "a", "state": "Running"}],
+        "services": [{"name": "web", "type": "ClusterIP", "endpoints": 1}],
+    });
+    let failed = Failed { message, log: "", at: at(200) };
+    cause(failed, &from_value(spec).unwrap(), &from_value(cluster).unwrap())
+        .map(|cause| cause.title)
+        .unwrap_or_default()
+}
+
+/// A probe at this second, with faults of these kinds on a node.
+fn probe(second: u64, node: &str, kinds: &[&str]) -> Value {
+    let fault = |kind: &&str| {
+        json!({"kind": kind, "nodes": [node], "what": kind, "proof": "", "follows": [], "followKinds": [],
+            "specs": "", "advice": "", "isMinor": false})
+    };
+    json!({"at": second * 1_000, "faults": Vec::from_iter(kinds.iter().map(fault)), "doubts": []})
+}
+
+#[test]
+fn an_obstacle_counts_if_the_spec_waited_for_it_until_the_end_and_did_not_bring_it_about() {
+    let of = |name, message, kind, until: i64| {
+        let obstacle = json!({"kind": kind, "object": "pod web", "node": "a", "detail": "", "until": until * SECOND});
+        title(name, message, json!([obstacle]), json!({}))
+    };
+    assert_eq!(of("x", TIMEOUT, "image", 199), "Images could not be pulled");
+    assert_eq!(of("x", TIMEOUT, "no-node", 199), "Pods found no node");
+    assert_eq!(of("x", TIMEOUT, "image", 150), "");
+    assert_eq!(of("x", "19 replicas, not 20", "image", 199), "");
+    assert_eq!(of("[sig-scheduling] x", TIMEOUT, "no-node", 199), "");
+}
+
+#[test]
+fn a_fault_counts_if_the_spec_ran_into_it_on_its_node() {
+    let of = |name, message, node| {
+        title(name, message, json!([]), json!({"probes": [probe(50, node, &["services", "dns"])]}))
+    };
+    let (lookup, connect) =
+        ("nc: getaddrinfo for host web: Try again", "nc: connect to web port 80 timed out");
+    assert_eq!([of("x", lookup, "a"), of("x", connect, "a")], ["Dns", "Services"]);
+    assert_eq!(of("DNS should provide DNS for the cluster", TIMEOUT, "a"), "Dns");
+    assert_eq!(of("DNS should provide DNS for the cluster", "19 records, not 20", "a"), "");
+    assert_eq!([of("x", TIMEOUT, "a"), of("x", lookup, "b")], ["", ""]);
+}
+
+#[test]
+fn a_fault_counts_if_it_was_there_when_the_spec_failed() {
+    let of = |probes: &[(u64, &[&str])]| {
+        let probes =
+            Vec::from_iter(probes.iter().map(|(second, kinds)| probe(*second, "a", kinds)));
+        title("x", "Could not resolve host: web", json!([]), json!({"probes": probes}))
+    };
+    assert_eq!(of(&[(50, &[]), (230, &["dns"])]), "Dns");
+    assert_eq!(of(&[(150, &["dns"]), (230, &[])]), "Dns");
+    assert_eq!(of(&[(50, &["dns"]), (230, &[])]), "");
+    assert_eq!(of(&[(50, &[]), (900, &["dns"])]), "");
+}
+
+#[test]
+fn a_node_that_was_not_ready_counts_for_its_own_pods_at_that_time() {
+    let of = |node, to: i64| {
+        let incident = json!({"kind": "node-not-ready", "node": node, "pod": "", "from": 110 * SECOND, "to": to * SECOND, "detail": ""});
+        title("x", TIMEOUT, json!([]), json!({"incidents": [incident]}))
+    };
+    assert_eq!([of("a", 300), of("b", 300), of("a", 120)], ["Nodes were not ready", "", ""]);
+}
+
+/// The title from all sources, for a spec whose pod `web` is in this state.
+fn explained(name: &str, state: &str, message: &str, log: &str) -> String {
+    explained_in(true, &[], name, state, message, log)
+}
+
+/// The same for any suite, with the needs that the spec's objects show to be unmet.
+fn explained_in(
+    is_kubernetes: bool,
+    unmet: &[Unmet],
+    name: &str,
+    state: &str,
+    message: &str,
+    log: &str,
+) -> String {
+    let spec = json!({"name": name, "pods": [{"name": "web", "node": "a", "state": state}]});
+    let (spec, cluster) = (from_value(spec).unwrap(), from_value(json!({})).unwrap());
+    let seen = Seen { spec: &spec, cluster: &cluster, unmet, checkups: &[] };
+    let found = explain(name, Failed { message, log, at: at(200) }, &[], Some(seen), is_kubernetes);
+    found.map(|cause| cause.title).unwrap_or_default()
+}
+
+#[test]
+fn the_output_of_a_container_counts_unless_its_pod_has_recovered() {
+    let log = "Output of node \"a\" pod \"web\" container \"c\": starting\nsh: can't fork\n\n";
+    for state in ["Failed", "Running, CrashLoopBackOff, 3 restarts"] {
+        assert!(
+            explained("x", state, TIMEOUT, log).starts_with("Containers run out of"),
+            "{state}"
+        );
+    }
+    assert_eq!(explained("x", "Running, 1 restart", TIMEOUT, log), "");
+    assert_eq!(explained("x", "Failed", "19 replicas, not 20", log), "");
+}
+
+#[test]
+fn a_missing_pod_counts_if_a_conformance_spec_had_it() {
+    let of = |name, pod| explained(name, "Succeeded", &format!("pods \"{pod}\" not found"), "");
+    assert_eq!(of("x [Conformance]", "web"), "Something deleted pods that specs still needed");
+    assert_eq!([of("x", "web"), of("x [Conformance]", "other")], ["", ""]);
+}
+
+#[test]
+fn only_a_refusal_of_the_suite_itself_is_blamed_on_its_credentials() {
+    let of = |message| explained("x", "Running", message, "");
+    assert!(of("creating a pod: Unauthorized").ends_with("credentials of the suite"));
+    assert_eq!(of("unable to upgrade connection: Unauthorized"), "");
+}
+
+#[test]
+fn what_may_be_a_bug_of_the_program_under_test_is_a_cause_only_for_kubernetes() {
+    for id in ["programs-complete", "memory", "containers-configured", "objects-observed"] {
+        let of = |is_kubernetes| {
+            explained_in(is_kubernetes, &[Unmet::new(id, "x")], "x", "Failed", TIMEOUT, "")
+        };
+        assert!(!of(true).is_empty() && of(false).is_empty(), "{id}");
+    }
+}
+
+#[test]
+fn a_full_node_is_no_cause_while_our_own_pods_were_there() {
+    let unmet = [Unmet::new("node-full", "pod web: OutOfpods"), Unmet::new(OWN_PODS, "")];
+    let of = |unmet| explained_in(true, unmet, "x", "Failed", TIMEOUT, "");
+    assert!(of(&unmet[..1]).starts_with("A node had no place"));
+    assert_eq!([of(&unmet), of(&unmet[1..])], ["", ""]);
+}
+
+#[test]
+fn an_api_server_that_is_away_during_a_disruptive_spec_is_no_cause() {
+    let message = r#"Get "https://192.0.2.1/api/v1/pods": dial tcp 192.0.2.1:443: connect: connection refused"#;
+    assert_eq!(explained("x", "Running", message, ""), "The API server could not be reached");
+    assert_eq!(explained("x [Disruptive]", "Running", message, ""), "");
+}

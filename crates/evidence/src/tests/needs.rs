@@ -1,0 +1,191 @@
+//! Unmet needs: what objects show, and which failures fit.
+
+use serde_json::{Value, json};
+
+use crate::SECOND;
+use crate::cause::{Failed, Seen, explain};
+use crate::objects::{unmet_in, unmet_in_pods};
+use crate::record::Record;
+use crate::store::Resource;
+use crate::tests::{at, pod, snapshot, store};
+
+const OLD: &str = "2026-01-01T00:00:00Z";
+const NEW: &str = "2026-01-01T00:01:00Z";
+const HOST_PORT: &str = "[sig-network] HostPort validates that there is no conflict";
+
+fn shown(kind: &str, mut metadata: Value, status: Value) -> String {
+    metadata["name"] = json!("a");
+    let object = json!({"kind": kind, "metadata": metadata, "status": status});
+    let unmet = unmet_in(&object, "2026-01-01T00:00:30Z", "mark");
+    unmet.map(|unmet| format!("{}; {}", unmet.need().unwrap().id, unmet.proof)).unwrap_or_default()
+}
+
+#[test]
+fn a_deleted_object_counts_after_a_while_unless_its_spec_holds_it() {
+    let pod = |time, finalizer| {
+        shown("Pod", json!({"deletionTimestamp": time, "finalizers": [finalizer]}), json!({}))
+    };
+    assert_eq!(
+        pod(OLD, "backup/keep"),
+        "objects-deleted; Pod a: it waits for the finalizer backup/keep"
+    );
+    assert_eq!([pod(NEW, "backup/keep"), pod(OLD, "e2e.example.com/finalizer")], ["", ""]);
+    let status = json!({"conditions": [{"status": "True", "message": "Discovery failed"}, {"status": "False", "message": "fine"}]});
+    assert_eq!(
+        shown("Namespace", json!({"deletionTimestamp": OLD}), status),
+        "namespaces-deleted; Namespace a: Discovery failed"
+    );
+}
+
+#[test]
+fn a_controller_has_a_while_to_look_at_a_change() {
+    let set = |time, observed| {
+        shown(
+            "ReplicaSet",
+            json!({"generation": 2, "managedFields": [{"time": time}]}),
+            json!({"observedGeneration": observed}),
+        )
+    };
+    assert_eq!(
+        set(OLD, 1),
+        "objects-observed; ReplicaSet a: its status has not followed its last change"
+    );
+    assert_eq!([set(NEW, 1), set(OLD, 2)], ["", ""]);
+}
+
+#[test]
+fn a_restriction_counts_only_if_another_program_has_made_it() {
+    let made_by =
+        |manager| shown("LimitRange", json!({"managedFields": [{"manager": manager}]}), json!({}));
+    assert_eq!(made_by("tenants"), "foreign-LimitRange; LimitRange a: it was made by tenants");
+    assert_eq!(made_by("e2e.test.mb-mark"), "");
+}
+
+/// The title for a spec that began at 100 s and failed at 200 s, with a pod on node `a`.
+fn title(name: &str, message: &str, checkups: &[Value]) -> String {
+    let spec = json!({"name": name, "from": 100 * SECOND, "namespaces": ["own"], "pods": [{"name": "web", "node": "a", "state": "Running"}]});
+    let file = json!({"format": 1, "spec": spec, "checkups": checkups});
+    let Record { evidence, needs } = Record::read(file.to_string().as_bytes()).unwrap();
+    let seen = Seen {
+        spec: evidence.spec.as_ref().unwrap(),
+        cluster: &evidence,
+        unmet: &[],
+        checkups: &needs.checkups,
+    };
+    explain(name, Failed { message, log: "", at: at(200) }, &[], Some(seen), true)
+        .map(|cause| cause.title)
+        .unwrap_or_default()
+}
+
+fn unmet(second: u64, id: &str, nodes: &[&str]) -> Value {
+    json!({"at": second * 1_000, "unmet": [{"kind": id, "nodes": nodes}]})
+}
+
+#[test]
+fn a_need_counts_for_the_specs_that_have_it_on_their_nodes() {
+    let of = |name, message, id, node| title(name, message, &[unmet(50, id, &[node])]);
+    assert_eq!(of(HOST_PORT, "no", "host-ports", "a"), "Host ports do not lead to their pods");
+    assert_eq!(of(HOST_PORT, "no", "host-ports", "b"), "");
+    assert_eq!(of("another spec", "timed out", "host-ports", "a"), "");
+    assert_eq!(of(HOST_PORT, "no", "of-a-newer-version", "a"), "");
+    assert_eq!(of(HOST_PORT, "ErrImagePull", "host-ports", "a"), "Images could not be pulled");
+}
+
+#[test]
+fn a_need_is_unmet_until_a_checkup_finds_it_met() {
+    let has_cause = |checkups: &[Value]| !title(HOST_PORT, "no", checkups).is_empty();
+    let broken = |second| unmet(second, "host-ports", &[]);
+    let met = |second: u64| json!({"at": second * 1_000, "met": ["host-ports"]});
+    assert!(has_cause(&[broken(50), json!({"at": 90_000, "untried": {"host-ports": "busy"}})]));
+    assert!(has_cause(&[met(50), broken(230)]));
+    assert!(has_cause(&[broken(150), met(230)]));
+    assert!(!has_cause(&[broken(50), met(90)]));
+    assert!(!has_cause(&[broken(50), met(230)]));
+    assert!(!has_cause(&[met(50), broken(900)]));
+}
+
+#[test]
+fn a_change_by_admission_is_no_cause_by_itself() {
+    let ids = [
+        "added-containers",
+        "changed-users",
+        "changed-resources",
+        "changed-images",
+        "changed-objects",
+    ];
+    let all = ids.map(|id| unmet(50, id, &[]));
+    assert_eq!(title("a spec", "timed out waiting for the condition", &all), "");
+    assert_eq!(
+        title("a spec", "open /x: permission denied", &all),
+        "Admission changes the user or the groups of pods"
+    );
+}
+
+#[test]
+fn a_refusal_is_a_cause_unless_a_right_is_missing_or_the_spec_means_it() {
+    let refusal = r#"pods "a" is forbidden: a reason that nobody has heard of"#;
+    assert_eq!(
+        title("a spec", refusal, &[]),
+        "Policies of the cluster refused objects of the suite"
+    );
+    assert_eq!(title("[sig-scheduling] LimitRange should", refusal, &[]), "");
+    assert_eq!(title("a spec", r#"pods "a" is forbidden: User "u" cannot get"#, &[]), "");
+}
+
+#[test]
+fn a_refusal_in_the_log_counts_only_if_the_spec_met_it_again_and_again() {
+    let has_cause = |times| {
+        let log = "admission webhook \"a\" denied the request\n".repeat(times);
+        let seen = Seen {
+            spec: &Default::default(),
+            cluster: &Default::default(),
+            unmet: &[],
+            checkups: &[],
+        };
+        explain(
+            "a spec",
+            Failed { message: "gave up", log: &log, at: at(1) },
+            &[],
+            Some(seen),
+            true,
+        )
+        .is_some()
+    };
+    assert_eq!([has_cause(1), has_cause(5)], [false, true]);
+}
+
+/// The ids of the needs that a pod of this age shows to be unmet.
+fn shown_by_pod(spec: Value, status: Value, age: i64) -> String {
+    let (mut store, mut pod) = (store(), pod("own", "web", status));
+    pod["spec"] = spec;
+    store.put(Resource::Pods, pod, at(0));
+    unmet_in_pods(&snapshot(&store, 0, age))
+        .iter()
+        .map(|unmet| unmet.need().unwrap().id.as_str())
+        .collect()
+}
+
+#[test]
+fn preemption_is_missing_only_if_the_scheduler_has_not_tried_it() {
+    let waiting = |priority, message| {
+        let status = json!({"conditions": [{"type": "PodScheduled", "message": message}]});
+        shown_by_pod(json!({"priority": priority}), status, 60)
+    };
+    assert_eq!(waiting(9, "2 Insufficient cpu."), "preemption");
+    assert_eq!(waiting(0, "2 Insufficient cpu."), "");
+    assert_eq!(waiting(9, "2 Insufficient cpu. preemption: no victims"), "");
+}
+
+#[test]
+fn an_eviction_counts_if_it_is_overdue_or_the_spec_did_not_mean_it() {
+    let spec = || json!({"tolerations": [{"key": "kubernetes.io/e2e-evict-taint-key", "tolerationSeconds": 5}]});
+    assert_eq!(shown_by_pod(spec(), json!({}), 20), "");
+    assert_eq!(shown_by_pod(spec(), json!({}), 110), "taint-evictions");
+    let evicted = json!({"conditions": [{"type": "DisruptionTarget", "status": "True"}]});
+    assert_eq!(shown_by_pod(spec(), evicted, 110), "pods-undisturbed");
+    let of = |name| title(name, "timed out", &[unmet(50, "pods-undisturbed", &[])]);
+    assert_eq!(
+        [of("a spec"), of("should block an eviction")],
+        ["Pods of specs were evicted or preempted", ""]
+    );
+}

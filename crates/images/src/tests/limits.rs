@@ -1,0 +1,196 @@
+//! Images that unpack to much more than they are, and other input beyond the limits.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tar::{EntryType, Header};
+use tempfile::tempdir;
+
+use crate::tests::build::{Image, Packing, architectures, archive, digest, pack};
+use crate::tests::server::{Fault, Server};
+use crate::tests::suite::{RELEASE, get, left, registry};
+use crate::{MirrorTarget, Mirroring, SuiteSource, mirror, read_as_anything};
+
+const SUITE: &str = "usr/local/bin/e2e.test";
+
+fn header(kind: EntryType, name: &str, size: u64) -> Vec<u8> {
+    let mut header = Header::new_gnu();
+    header.set_entry_type(kind);
+    header.set_path(name).unwrap();
+    header.set_size(size);
+    header.set_cksum();
+    header.as_bytes().to_vec()
+}
+
+/// Compressed: the start, and then a part so many times. Frames of zstd can follow each other.
+fn repeated(start: &[u8], part: &[u8], times: usize) -> Vec<u8> {
+    [pack(Packing::Zstd, start), pack(Packing::Zstd, part).repeat(times)].concat()
+}
+
+/// Compressed: an entry of so many MiB.
+fn large(kind: EntryType, name: &str, mib: usize) -> Vec<u8> {
+    repeated(&header(kind, name, (mib as u64) << 20), &[b'a'; 1 << 20], mib)
+}
+
+/// An image with these layers as they are, the lowest first.
+fn image(layers: Vec<Vec<u8>>) -> Image {
+    let layers: Vec<_> = layers.into_iter().map(|layer| (Packing::Plain, layer)).collect();
+    Image::new(architectures().0, &layers)
+}
+
+async fn assert_refused(source: &SuiteSource, expected: &str) {
+    let cache = tempdir().unwrap();
+    let error = get(source, cache.path()).await.unwrap_err();
+    assert!(error.to_string().contains(expected) && error.is_input(), "{expected}: {error}");
+    assert_eq!(left(cache.path()), [""; 0]);
+}
+
+async fn assert_image_refused(image: &Image, expected: &str) {
+    let folder = tempdir().unwrap();
+    Image::write_layout(&[("a", image)], folder.path());
+    assert_refused(&SuiteSource::Directory(folder.path().to_owned()), expected).await;
+}
+
+async fn assert_archive_refused(bytes: &[u8], expected: &str) {
+    let folder = tempdir().unwrap();
+    let path = folder.path().join("images.tar");
+    fs::write(&path, bytes).unwrap();
+    assert_refused(&SuiteSource::Archive(path), expected).await;
+}
+
+#[tokio::test]
+async fn layers_beyond_the_limits_are_refused() {
+    let deep = |top: usize, depth| format!("{top}/{}x", "a/".repeat(depth));
+    let deep_ones: Vec<String> = (0..20).map(|top| deep(top, 2000)).collect();
+    let deep_ones: Vec<(&str, &[u8])> = deep_ones.iter().map(|path| (&**path, &b""[..])).collect();
+    let mut extended = header(EntryType::XHeader, "x", 1 << 19);
+    extended.extend(format!("{} a={}\n", 1 << 19, "b".repeat((1 << 19) - 10)).bytes());
+    extended.extend(header(EntryType::Regular, "x", 0));
+    let mut sparse = Header::new_gnu();
+    sparse.set_entry_type(EntryType::GNUSparse);
+    sparse.set_path(SUITE).unwrap();
+    sparse.set_size(0);
+    let gnu = sparse.as_gnu_mut().unwrap();
+    gnu.set_real_size(1 << 32);
+    gnu.sparse[0].set_offset(1 << 32);
+    gnu.sparse[0].set_length(0);
+    sparse.set_cksum();
+    let empty = header(EntryType::Regular, "x", 0).repeat(1000);
+    let (far, there) = (deep(0, 1500), format!("/{}", deep(0, 1500)));
+    let circle = [format!("{SUITE} -> {there}"), format!("{far} -> {there}")];
+    for (layers, expected) in [
+        (vec![large(EntryType::Regular, SUITE, 3 << 10)], "files of at most 1 GiB"),
+        (vec![sparse.as_bytes().to_vec()], "files of at most 1 GiB"),
+        (vec![large(EntryType::GNULongName, "x", 1 << 10)], "at most 1 MiB in a file's header"),
+        (vec![large(EntryType::GNULongLink, "x", 1 << 10)], "at most 1 MiB in a file's header"),
+        (vec![large(EntryType::XHeader, "x", 1 << 10)], "at most 1 MiB in a file's header"),
+        (vec![archive(&[(&deep(0, 40_000), b"")])], "file names of at most 4096 bytes"),
+        (vec![archive(&deep_ones)], "at most 32 MiB of file names"),
+        (vec![repeated(b"", &extended, 1000)], "at most 32 MiB of file names"),
+        (vec![repeated(b"", &empty, 100); 3], "at most 250000 files"),
+        (vec![large(EntryType::Regular, "x", 600); 2], "at most 20 bytes from each compressed"),
+        (vec![archive(&[(&circle[0], b""), (&circle[1], b"")])], "too many links"),
+        (vec![archive(&[]); 257], "at most 256 layers"),
+    ] {
+        assert_image_refused(&image(layers), expected).await;
+    }
+}
+
+#[tokio::test]
+async fn a_suite_larger_than_any_real_one_is_taken() {
+    let (folder, cache) = (tempdir().unwrap(), tempdir().unwrap());
+    Image::write_layout(
+        &[("a", &image(vec![large(EntryType::Regular, SUITE, 400)]))],
+        folder.path(),
+    );
+    let files = get(&SuiteSource::Directory(folder.path().to_owned()), cache.path()).await;
+    assert_eq!(fs::metadata(files.unwrap().e2e_test).unwrap().len(), 400 << 20);
+}
+
+#[tokio::test]
+async fn archives_beyond_the_limits_are_refused() {
+    let config = format!(r#"{{"rootfs": {{"diff_ids": []}}}}{}"#, " ".repeat(3 << 20));
+    let saved = |times| {
+        let list = json!(vec![json!({"Config": "c", "Layers": []}); times]).to_string();
+        archive(&[("manifest.json", list.as_bytes()), ("c", config.as_bytes())])
+    };
+    for (bytes, expected) in [
+        (large(EntryType::GNULongName, "x", 2), "at most 1 MiB in a file's header"),
+        (large(EntryType::Regular, "index.json", 5), "at most 4194304 bytes"),
+        (header(EntryType::Regular, "index.json", 1 << 32), "it ends in the middle of a file"),
+        (saved(6), "at most 16 MiB of configurations"),
+        (saved(10_001), "at most 10000 images"),
+    ] {
+        assert_archive_refused(&bytes, expected).await;
+    }
+}
+
+#[tokio::test]
+async fn a_folder_gives_only_its_own_regular_files() {
+    let here = tempdir().unwrap();
+    let at = |name: &str| here.path().join(name);
+    fs::create_dir_all(at("images/c")).unwrap();
+    fs::write(at("outside"), r#"{"rootfs": {"diff_ids": []}}"#).unwrap();
+    for (config, expected) in [("../outside", "not found"), ("c", "expected a regular file")] {
+        let list = json!([{"Config": config, "Layers": []}]).to_string();
+        fs::write(at("images/manifest.json"), list).unwrap();
+        assert_refused(&SuiteSource::Directory(at("images")), expected).await;
+    }
+}
+
+#[tokio::test]
+async fn what_a_registry_announces_as_too_large_is_not_downloaded() {
+    for (pointer, size, expected) in [
+        ("/config/size", 5 << 20, "a configuration of at most"),
+        ("/layers/0/size", 5 << 30, "at most 4 GiB of layers"),
+        ("/layers/0/size", u64::MAX, "layers of at most 32 GiB"),
+    ] {
+        let (server, layer) = (Server::start(), archive(&[(SUITE, b"")]));
+        let mut image = image(vec![layer.clone()]);
+        let mut manifest: Value = serde_json::from_slice(&image.manifest).unwrap();
+        *manifest.pointer_mut(pointer).unwrap() = size.into();
+        image.manifest = manifest.to_string().into_bytes();
+        server.add(RELEASE, &image);
+        assert_refused(&registry(&server), expected).await;
+        assert!(!server.asked().iter().any(|path| path.contains(&digest(&layer))));
+    }
+    let server = Server::start();
+    server.fail("/manifests/", Fault::Answer(200, String::new(), " ".repeat(5 << 20)));
+    let error = get(&registry(&server), tempdir().unwrap().path()).await.unwrap_err();
+    assert!(error.to_string().contains("an answer of at most 4096 KiB"), "{error}");
+}
+
+#[tokio::test]
+async fn an_image_with_too_many_or_too_large_manifests_is_not_copied() {
+    for (platforms, padding, expected) in
+        [(501, 0, "at most 500 platforms"), (6, 3 << 20, "at most 16 MiB of manifests")]
+    {
+        let one = |_| {
+            let mut one = image(Vec::new());
+            one.manifest.extend(vec![b' '; padding]);
+            ("amd64", one)
+        };
+        let (here, name) = (tempdir().unwrap(), "example.com/a:1");
+        let from: &Path = &here.path().join("from");
+        Image::write_layout(&[(name, &Image::index((0..platforms).map(one).collect()))], from);
+        let (images, to) = (&[name.to_owned()], &MirrorTarget::Directory(here.path().join("to")));
+        let what = Mirroring { images, from: Some(from), to, platforms: &[], cache: here.path() };
+        let error = mirror(&what, |_| ()).await.unwrap().remove(0).result.unwrap_err();
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn the_seeds_of_the_fuzzer_reach_every_reader() {
+    let folder = tempdir().unwrap();
+    let seeds = multibeam_fixtures::images::images().unwrap();
+    let read: Vec<_> = seeds.iter().map(|seed| read_as_anything(seed, folder.path())).collect();
+    let (layer, manifest, images) =
+        ([true, false, false], [false, true, false], [false, false, true]);
+    assert_eq!(read, [layer, manifest, images, images, layer, images]);
+    for seed in &seeds {
+        assert_eq!(read_as_anything(&seed[..20], folder.path()), [false; 3]);
+    }
+    assert_eq!(left(folder.path()), [""; 0]);
+}

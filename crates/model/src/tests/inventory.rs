@@ -1,0 +1,22 @@
+//! What the inventory says about output that was cut off.
+
+use crate::incident::OutputCut;
+use crate::inventory::ProcessInventory;
+use crate::link::{ProcessNews, ProcessOrder, StartProcess};
+use crate::{Moment, ProcessId, ProcessNumber, RunId, SessionId, TargetId};
+
+#[test]
+fn only_the_newest_count_of_lost_output_is_listed() {
+    let process = ProcessId { session: SessionId(1), number: ProcessNumber(1), incarnation: 1 };
+    let (run, now) = (RunId::from("r"), Moment(0));
+    let mut inventory = ProcessInventory::default();
+    let (target, serial_share) = (TargetId(0), Vec::new());
+    let start = StartProcess { target, total: 2, serial_share, facts: Vec::new() };
+    inventory.note_order(&run, process, &ProcessOrder::Start(start));
+    let cut = |bytes| ProcessNews::OutputCut(OutputCut { bytes, error: String::new() });
+    for news in [cut(1), ProcessNews::Aborted, cut(7)] {
+        inventory.note_news(&run, process, &news, now);
+    }
+    let (_, state) = inventory.processes(now).remove(0);
+    assert_eq!(state.news, [ProcessNews::Aborted, cut(7)]);
+}

@@ -1,0 +1,61 @@
+//! What admission has changed, as the owners of fields show it.
+
+use serde_json::{Value, json};
+
+use crate::admission::{added, changed, unmet};
+
+/// A pod as an API server without policies returns it.
+fn pod() -> Value {
+    let container = json!({".": {}, "f:name": {}, "f:image": {}, "f:args": {}, "f:resources": {},
+        "f:ports": {".": {}, r#"k:{"containerPort":80,"protocol":"TCP"}"#: {".": {}, "f:containerPort": {}, "f:protocol": {}}}});
+    let owned = json!({
+        "f:metadata": {"f:labels": {".": {}, "f:app": {}}, "f:finalizers": {".": {}, r#"v:"a/b""#: {}}},
+        "f:spec": {"f:containers": {r#"k:{"name":"main"}"#: container}, "f:securityContext": {}, "f:nodeSelector": {}}});
+    json!({
+        "metadata": {"labels": {"app": "a"}, "finalizers": ["a/b"], "managedFields": [{"operation": "Update", "fieldsV1": owned}]},
+        "spec": {
+            "containers": [{"name": "main", "image": "a:1", "args": ["x"], "resources": {},
+                "ports": [{"containerPort": 80, "protocol": "TCP"}], "volumeMounts": [{"name": "kube-api-access-x"}]}],
+            "securityContext": {}, "nodeSelector": {"a": "b"}, "nodeName": "n", "priority": 0, "serviceAccountName": "default",
+            "tolerations": [{"key": "node.kubernetes.io/not-ready"}], "volumes": [{"name": "kube-api-access-x"}]}})
+}
+
+#[test]
+fn what_kubernetes_itself_adds_is_no_change() {
+    assert_eq!(added(&pod()), []);
+}
+
+#[test]
+fn each_change_belongs_to_one_need_and_shows_no_secret() {
+    let mut got = pod();
+    got["spec"]["containers"].as_array_mut().unwrap().insert(0, json!({"name": "proxy"}));
+    got["spec"]["securityContext"]["runAsUser"] = json!(1000);
+    let main = &mut got["spec"]["containers"][1];
+    main["resources"] = json!({"limits": {"cpu": "1"}});
+    main["env"] = json!([{"name": "KEY", "value": "sesame"}]);
+    main["image"] = json!("mirror/a:1");
+    got["metadata"]["annotations"] = json!({"login": "sesame"});
+    let asked = json!({"spec": {"containers": [{"name": "main", "image": "a:1"}]}});
+    let found = unmet("it", &changed(&asked, &got));
+    let expected = [
+        "added-containers: it got spec.containers[proxy]",
+        "changed-users: it got spec.securityContext.runAsUser=1000",
+        "changed-resources: it got spec.containers[main].resources.limits.cpu=1",
+        "changed-images: it got spec.containers[main].image=mirror/a:1",
+        "changed-objects: it got metadata.annotations.login and spec.containers[main].env[KEY]",
+    ];
+    assert_eq!(
+        Vec::from_iter(found.iter().map(|one| format!("{}: {}", one.kind, one.proof))),
+        expected
+    );
+}
+
+#[test]
+fn without_the_owners_of_defaults_nothing_is_claimed() {
+    let mut got = pod();
+    got["spec"]["dnsPolicy"] = json!("ClusterFirst");
+    got["metadata"]["managedFields"][0]["operation"] = json!("Apply");
+    assert_eq!(added(&got), []);
+    got["metadata"]["managedFields"] = Value::Null;
+    assert_eq!(added(&got), []);
+}

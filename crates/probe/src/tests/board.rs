@@ -1,0 +1,166 @@
+//! Whole probes in virtual time, in a cluster that a test makes slow or breaks.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::{Board, Check, Kind, Node, Path, Role, Service, Site, diagnose, doubts};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The addresses of something, with 1 for pods, 2 for Services, and 3 for nodes.
+fn addresses(kind: u8, node: usize) -> Vec<IpAddr> {
+    [format!("10.{kind}.{node}.1"), format!("fd00:{kind}::{node}:1")]
+        .map(|address| address.parse().unwrap())
+        .into()
+}
+
+fn board(nodes: usize) -> Board {
+    let node = |index: usize| {
+        let node_port = Some(30_000 + u16::try_from(index).unwrap());
+        let service = Ok(Service { addresses: addresses(2, index), node_port });
+        Node { name: format!("n{index}"), addresses: addresses(3, index), service }
+    };
+    let (nodes, api) = ((0..nodes).map(node).collect(), "10.2.99.1:443".parse().unwrap());
+    Board::new(Site { nodes, api, dns: None, domain: "cluster.local".into() }, 25 * SECOND)
+}
+
+fn pods(nodes: usize, status: impl Fn(usize) -> Value) -> Value {
+    let pod =
+        |node, role: Role| json!({"metadata": {"name": role.pod(node)}, "status": status(node)});
+    json!({"items": Vec::from_iter((0..nodes).flat_map(|node| Role::ALL.map(|role| pod(node, role))))})
+}
+
+/// A board on which only the checks of the clients are left.
+fn running(nodes: usize) -> Board {
+    let mut board = board(nodes);
+    let status = |node| {
+        let ips = Vec::from_iter(addresses(1, node).iter().map(|ip| json!({"ip": ip})));
+        json!({"podIPs": ips, "containerStatuses": [{"state": {"running": {}}}],
+               "conditions": [{"type": "Ready", "status": "True"}]})
+    };
+    board.see_pods(&pods(nodes, status), &Value::Null, &[]);
+    let slice = |node| json!({"metadata": {"labels": {"kubernetes.io/service-name": Service::name(node)}}, "endpoints": [1, 2, 3, 4]});
+    board.see_endpoints(&json!({"items": Vec::from_iter((0..nodes).map(slice))}));
+    for (node, check) in (0..nodes)
+        .flat_map(|node| [Check::Exec, Check::Logs, Check::Proxy].map(|check| (node, check)))
+    {
+        board.pass(Path::at(check, &format!("n{node}")));
+    }
+    board
+}
+
+/// Runs rounds that take `each` for 50 s. `fails` gets the time, the client's node, and a command.
+fn run(
+    nodes: usize,
+    each: u64,
+    fails: impl Fn(u64, usize, &str) -> bool,
+) -> (Vec<String>, Vec<String>) {
+    let mut board = running(nodes);
+    for now in (0..50).step_by(each.try_into().unwrap()) {
+        for node in 0..nodes {
+            let Some(round) = board.round(node) else { continue };
+            // All that a command of this client may expect.
+            let servers = Vec::from_iter((0..nodes).map(|node| Role::Server.pod(node))).join(" ");
+            let [v4, v6] = addresses(2, node)[..] else { unreachable!() };
+            let right = format!("0 client-{node} {servers} 10.2.99.1 {v4} {v6}");
+            let answer = |line: &str| {
+                let (number, command) = line.strip_prefix("t ")?.split_once(' ')?;
+                Some(format!(
+                    "{number} {}\n",
+                    if fails(now, node, command) { "28 timeout" } else { &right }
+                ))
+            };
+            let output: String = round.script().lines().filter_map(answer).collect();
+            board.heard(round, &output, Duration::from_secs(each));
+        }
+        if board.is_settled() {
+            break;
+        }
+    }
+    let seen = board.observations();
+    let fault =
+        |fault: crate::Fault| format!("{:?} {:?} {}", fault.kind, fault.nodes, fault.is_minor);
+    (diagnose(&seen).into_iter().map(fault).collect(), doubts(&seen))
+}
+
+#[test]
+fn what_works_late_is_no_fault() {
+    assert_eq!(
+        run(3, 2, |now, _, command| now < 22 && command.contains("10.2.")),
+        (vec![], vec![])
+    );
+}
+
+#[test]
+fn a_client_that_is_starved_proves_nothing() {
+    let (faults, doubts) = run(2, 2, |_, node, _| node == 1);
+    assert_eq!(faults, [""; 0]);
+    assert!(
+        doubts.iter().all(|doubt| doubt.starts_with("cannot tell")) && !doubts.is_empty(),
+        "{doubts:?}"
+    );
+}
+
+#[test]
+fn a_few_slow_tries_prove_nothing() {
+    let (faults, doubts) = run(2, 20, |_, _, command| command.starts_with("ask"));
+    assert_eq!(faults, [""; 0]);
+    assert_eq!(doubts, ["cannot tell if DNS (n0, n1) is broken or slow: timeout"]);
+}
+
+#[test]
+fn one_node_that_is_cut_off_is_named_among_many() {
+    let is_remote = |command: &str, node| {
+        !command.contains("127.0.0.1")
+            && !command.starts_with("ask")
+            && !command.contains("livez")
+            && !is_of(command, node)
+    };
+    let (faults, doubts) =
+        run(
+            12,
+            2,
+            |_, node, command| if node == 7 { is_remote(command, 7) } else { is_of(command, 7) },
+        );
+    assert_eq!((faults, doubts), (vec![r#"AcrossNodes ["n7"] false"#.to_owned()], vec![]));
+}
+
+/// Whether a command has an address of a node, its pods, or its Service.
+fn is_of(command: &str, node: usize) -> bool {
+    command.contains(&format!(".{node}.1")) || command.contains(&format!("::{node}:1"))
+}
+
+#[test]
+fn a_fault_of_the_second_family_is_minor() {
+    let (faults, _) = run(2, 2, |_, node, command| node == 1 && command.contains("fd00:2:"));
+    assert_eq!(faults, [r#"Services ["n1"] true"#]);
+}
+
+#[test]
+fn a_pod_that_does_not_start_is_a_fault_only_with_a_reason_that_lasts() {
+    let event = |reason: &str, message: &str, count: u32| json!({"involvedObject": {"name": "client-0"}, "reason": reason, "message": message, "count": count});
+    let sandbox = |count| event("FailedCreatePodSandBox", "failed to setup network", count);
+    let unpulled = |message| vec![event("Pulling", "", 2), event("Failed", message, 2)];
+    for (events, step, expected) in [
+        (vec![], 1, None),
+        (vec![sandbox(1)], 1, None),
+        (vec![sandbox(1), sandbox(1)], 1, Some(Kind::PodSandbox)),
+        // The API server takes ten seconds for each answer.
+        (vec![sandbox(3)], 10, None),
+        (vec![sandbox(3), event("Pulling", "", 1)], 1, None),
+        (unpulled("Failed to pull image: not found"), 1, Some(Kind::Image)),
+        (unpulled("Failed to pull image: pull QPS exceeded"), 1, None),
+    ] {
+        let mut board = board(1);
+        let waiting = json!({"startTime": "t", "containerStatuses": [{"state": {"waiting": {"reason": "ContainerCreating"}}}]});
+        for _ in 0..50 / step {
+            board.tick(step * SECOND);
+            board.see_pods(&pods(1, |_| waiting.clone()), &json!({"items": events}), &[]);
+        }
+        let seen = board.observations();
+        assert_eq!(diagnose(&seen).first().map(|fault| fault.kind), expected, "{events:?}");
+        assert_eq!(doubts(&seen).len(), usize::from(expected.is_none()));
+    }
+}

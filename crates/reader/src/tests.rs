@@ -1,0 +1,43 @@
+//! The reader, on files as tools leave them.
+
+mod dialects;
+mod go;
+mod trees;
+
+use std::fs;
+
+use multibeam_model::Timestamp;
+use tempfile::TempDir;
+
+use crate::{Outcome, Role, Run, TargetRun};
+
+/// The beginning of 2026.
+const NOW: Timestamp = Timestamp(1_767_225_600_000_000_000);
+
+fn tree(files: &[(&str, &str)]) -> TempDir {
+    let home = tempfile::tempdir().unwrap();
+    for (path, content) in files {
+        let path = home.path().join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+    home
+}
+
+/// The run in a directory with these files.
+fn read(files: &[(&str, &str)]) -> Run {
+    crate::read(tree(files).path(), NOW).unwrap()
+}
+
+/// The tests that count, each with the letter for its outcome, or the message of its failure.
+fn tests(target: &TargetRun) -> Vec<String> {
+    let counted = target.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
+    let line = |test: &crate::Test| match &test.outcome {
+        Outcome::Passed => format!("{} P", test.name),
+        Outcome::Flaked => format!("{} R", test.name),
+        Outcome::Skipped => format!("{} S", test.name),
+        Outcome::Interrupted => format!("{} I", test.name),
+        Outcome::Failed { message, .. } => format!("{}: {message}", test.name),
+    };
+    counted.map(line).collect()
+}

@@ -1,0 +1,233 @@
+//! JUnit as tools write it, and how runs end.
+
+use super::{NOW, read, tests, tree};
+use crate::{End, Reason, Warning, limits};
+
+fn suite(cases: &str) -> String {
+    format!("<testsuite name='s'>{cases}</testsuite>")
+}
+
+#[track_caller]
+fn check(xml: &str, expected: &[&str], end: End) {
+    let run = read(&[("junit.xml", xml)]).whole().unwrap();
+    assert_eq!(tests(&run.targets[0]), expected);
+    assert_eq!((&run.targets[0].end, run.warnings.len()), (&end, 0));
+}
+
+#[test]
+fn cases_count_wherever_they_are() {
+    let xml = "<testsuites><testcase name='a'><failure message='no'/></testcase>\
+        <testsuite name='s'><testsuite name='t'><testcase name='b'/></testsuite><testcase name='c'/></testsuite>\
+        </testsuites><?xml version='1.0'?><testsuite name='u'><testcase name='d'/></testsuite>";
+    check(xml, &["a: no", "s.c P", "t.b P", "u.d P"], End::Failed);
+}
+
+#[test]
+fn a_failure_counts_beside_a_skip() {
+    let cases = "<testcase name='a'><skipped/><error message='teardown'/></testcase>\
+        <testcase name='b'><failure message='first'/><error message='second'/><skipped/></testcase>";
+    check(&suite(cases), &["s.a: teardown", "s.b: first"], End::Failed);
+}
+
+#[test]
+fn a_status_tells_what_did_not_run_or_failed() {
+    let cases = "<testcase name='a' status='notrun' result='suppressed'/><testcase name='b' status='disabled'/>\
+        <testcase name='c' status='run' result='skipped'/><testcase name='d' status='run' result='completed'/>";
+    check(&suite(cases), &["s.a S", "s.b S", "s.c S", "s.d P"], End::NoFailure);
+    check(&suite("<testcase name='a' status='fail'/>"), &["s.a: "], End::Failed);
+}
+
+#[test]
+fn what_is_not_understood_is_no_pass() {
+    for case in ["<testcase name='b' status='odd'/>", "<testcase name='b'><failed/></testcase>"] {
+        let run = read(&[("junit.xml", &suite(&format!("<testcase name='a'/>\n{case}")))]);
+        assert_eq!(run.targets[0].end, End::Incomplete(Reason::NotUnderstood));
+        assert!(matches!(run.warnings[..], [Warning::Case { line: 2, .. }]), "{run:?}");
+    }
+    let run = read(&[(
+        "a.json",
+        r#"[{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"IT","State":"passed"}]}]"#,
+    )]);
+    assert_eq!(run.targets[0].end, End::Incomplete(Reason::NotUnderstood));
+    assert!(matches!(run.warnings[..], [Warning::Spec { .. }]), "{run:?}");
+    let run = read(&[("junit.xml", "<testsuite timestamp='01/02/2025 03:04:05'/>")]);
+    assert!(matches!((run.started, &run.warnings[..]), (None, [Warning::Time { .. }])), "{run:?}");
+}
+
+#[test]
+fn a_pass_is_a_retry_only_in_the_same_suite() {
+    let (fails, passes) =
+        ("<testcase name='a'><failure message='no'/></testcase>", "<testcase name='a'/>");
+    check(&suite(&[fails, passes].concat()), &["s.a R"], End::NoFailure);
+    let two = format!("<testsuites>{}{}</testsuites>", suite(fails), suite(passes));
+    check(&two, &["s.a: no"], End::Failed);
+    let ginkgo = "<properties><property name='SuiteSucceeded' value='false'/></properties>";
+    check(&suite(&[ginkgo, fails, passes].concat()), &["s.a: no"], End::Failed);
+    let surefire = "<testcase name='a'><flakyFailure><stackTrace/></flakyFailure><flakyError/></testcase>\
+        <testcase name='b'><failure message='no'/><rerunFailure/></testcase>";
+    check(&suite(surefire), &["s.a R", "s.b: no"], End::Failed);
+    let run = read(&[("junit.xml", &suite(surefire))]);
+    assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|test| test.attempts)), [3, 2]);
+}
+
+#[test]
+fn a_message_that_says_nothing_gives_way_to_the_text() {
+    let cases = "<testcase name='TestA'><failure message='Failed'>=== RUN   TestA\n    a_test.go:14: got 12\n--- FAIL: TestA (0.00s)</failure></testcase>\
+        <testcase name='b'><failure message='b failed'>no route</failure></testcase>\
+        <testcase name='c'><failure message='Failed'/></testcase>";
+    check(
+        &suite(cases),
+        &["s.TestA: a_test.go:14: got 12", "s.b: no route", "s.c: Failed"],
+        End::Failed,
+    );
+}
+
+#[test]
+fn a_parent_only_repeats_the_failure_below_it() {
+    let failed = |names: &[&str]| -> String {
+        names
+            .iter()
+            .map(|name| format!("<testcase name='{name}'><failure message='no'/></testcase>"))
+            .collect()
+    };
+    let cases = failed(&["TestA", "TestA/b", "TestA/b/c", "TestAB", "GET /a", "GET /a/b"]);
+    let expected = ["s.GET /a: no", "s.GET /a/b: no", "s.TestA/b/c: no", "s.TestAB: no"];
+    check(&suite(&cases), &expected, End::Failed);
+    check(
+        &suite(&(failed(&["TestA"]) + "<testcase name='TestA/b'/>")),
+        &["s.TestA: no", "s.TestA/b P"],
+        End::Failed,
+    );
+    let steps = format!("<testsuite name='step graph'>{}</testsuite>", failed(&["Run test phase"]));
+    check(&steps, &["Run test phase: no"], End::Failed);
+    check(&(steps + &suite(&failed(&["a"]))), &["s.a: no"], End::Failed);
+}
+
+#[test]
+fn a_run_that_fails_without_a_failed_test_or_runs_nothing_is_incomplete() {
+    let outside =
+        |why: Option<&str>| End::Incomplete(Reason::OutsideOfTests(why.map(str::to_owned)));
+    check("<testsuites/>", &[], End::Incomplete(Reason::NothingRan));
+    check(
+        &suite("<testcase name='a'><skipped/></testcase>"),
+        &["s.a S"],
+        End::Incomplete(Reason::NothingRan),
+    );
+    check("<testsuite errors='1'><testcase name='a'/></testsuite>", &["a P"], outside(None));
+    check(
+        &suite("<testcase name='a'/><error message='setup'/>"),
+        &["s.a P"],
+        outside(Some("setup")),
+    );
+    let passes = suite("<testcase name='a'/>");
+    let end = |file, content| {
+        read(&[("artifacts/junit.xml", &passes), (file, content)]).targets.remove(0).end
+    };
+    assert_eq!(
+        end("finished.json", r#"{"timestamp":"1735787045.5","passed":false}"#),
+        outside(None)
+    );
+    assert_eq!(end("finished.json", r#"{"result":"SUCCESS"}"#), End::Passed);
+    assert_eq!(end("started.json", r#"{"timestamp":1}"#), End::Running);
+    assert_eq!(
+        end("e2e.log", "FAIL! -- 1 Passed | 0 Failed | 0 Pending | 0 Skipped\n"),
+        outside(None)
+    );
+}
+
+#[test]
+fn a_report_and_the_junit_file_beside_it_have_the_same_specs() {
+    let report = r#"[{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"It","LeafNodeText":"[sig-a] x",
+        "State":"passed","NumAttempts":2,"MaxFlakeAttempts":2}]}]"#;
+    let junit = suite("<testcase name='[It] [sig-a]  x [sig-a]'/><testcase name='[It] y'/>");
+    let run = read(&[("ginkgo/report.json", report), ("junit_01.xml", &junit)]);
+    assert_eq!(Vec::from_iter(run.targets.iter().flat_map(tests)), ["[sig-a] x R", "y P"]);
+}
+
+#[test]
+fn files_may_be_in_utf_16() {
+    let home = tree(&[]);
+    let text = "\u{feff}<?xml version='1.0' encoding='UTF-16'?><testsuite><testcase name='ä'/></testsuite>";
+    let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    std::fs::write(home.path().join("out.xml"), bytes).unwrap();
+    assert_eq!(tests(&crate::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
+}
+
+#[test]
+fn a_repository_may_have_thousands_of_packages() {
+    let suites: String = (0..5000)
+        .map(|n| format!("<testsuite name='p{n}'><testcase name='T'/></testsuite>"))
+        .collect();
+    let run =
+        read(&[("junit.xml", &format!("<testsuites>{suites}</testsuites>"))]).whole().unwrap();
+    assert_eq!(run.targets[0].tests.len(), 5000);
+}
+
+#[test]
+fn summaries_have_limits() {
+    for (name, most) in [
+        ("run.json", limits::SUMMARY),
+        ("started.json", limits::BUILD_FILE),
+        ("finished.json", limits::BUILD_FILE),
+    ] {
+        let home = tree(&[]);
+        std::fs::File::create(home.path().join(name)).unwrap().set_len(8 << 30).unwrap();
+        let error = crate::read(home.path(), NOW).and_then(|run| run.whole()).unwrap_err();
+        let cause = std::error::Error::source(&error).unwrap().to_string();
+        assert_eq!(cause, format!("expected at most {most} bytes"), "{name}");
+    }
+}
+
+#[test]
+fn results_in_other_formats_make_a_run_incomplete_and_other_files_do_not() {
+    let end = |name, content| {
+        let run =
+            read(&[("junit.xml", "<testsuite><testcase name='a'/></testsuite>"), (name, content)]);
+        (run.targets[0].end.clone(), run.warnings.len())
+    };
+    for (name, content) in [
+        ("n.xml", "<test-run/>"),
+        ("net/n.xml", "<assembly total='1'/>"),
+        ("testng-results.xml", "<testng-results/>"),
+        ("output.xml", "<robot generator='Robot 7'/>"),
+        ("wrapped.xml", "<all><testsuite tests='1'/></all>"),
+        ("a.trx", "<TestRun/>"),
+        ("a.tap", "not ok 1"),
+        ("junit_02.xml.gz", ""),
+    ] {
+        assert_eq!(end(name, content), (End::Incomplete(Reason::OtherFormat), 1), "{name}");
+    }
+    for (name, content) in [
+        ("pom.xml", "<project/>"),
+        ("coverage.xml", "<coverage/>"),
+        ("phpunit.xml", "<phpunit><testsuites><testsuite name='a'/></testsuites></phpunit>"),
+        ("assembly.xml", "<assembly><id>a</id></assembly>"),
+        ("arm.xml", "<robot name='arm'/>"),
+        ("test.log", "not ok"),
+    ] {
+        assert_eq!(end(name, content), (End::NoFailure, 0), "{name}");
+    }
+    assert_eq!(end("plugins/logs/errors/node/error.json", "{}"), (End::NoFailure, 1));
+}
+
+#[test]
+fn the_test_in_which_pytest_was_stopped_has_not_passed() {
+    let xml = "<testsuite name='pytest'><testcase classname='t' name='a'/><testcase time='0.000'/></testsuite>";
+    let target = &read(&[("junit.xml", xml)]).targets[0];
+    assert_eq!(tests(target), ["t.a P"]);
+    assert_eq!(target.end, End::Incomplete(Reason::CutOff));
+}
+
+#[test]
+fn a_title_that_jest_has_twice_is_no_retry() {
+    let xml = "<testsuites name='jest tests'><testsuite>\
+        <testcase name='a'><failure>no</failure></testcase><testcase name='a'/></testsuite></testsuites>";
+    assert_eq!(tests(&read(&[("junit.xml", xml)]).targets[0]), ["a: no"]);
+}
+
+#[test]
+fn the_suite_nodes_of_ginkgo_1_are_no_tests() {
+    let xml =
+        "<testsuite name='E2E'><testcase name='BeforeSuite'><failure/></testcase></testsuite>";
+    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::Role::Setup);
+}

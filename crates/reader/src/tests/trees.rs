@@ -1,0 +1,199 @@
+//! Which files belong to which run.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+
+use super::{NOW, tree};
+use crate::{End, Warning, archive_files, find};
+
+const JUNIT: &str = "<testsuite><testcase name='a'/></testsuite>";
+
+/// The runs in a tree with these JUnit files, each as `TARGET RUN FILES`, and the warnings.
+fn runs(paths: &[&str]) -> (Vec<String>, Vec<Warning>) {
+    let home = tree(&Vec::from_iter(paths.iter().map(|path| (*path, JUNIT))));
+    let found = find(home.path()).unwrap();
+    let places = found
+        .places
+        .iter()
+        .map(|place| format!("{} {} {}", place.target, place.run, place.files.len()));
+    (places.collect(), found.warnings)
+}
+
+#[test]
+fn folders_below_a_run_belong_to_it() {
+    let (found, warnings) = runs(&[
+        "a/7/artifacts/junit_01.xml",
+        "a/7/target/surefire-reports/TEST-Cart.xml",
+        "a/run-8/_artifacts/anything.xml",
+        "b/7/artifacts/junit.xml",
+        "c/2025-01-01.xml",
+        "c/2025-01-02.xml",
+        "d/1/unit/junit.xml",
+        "e/1/unit/junit.xml",
+    ]);
+    let expected = [
+        "a 7 2",
+        "a run-8 1",
+        "b 7 1",
+        "c 2025-01-01 1",
+        "c 2025-01-02 1",
+        "d/unit 1 1",
+        "e/unit 1 1",
+    ];
+    assert_eq!(found, expected);
+    assert!(warnings.is_empty(), "{warnings:?}");
+}
+
+#[test]
+fn what_is_left_out_or_doubtful_is_named() {
+    let (found, warnings) = runs(&["job/1/junit.xml", "job/gate.xml"]);
+    assert_eq!(found, ["job 1 1"]);
+    assert!(matches!(&warnings[..], [Warning::Stray { path }] if path.ends_with("gate.xml")));
+    let (_, warnings) = runs(&["mon/x/junit.xml", "tue/x/junit.xml", "wed/x/junit.xml"]);
+    assert!(matches!(warnings[..], [Warning::Layout { targets: 3, .. }]), "{warnings:?}");
+    let (_, warnings) = runs(&["1/70/junit.xml", "2/81/junit.xml", "3/92/junit.xml"]);
+    assert!(matches!(warnings[..], [Warning::Layout { targets: 3, .. }]), "{warnings:?}");
+    let home = tree(&[
+        ("job/1/junit.xml", JUNIT),
+        ("job/1/n.xml", "<test-run/>"),
+        ("job/1/pom.xml", "<project/>"),
+        ("job/2/build-log.txt", ""),
+    ]);
+    std::os::unix::fs::symlink("1", home.path().join("job/3")).unwrap();
+    let found = find(home.path()).unwrap();
+    assert!(
+        matches!(found.warnings[..], [Warning::Link { .. }, Warning::Empty { .. }]),
+        "{found:?}"
+    );
+    let [first, second] = [0, 1].map(|at| found.places[at].read(NOW).unwrap());
+    assert!(
+        matches!(&first.warnings[..], [Warning::Format { found, .. }] if found == "<test-run>")
+    );
+    assert_eq!(second.targets[0].end, End::Running);
+}
+
+#[test]
+fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
+    let (found, _) =
+        runs(&["a/run-9.xml", "a/run-10.xml", "b/7/out/run-1.xml", "b/7/out/run-2.xml"]);
+    assert_eq!(found, ["a run-10 1", "a run-9 1", "b 7 2"]);
+    let days = ["a/junit-2025-01-01.xml", "a/junit-2025-01-02.xml", "a/junit-2025-01-03.xml"];
+    assert_eq!((runs(&days).0.len(), runs(&days[..2]).0.len()), (3, 1));
+}
+
+fn zip(to: &Path, name: &str, content: &[u8]) {
+    std::fs::create_dir_all(to.parent().unwrap()).unwrap();
+    let mut zip = zip::ZipWriter::new(File::create(to).unwrap());
+    zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
+    zip.write_all(content).unwrap();
+    zip.finish().unwrap();
+}
+
+/// Each run in a tree as `TARGET RUN END`.
+fn ends(root: &Path) -> Vec<String> {
+    let ends = find(root).unwrap().places.into_iter().map(|place| {
+        let run = place.read(NOW).unwrap_or_else(|error| place.unreadable(error, NOW));
+        format!("{} {} {:?}", run.targets[0].name, run.name, run.targets[0].end)
+    });
+    ends.collect()
+}
+
+#[test]
+fn the_newest_run_may_be_a_zip_file() {
+    let home = tree(&[("job/1/junit.xml", JUNIT), ("job/3.zip", "PK\x03\x04, but cut off")]);
+    let failure = b"<testsuite><testcase name='a'><failure/></testcase></testsuite>";
+    zip(&home.path().join("job/2.zip"), "./artifacts\\./junit.xml", failure);
+    zip(&home.path().join("job/4.zip"), "../junit.xml", JUNIT.as_bytes());
+    zip(&home.path().join("job/5/artifacts.zip"), "results.xml", failure);
+    let damaged = "Incomplete(Unreadable)";
+    let expected = ["NoFailure", "Failed", damaged, damaged, "Failed"];
+    let expected = Vec::from_iter((1..).zip(expected).map(|(run, end)| format!("job {run} {end}")));
+    assert_eq!(ends(home.path()), expected);
+}
+
+#[test]
+fn other_archives_are_no_runs_and_hide_none() {
+    let home = tree(&[
+        ("job/7/artifacts/TEST-a.xml", JUNIT),
+        ("job/7/artifacts/logs.tar.gz", ""),
+        ("job/encrypted.zip", "PK\x03\x04"),
+    ]);
+    let trace = "job/7/report/data/3f786850e387550fdab836ed7e6dc881de23001b.zip";
+    for path in ["job/7/artifacts/screenshots.zip", trace] {
+        zip(&home.path().join(path), "resources/a.json", b"{}");
+    }
+    zip(&home.path().join("job/7.zip"), "artifacts/TEST-a.xml", JUNIT.as_bytes());
+    assert_eq!(ends(home.path()), ["job 7 NoFailure"]);
+}
+
+#[test]
+fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
+    let home = tree(&[]);
+    let path = home.path().join("a.zip");
+    zip(&path, "junit.xml", JUNIT.as_bytes());
+    let mut bytes = std::fs::read(&path).unwrap();
+    // Where the central directory has the size of the file.
+    let at = bytes.windows(4).position(|magic| magic == b"PK\x01\x02").unwrap() + 24;
+    for (size, is_limit) in [(5_u32, false), (1 << 31, true)] {
+        bytes[at..at + 4].copy_from_slice(&size.to_le_bytes());
+        std::fs::write(&path, &bytes).unwrap();
+        let mut failed = false;
+        let read = archive_files(File::open(&path).unwrap(), "it", &mut |_, content| {
+            failed = content.read_to_end(&mut Vec::new()).is_err();
+        });
+        assert!(failed || read.is_err(), "{size}");
+        assert_eq!(
+            read.is_err_and(|error| error.to_string().contains("after decompression")),
+            is_limit
+        );
+    }
+}
+
+#[test]
+fn json_reports_that_are_not_read_are_named() {
+    let warnings = |json: &str| {
+        let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
+        assert_eq!(ends(home.path()), ["job 1 NoFailure"]);
+        let of_run = crate::read(&home.path().join("job/1"), NOW).unwrap().warnings;
+        [find(home.path()).unwrap().warnings.len(), of_run.len()]
+    };
+    for json in [
+        r#"{"numFailedTests":1,"numPassedTests":0,"numTotalTestSuites":1}"#,
+        r#"{ "stats": { "suites": 1, "passes": 0, "failures": 1 } }"#,
+        r#"{"config": {"rootDir": "/", "forbidOnly": true}, "suites": []}"#,
+        r#"{"exitcode": 1, "summary": {"failed": 1, "collected": 1}}"#,
+        r#"{"results": {"tool": {"name": "a"}, "summary": {"pending": 0}}}"#,
+    ] {
+        assert_eq!(warnings(json), [1, 1], "{json}");
+    }
+    assert_eq!(warnings(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), [0, 0]);
+}
+
+#[test]
+fn a_zip_file_is_checked_also_where_nobody_reads_it() {
+    let home = tree(&[]);
+    let path = home.path().join("a.zip");
+    let mut zip = zip::ZipWriter::new(File::create(&path).unwrap());
+    for name in ["first.txt", "second.txt"] {
+        let plain = zip::CompressionMethod::Stored;
+        zip.start_file(name, zip::write::SimpleFileOptions::default().compression_method(plain))
+            .unwrap();
+        zip.write_all(b"content").unwrap();
+    }
+    zip.finish().unwrap();
+    let whole = std::fs::read(&path).unwrap();
+    let is_read = |bytes: &[u8]| {
+        std::fs::write(&path, bytes).unwrap();
+        archive_files(File::open(&path).unwrap(), "it", &mut |_, _| {}).is_ok()
+    };
+    assert!(is_read(&whole));
+    let last = |text: &[u8]| whole.windows(text.len()).rposition(|found| found == text).unwrap();
+    // The content, a name in the index, and both numbers of files.
+    let end = last(b"PK\x05\x06");
+    for places in [vec![last(b"content")], vec![last(b"second")], vec![end + 8, end + 10]] {
+        let mut damaged = whole.clone();
+        places.iter().for_each(|at| damaged[*at] -= 1);
+        assert!(!is_read(&damaged), "{places:?}");
+    }
+}

@@ -1,0 +1,6 @@
+//! Results for other tools.
+
+mod common;
+mod memory;
+mod sonobuoy;
+mod testgrid;

@@ -1,0 +1,53 @@
+//! How a service shuts down.
+
+use std::time::Duration;
+
+use multibeam_fixtures::process::ran_in_child;
+use nix::sys::signal::{Signal, raise};
+
+use crate::admin::Readiness;
+use crate::drain::{Asked, Drained, Signals, drain};
+use crate::tasks::TaskGroup;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+#[tokio::test(start_paused = true)]
+async fn a_service_ends_in_time_or_by_force() {
+    if ran_in_child() {
+        return;
+    }
+    let mut signals = Signals::new().unwrap();
+    let readiness = Readiness::new();
+    let latch = readiness.latch("serving");
+
+    latch.ready();
+    let group = TaskGroup::new();
+    let (wants, unready) = (group.spawner().drain(), readiness.clone());
+    group.spawner().spawn("drains", async move {
+        wants.requested().await;
+        assert_eq!(unready.unready()[0].to_string(), "serving: draining after SIGTERM");
+        tokio::time::sleep(HOUR / 2).await;
+    });
+    raise(Signal::SIGTERM).unwrap();
+    let asked = signals.asked().await;
+    assert_eq!(asked, Asked::Terminate);
+    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    assert_eq!(drained, Ok(Drained::InTime));
+
+    let group = TaskGroup::new();
+    group.spawner().spawn("deaf", std::future::pending());
+    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    assert_eq!(drained, Ok(Drained::Forced(vec!["deaf".to_owned()])));
+
+    let group = TaskGroup::new();
+    let deaf = group.spawner().spawn("deaf", std::future::pending());
+    raise(Signal::SIGINT).unwrap();
+    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    assert_eq!(drained, Ok(Drained::Hurried));
+    deaf.ended().await;
+
+    let group = TaskGroup::new();
+    group.spawner().spawn("bad", async { panic!("bad") });
+    let panicked = drain(asked, &mut signals, &latch, group, HOUR).await.unwrap_err();
+    assert_eq!(panicked.task, "bad");
+}

@@ -1,0 +1,138 @@
+//! gRPC over connections that the server opens.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use multibeam_proto::aggregator::v1 as wire;
+use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
+use tokio::io::DuplexStream;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tonic::Code;
+
+use crate::access::Peer;
+use crate::backoff::{Backoff, retry};
+use crate::endpoints::Endpoints;
+use crate::identity::{Identity, Role};
+use crate::reverse::{self, Accepted, Open};
+use crate::tasks::TaskGroup;
+use crate::tests::echo::Echo;
+
+const GRACE: Duration = Duration::from_secs(60);
+
+/// The program that opens connections to a client, and serves them.
+struct Far {
+    echo: Echo,
+    tasks: TaskGroup,
+    opened: Arc<AtomicUsize>,
+    /// Breaks every connection that is open when it changes.
+    cut: watch::Sender<u64>,
+}
+
+fn worker() -> Identity {
+    Identity { role: Role::Worker, name: "east".to_owned() }
+}
+
+impl Far {
+    /// Starts to connect to this port.
+    fn start(port: u16) -> Self {
+        let (echo, tasks) = (Echo::default(), TaskGroup::new());
+        let (opener, incoming) = reverse::connections();
+        let server = reverse::server()
+            .layer(crate::tests::echo::rules())
+            .add_service(echo.server())
+            .serve_with_incoming_shutdown(incoming, tasks.spawner().drain().requested());
+        tasks.spawner().spawn("ledger", async move { server.await.unwrap() });
+        let (opened, cut) = (Arc::<AtomicUsize>::default(), watch::Sender::new(0));
+        let through = Through { port, opened: Arc::clone(&opened), cut: cut.clone() };
+        tasks.spawner().spawn_until_drain("connections", opener.keep_open(worker(), through));
+        Self { echo, tasks, opened, cut }
+    }
+}
+
+/// Connects to a port, in a way that can break.
+struct Through {
+    port: u16,
+    opened: Arc<AtomicUsize>,
+    cut: watch::Sender<u64>,
+}
+
+impl Open for Through {
+    type Io = DuplexStream;
+    type Error = io::Error;
+
+    async fn open(&mut self) -> io::Result<DuplexStream> {
+        let mut far = TcpStream::connect(("127.0.0.1", self.port)).await?;
+        let (near, mut through) = tokio::io::duplex(64 << 10);
+        let mut cut = self.cut.subscribe();
+        #[expect(clippy::disallowed_methods, reason = "it ends with its connection")]
+        tokio::spawn(async move {
+            tokio::select! {
+                _ = tokio::io::copy_bidirectional(&mut through, &mut far) => {}
+                _ = cut.changed() => {}
+            }
+        });
+        self.opened.fetch_add(1, Ordering::Relaxed);
+        Ok(near)
+    }
+}
+
+async fn report(client: &Endpoints) -> Result<(), tonic::Status> {
+    let request = wire::ReportRequest { commands: vec![vec![7; 1 << 20].into()] };
+    let answer = LedgerClient::new(client.clone())
+        .max_decoding_message_size(2 << 20)
+        .report(request.clone())
+        .await?;
+    assert!(answer.into_inner().replies == request.commands, "the echo differs");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_that_listens_goes_on_after_every_broken_connection() {
+    let near = TaskGroup::new();
+    let accepted = Accepted::listen(0, &near.spawner()).await.unwrap();
+    let far = Far::start(accepted.port());
+    // Each has a connection of its own.
+    let (one, other) = (accepted.endpoints(), accepted.endpoints());
+    tokio::try_join!(report(&one), report(&other)).unwrap();
+    for _ in 0..3 {
+        far.cut.send_modify(|cuts| *cuts += 1);
+        for client in [&one, &other] {
+            let again = retry(Backoff::SERVICE, || 0.0, || report(client));
+            tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
+        }
+    }
+    assert!(far.echo.callers.lock().unwrap().iter().all(|peer| *peer == Peer::Reached(worker())));
+    let refused = LedgerClient::new(one).propose(wire::ProposeRequest::default()).await;
+    assert_eq!(refused.unwrap_err().code(), Code::PermissionDenied, "it is only a worker");
+    // The server does not wait for connections that nobody uses.
+    assert_eq!(far.tasks.shutdown(GRACE).await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn a_program_that_comes_back_is_found() {
+    let near = TaskGroup::new();
+    let accepted = Accepted::listen(0, &near.spawner()).await.unwrap();
+    let client = accepted.endpoints();
+    for _ in 0..2 {
+        let far = Far::start(accepted.port());
+        let again = retry(Backoff::SERVICE, || 0.0, || report(&client));
+        tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
+        // There is always one more than in use.
+        while far.opened.load(Ordering::Relaxed) < 2 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        drop(far);
+    }
+}
+
+#[tokio::test]
+async fn a_port_in_use_is_refused() {
+    let near = TaskGroup::new();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let error = Accepted::listen(port, &near.spawner()).await.unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
+}

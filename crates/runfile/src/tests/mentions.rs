@@ -1,0 +1,74 @@
+//! The files and directories that a run file names are returned with their positions, even if it has
+//! mistakes.
+
+use crate::{Mention, Mentioned, examine};
+
+const TEXT: &str = "apiVersion: multibeam.dev/v1
+kind: Run
+results: {dir: ./runs}
+suite:
+  binary: ./e2e.test
+  sha256: BA7816BF8F01CFEA414140DE5DAE2223B00361A396177A9CB410FF61F20015AD
+targets:
+  - name: v${matrix.k}
+    matrix: {k: ['1.35', '1.36']}
+    suite: {binary: './${matrix.k}/e2e.test', workdir: ./work}
+    clusters:
+      - {name: 'c${matrix.k}', kubeconfig: ./kube, context: 'x${matrix.k}'}
+  - name: plain
+    clusters: [{name: p}, {name: q, kubeconfig: ''}]
+  - {name: official, suite: {release: 1.36.2}, clusters: [{name: r}]}
+images: {dockerConfig: ./logins}
+";
+
+fn shown(mention: &Mention) -> (usize, usize, String) {
+    let what = match &mention.what {
+        Mentioned::Binary { target, path } => format!("{target} runs {path}"),
+        Mentioned::Release { target, release } => format!("{target} runs {release}"),
+        Mentioned::Digest { path, sha256 } => format!("{path} is {}", &sha256[..4]),
+        Mentioned::WorkDir { path } => format!("in {path}"),
+        Mentioned::Kubeconfig { cluster, path, context } => {
+            let place = mention.context.as_ref();
+            let place = place.map(|place| (place.line, place.column)).unwrap_or_default();
+            format!("{cluster} by {path} {} {place:?}", context.as_deref().unwrap_or_default())
+        }
+        Mentioned::DockerConfig { path } => format!("logins in {path}"),
+        Mentioned::Results { path } => format!("results in {path}"),
+    };
+    (mention.place.line, mention.place.column, what)
+}
+
+#[test]
+fn everything_that_is_named_has_a_position() {
+    let file = examine("run.yaml", TEXT.as_bytes(), None);
+    assert_eq!(file.run, None, "the empty kubeconfig is a mistake");
+    assert_eq!(file.found.items.len(), 1, "{}", file.found);
+    let mentions: Vec<_> = file.mentions.iter().map(shown).collect();
+    let expected = [
+        (3, 16, "results in ./runs"),
+        (16, 24, "logins in ./logins"),
+        (10, 21, "v1.35 runs ./1.35/e2e.test"),
+        (10, 56, "in ./work"),
+        (12, 44, "c1.35 by ./kube x1.35 (12, 61)"),
+        (10, 21, "v1.36 runs ./1.36/e2e.test"),
+        (10, 56, "in ./work"),
+        (12, 44, "c1.36 by ./kube x1.36 (12, 61)"),
+        (5, 11, "plain runs ./e2e.test"),
+        // It does not apply to the other targets, which have binaries of their own.
+        (6, 11, "./e2e.test is ba78"),
+        (15, 39, "official runs v1.36.2"),
+    ];
+    assert_eq!(mentions, expected.map(|(line, column, what)| (line, column, what.to_owned())));
+    let (good, mentions) = (TEXT.replace(", kubeconfig: ''", ""), file.mentions);
+    let file = examine("run.yaml", good.as_bytes(), None);
+    assert_eq!(file.run.expect("no mistakes").targets.len(), 4);
+    assert_eq!(file.mentions, mentions);
+}
+
+#[test]
+fn a_file_that_is_not_a_run_file_names_nothing() {
+    for text in ["", "suite: [", "apiVersion: multibeam.dev/v9\nsuite: {binary: x}\n"] {
+        let file = examine("run.yaml", text.as_bytes(), None);
+        assert!(file.run.is_none() && file.found.has_errors() && file.mentions.is_empty());
+    }
+}

@@ -1,0 +1,328 @@
+//! Merging gives what one run would, and never passes when something is wrong.
+
+use std::collections::BTreeMap;
+
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_ginkgo::dryrun::Selection;
+use multibeam_ginkgo::report::{GoTime, SpecSummary};
+use multibeam_ginkgo::spec::SpecState;
+use multibeam_model::outcome::Verdict;
+use multibeam_results::{RunJson, TargetJson};
+use proptest::prelude::*;
+use serde_json::{Value, from_value, json};
+
+use crate::merge::{Job, Report, Summary, join, sort};
+use crate::tests::suite::{catalog, duration, groups};
+use crate::{Divided, Division, LABEL, Record, Shard};
+
+/// What a job leaves.
+#[derive(Clone, Debug)]
+struct Left {
+    job: Job,
+    report: Result<Report, String>,
+}
+
+/// The line and the state of each spec, sorted.
+type States = Vec<(i64, &'static str)>;
+
+fn at(second: i64) -> GoTime {
+    GoTime::from_unix(1_800_000_000 + second, 0).unwrap()
+}
+
+/// The results of a run of ten seconds in which the specs in these lines fail.
+fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> Left {
+    let division = Division::of(whole, shard.map_or(1, Shard::count), duration);
+    let own = shard.map_or_else(|| whole.clone(), |shard| division.catalog(whole, shard));
+    let mut specs = own.specs.clone();
+    specs.sort_by_key(|spec| !spec.is_selected());
+    let (mut reports, mut states, mut failures) = (Vec::new(), BTreeMap::new(), Vec::new());
+    for spec in specs {
+        let state = match spec.selection {
+            Selection::Selected if failing.contains(&spec.location.line) => "failed",
+            Selection::Selected => "passed",
+            Selection::Skipped => "skipped",
+            Selection::Pending => "pending",
+        };
+        *states.entry(state).or_insert(0) += u32::from(spec.is_selected());
+        failures.extend((state == "failed").then(|| json!({"spec": spec.leaf, "state": state})));
+        let place = json!({"LineNumber": spec.location.line});
+        let report = json!({"LeafNodeType": "It", "LeafNodeText": spec.leaf, "LeafNodeLocation": place, "State": state});
+        reports.push(from_value::<SpecSummary>(report).unwrap());
+    }
+    states.retain(|_, count| *count > 0);
+    let verdict = if failures.is_empty() { "passed" } else { "failed" };
+    let (id, started, ended) =
+        (format!("r{second}-{}", shard.map_or(0, Shard::number)), at(second), at(second + 10));
+    let labels = BTreeMap::from_iter(shard.map(|shard| (LABEL, shard)));
+    let target = json!({
+        "name": "t", "dir": "t", "labels": labels, "clusters": ["kind"], "verdict": verdict, "started": started,
+        "ended": ended, "failures": failures, "lostAttempts": [],
+        "suite": {"digest": own.suite_digest, "catalogDigest": "c", "ginkgo": "2.28.3", "arguments": own.arguments},
+        "specs": {
+            "total": own.specs.len(), "selected": own.selected_specs(), "states": states, "lost": 0, "notRun": 0,
+            "failedSuiteNodes": 0,
+        },
+        "sessions": [{"session": 0, "cluster": "kind", "lost": false, "reports": own.selected_specs()}],
+    });
+    let summary = json!({
+        "format": 1, "run": id, "name": "n", "started": started, "ended": ended, "resumed": [], "verdict": verdict,
+        "notCertifiable": Vec::from_iter(shard.map(|shard| format!("t: {}", shard.warning()))),
+        "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
+    });
+    let divided =
+        json!({"suite": own.suite_digest, "clusterVersion": "v1.36.2", "division": division});
+    let record = shard.map_or(Value::Null, |shard| json!({
+        "format": 1, "run": id, "name": "n", "started": started, "shard": shard, "pipeline": "7",
+        "targets": [{"name": "t", "labels": {}, "divided": divided}],
+    }));
+    let suite = json!({
+        "SuiteSucceeded": verdict == "passed", "StartTime": started, "EndTime": ended, "PreRunStats": own.pre_run_stats,
+    });
+    let (record, summary) = (from_value(record).unwrap(), Ok(from_value(summary).unwrap()));
+    let report = Ok(Report { suite: from_value(suite).unwrap(), specs: reports });
+    Left {
+        job: Job { record, summary, timeline: Default::default(), plugins: Default::default() },
+        report,
+    }
+}
+
+fn shards(whole: &Catalog, count: u32, failing: &[u32]) -> Vec<Left> {
+    Shard::all(count).map(|shard| run(whole, Some(shard), failing, shard.number().into())).collect()
+}
+
+/// The merged run, and the specs in the report of its last target.
+fn merge(all: &[Left]) -> (RunJson, States) {
+    let jobs = Vec::from_iter(all.iter().map(|left| left.job.clone()));
+    let targets = sort(&jobs);
+    let (mut summary, mut states) = (Summary::new("merged", &targets).unwrap(), Vec::new());
+    for target in &targets {
+        let reports = Vec::from_iter(target.parts.iter().map(|part| all[part.job].report.clone()));
+        let joined = join(target, &reports);
+        let passed = joined.suite.as_ref().is_some_and(|suite| suite.suite_succeeded);
+        assert_eq!(passed, joined.verdict == Verdict::Passed);
+        states = Vec::from_iter(joined.entries.iter().map(|entry| {
+            let spec = &reports[entry.part].as_ref().unwrap().specs[entry.position];
+            (spec.line, if entry.substitute.is_some() { "not run" } else { spec.state.as_str() })
+        }));
+        summary.add(target, &joined);
+    }
+    states.sort_unstable();
+    (summary.run, states)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn shards_in_any_order_give_the_specs_and_states_of_one_run(
+        groups in groups(),
+        order in (1..7_usize).prop_flat_map(|count| Just(Vec::from_iter(0..count)).prop_shuffle()),
+        failing in proptest::collection::vec(0..90_u32, 0..3),
+    ) {
+        let whole = catalog(&groups);
+        let one = run(&whole, None, &failing, 0);
+        let mut expected: States = one.report.as_ref().unwrap().specs.iter().map(|spec| (spec.line, spec.state.as_str())).collect();
+        expected.sort_unstable();
+        let all = shards(&whole, order.len() as u32, &failing);
+        let (merged, states) = merge(&Vec::from_iter(order.iter().map(|at| all[*at].clone())));
+        prop_assert_eq!(&states, &expected);
+        prop_assert_eq!(&merged, &merge(&all).0);
+        let summary = one.job.summary.as_ref().unwrap();
+        prop_assert_eq!((merged.verdict, &merged.targets[0].specs), (summary.verdict, &summary.targets[0].specs));
+        prop_assert_eq!(merged.not_certifiable.is_empty(), merged.verdict == Some(Verdict::Passed));
+        prop_assert_eq!(merge(&[one]).1, expected);
+    }
+
+    #[test]
+    fn without_any_one_shard_the_run_is_incomplete(groups in groups(), count in 2..7_u32, gone in any::<prop::sample::Index>()) {
+        let whole = catalog(&groups);
+        let mut all = shards(&whole, count, &[]);
+        let mut gone = all.remove(gone.index(all.len()));
+        let (merged, states) = merge(&all);
+        prop_assert_eq!(merged.verdict, Some(Verdict::Incomplete));
+        prop_assert_eq!(merged.targets[0].cause.clone(), Some(format!("shard {} is missing", gone.record().shard)));
+        prop_assert!(states.iter().map(|(line, _)| *line).eq(0..whole.specs.len() as i64));
+        let not_run = states.iter().filter(|(_, state)| *state == "not run").count() as u32;
+        prop_assert_eq!(not_run, gone.target().specs.as_ref().unwrap().selected);
+        prop_assert_eq!(merged.targets[0].specs.as_ref().unwrap().not_run, not_run);
+    }
+}
+
+impl Left {
+    fn record(&mut self) -> &mut Record {
+        self.job.record.as_mut().unwrap()
+    }
+
+    fn divided(&mut self) -> &mut Divided {
+        self.record().targets[0].divided.as_mut().unwrap()
+    }
+
+    fn summary(&mut self) -> &mut RunJson {
+        self.job.summary.as_mut().unwrap()
+    }
+
+    fn target(&mut self) -> &mut TargetJson {
+        &mut self.summary().targets[0]
+    }
+
+    fn report(&mut self) -> &mut Report {
+        self.report.as_mut().unwrap()
+    }
+
+    /// Makes the first spec look as if it had not been selected, also in the summary.
+    fn forget_a_result(&mut self) {
+        self.report().specs[0].state = SpecState::Skipped;
+        *self.target().specs.as_mut().unwrap().states.values_mut().next().unwrap() -= 1;
+    }
+
+    fn label(&mut self, value: &str) {
+        self.record().targets[0].labels.insert("cni".to_owned(), value.to_owned());
+    }
+}
+
+/// A suite of this many parallel specs.
+fn suite(specs: u32) -> Catalog {
+    catalog(&Vec::from_iter((0..specs).map(|number| (false, vec![(number, Selection::Selected)]))))
+}
+
+fn third(whole: &Catalog, failing: &[u32], second: i64) -> Left {
+    run(whole, Some("3/3".parse().unwrap()), failing, second)
+}
+
+#[test]
+fn a_shard_that_is_cut_or_foreign_is_named() {
+    type Spoil = fn(&mut Left);
+    let cases: &[(&str, Spoil)] = &[
+        ("SHA-256 other, not abc", |shard| {
+            *shard = third(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
+        }),
+        ("selects other specs (11, not 12)", |shard| *shard = third(&suite(11), &[], 3)),
+        ("expected one of 3 shards", |shard| {
+            *shard = run(&suite(12), Some("3/4".parse().unwrap()), &[], 3)
+        }),
+        ("expected one of 3 shards", |shard| *shard = run(&suite(12), None, &[], 3)),
+        ("other durations (f00, not built-in)", |shard| {
+            shard.record().durations = Some("f00".into())
+        }),
+        ("in another way", |shard| {
+            shard.divided().division = Division::of(&suite(12), 3, |_| Default::default())
+        }),
+        ("version v1.36.1, not v1.36.2", |shard| {
+            shard.divided().cluster_version = Some("v1.36.1".into())
+        }),
+        ("pipeline 6, not in 7", |shard| shard.record().pipeline = Some("6".into())),
+        ("belongs to target v1.35.0: its cluster has the version v1.35.0", |shard| {
+            shard.record().targets[0].name = "v1.35.0".into();
+            shard.divided().cluster_version = Some("v1.35.0".into());
+        }),
+        ("its shard.json is missing", |shard| shard.job.record = None),
+        ("killed", |shard| shard.job.summary = Err("killed".into())),
+        ("cut", |shard| shard.report = Err("cut".into())),
+        ("does not belong to its shard.json", |shard| shard.summary().run = "other".into()),
+        ("does not belong to its run.json", |shard| shard.report().suite.start_time = at(99)),
+        ("does not belong to its run.json", |shard| {
+            shard.report().specs[0].state = SpecState::Failed
+        }),
+        ("has 11 specs, not 12", |shard| drop(shard.report().specs.remove(0))),
+        ("has not divided", |shard| shard.record().targets[0].divided = None),
+        ("has no result for a spec", Left::forget_a_result),
+        ("too many results", |shard| {
+            shard.report().specs[11] = SpecSummary {
+                state: SpecState::Skipped,
+                num_attempts: 1,
+                ..shard.report().specs[0].clone()
+            }
+        }),
+        ("not its own", |shard| shard.report().specs[11].num_attempts = 1),
+        ("for another reason", |shard| shard.summary().verdict = None),
+        ("it has not ended", |shard| shard.target().verdict = None),
+        ("the run was stopped", |shard| {
+            (shard.target().verdict, shard.target().cause) =
+                (Some(Verdict::Incomplete), Some("the run was stopped".into()))
+        }),
+        ("has skipped itself in shard 3/3", |shard| {
+            shard
+                .report()
+                .suite
+                .special_suite_failure_reasons
+                .push("Suite skipped in BeforeSuite".into());
+        }),
+    ];
+    let good = shards(&suite(12), 3, &[]);
+    assert_eq!(merge(&good).0.verdict, Some(Verdict::Passed));
+    for (words, spoil) in cases {
+        let mut all = good.clone();
+        spoil(&mut all[2]);
+        let target = merge(&all).0.targets.remove(0);
+        let cause = target.cause.unwrap_or_default();
+        assert!(cause.contains(words) && cause.contains("run r3-"), "{words}: {cause}");
+        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{words}");
+    }
+}
+
+#[test]
+fn of_a_repeated_job_the_newer_result_counts() {
+    let (whole, every) = (suite(12), Vec::from_iter(0..12));
+    let with = |first: &[u32], again: Left| {
+        let mut all = shards(&whole, 3, &[]);
+        all[2] = third(&whole, first, 3);
+        all.insert(0, again);
+        merge(&all).0
+    };
+    let healed = with(&every, third(&whole, &[], 60));
+    assert_eq!(healed.verdict, Some(Verdict::Passed));
+    assert_eq!(
+        healed.notes[1],
+        "t: shard 3/3 (run r60-3) repeats run r3-3, which ended as failed and does not count"
+    );
+    assert_eq!(with(&[], third(&whole, &every, 60)).verdict, Some(Verdict::Failed));
+    assert_eq!(with(&[], third(&whole, &[], 3)).notes.len(), 1, "a copy is no repetition");
+
+    let mut killed = third(&whole, &[], 60);
+    (killed.job.summary, killed.record().targets[0].divided) = (Err("killed".into()), None);
+    assert_eq!(with(&[], killed).verdict, Some(Verdict::Incomplete));
+
+    let mut renamed = third(&whole, &[], 60);
+    renamed.record().name = "other".into();
+    for (again, words) in [
+        (third(&whole, &[], 5), "at the same time"),
+        (third(&suite(11), &[], 60), "other specs"),
+        (renamed, "the name other"),
+    ] {
+        let target = with(&every, again).targets.remove(0);
+        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{words}");
+        assert!(target.cause.unwrap().contains(words), "{words}");
+    }
+}
+
+#[test]
+fn a_whole_run_of_other_specs_does_not_replace_a_failed_one() {
+    let (merged, _) = merge(&[run(&suite(12), None, &[0], 0), run(&suite(3), None, &[], 60)]);
+    assert_eq!(merged.verdict, Some(Verdict::Incomplete));
+}
+
+#[test]
+fn a_matrix_is_sorted_into_targets() {
+    let mut all = Vec::new();
+    for (cni, failing) in [("calico", &[][..]), ("cilium/1.20", &[4])] {
+        let mut cell = shards(&suite(12), 2, failing);
+        cell.iter_mut().for_each(|left| left.label(cni));
+        all.extend(cell);
+    }
+    let (merged, _) = merge(&all);
+    let found = Vec::from_iter(
+        merged.targets.iter().map(|target| (&*target.name, &*target.dir, target.verdict.unwrap())),
+    );
+    assert_eq!(
+        found,
+        [
+            ("t-calico", "t-calico", Verdict::Passed),
+            ("t-cilium/1.20", "t-cilium-1.20", Verdict::Failed)
+        ]
+    );
+    let sessions = Vec::from_iter(
+        merged.targets[1].sessions.iter().map(|session| (session.session, &*session.cluster)),
+    );
+    assert_eq!(sessions, [(2, "t-cilium-1.20-kind-shard-1"), (3, "t-cilium-1.20-kind-shard-2")]);
+    assert_eq!(merged.not_certifiable, ["t-cilium/1.20: failed"]);
+}
