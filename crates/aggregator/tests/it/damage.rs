@@ -109,7 +109,7 @@ fn noise(seed: &mut u64) -> u64 {
 }
 
 #[test]
-fn a_hundred_damages_are_errors_or_harmless() {
+fn slow_a_hundred_damages_are_errors_or_harmless() {
     let temp = tempfile::tempdir().unwrap();
     let good = temp.path().join("good");
     fill(&good);

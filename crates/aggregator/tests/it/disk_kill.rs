@@ -109,7 +109,7 @@ fn run_and_kill(dir: &Path, lives: &[(u64, usize)], after: usize) -> usize {
 }
 
 #[test]
-fn what_was_durable_is_there() {
+fn slow_what_was_durable_is_there() {
     let temp = tempfile::tempdir().unwrap();
     founded(&mut Store::open(temp.path()).unwrap(), 1);
     let mut lives = Vec::new();

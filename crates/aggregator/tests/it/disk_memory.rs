@@ -26,7 +26,7 @@ fn random(noise: &mut u64, index: u64, length: usize) -> LogEntry {
 }
 
 #[test]
-fn a_large_log_stays_on_disk() {
+fn slow_a_large_log_stays_on_disk() {
     if ran_in_child() {
         return;
     }

@@ -34,7 +34,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_store_is_as_the_model(steps in steps(), first in 0..2_u64) {
+    fn slow_a_store_is_as_the_model(steps in steps(), first in 0..2_u64) {
         let temp = tempfile::tempdir().unwrap();
         let mut disk = Store::open(temp.path()).unwrap();
         let mut model = founded(&mut disk, first);

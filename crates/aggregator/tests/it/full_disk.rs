@@ -58,7 +58,7 @@ fn fill_up(dir: &Path, kill_after: Option<usize>) -> Option<u64> {
 }
 
 #[test]
-fn a_disk_that_is_full_at_any_moment_damages_no_ledger() {
+fn slow_a_disk_that_is_full_at_any_moment_damages_no_ledger() {
     let temp = tempfile::tempdir().unwrap();
     let small = temp.path().join("small");
     fs::create_dir(&small).unwrap();

@@ -33,7 +33,7 @@ impl Write for Count {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn large_outputs_pass_through() {
+async fn slow_large_outputs_pass_through() {
     if ran_in_child() {
         return;
     }

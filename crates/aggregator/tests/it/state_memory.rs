@@ -22,7 +22,7 @@ const MAX_KB: u64 = 64 << 10;
 const MAX_WAITING_KB: u64 = 128 << 10;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn memory_stays_bounded() {
+async fn slow_memory_stays_bounded() {
     if ran_in_child() {
         return;
     }

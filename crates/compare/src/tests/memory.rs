@@ -11,7 +11,7 @@ const OUTPUT: u64 = 2 << 20;
 const LIMIT_KIB: u64 = 24 * 1024;
 
 #[test]
-fn captured_output_is_skipped() {
+fn slow_captured_output_is_skipped() {
     if ran_in_child() {
         return;
     }

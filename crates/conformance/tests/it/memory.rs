@@ -78,7 +78,7 @@ fn log(index: usize) -> Option<String> {
 }
 
 #[test]
-fn large_files_are_read_in_little_memory() {
+fn slow_large_files_are_read_in_little_memory() {
     if ran_in_child() {
         return;
     }

@@ -38,7 +38,7 @@ fn row(event: &str, object: fn(&Value) -> Value) -> Value {
 }
 
 #[test]
-fn all_exports_say_what_the_log_says() {
+fn slow_all_exports_say_what_the_log_says() {
     // Forms differ for logs that end within what is looked at first, and for longer ones.
     for more in [0, 500] {
         let mut all = events();

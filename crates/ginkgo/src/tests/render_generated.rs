@@ -10,7 +10,7 @@ const CASES: u64 = 100;
 
 /// Set `MULTIBEAM_SEED` to try other reports. A failure names the file, which identifies the case.
 #[test]
-fn generated_reports_are_rendered_as_ginkgo_does() {
+fn slow_generated_reports_are_rendered_as_ginkgo_does() {
     let seed: u64 = std::env::var("MULTIBEAM_SEED").map_or(1, |seed| seed.parse().unwrap());
     for version in versions() {
         let dir = tempfile::tempdir().unwrap();

@@ -78,7 +78,7 @@ impl Write for Counter {
 }
 
 #[test]
-fn two_gigabytes_are_rendered_in_little_memory() {
+fn slow_two_gigabytes_are_rendered_in_little_memory() {
     if ran_in_child() {
         return;
     }

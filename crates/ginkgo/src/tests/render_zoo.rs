@@ -25,7 +25,7 @@ const RUNS: [Run; 7] = [
 ];
 
 #[test]
-fn real_reports_are_rendered_as_ginkgo_does() {
+fn slow_real_reports_are_rendered_as_ginkgo_does() {
     for version in versions() {
         let (theirs, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let children: Vec<Child> =

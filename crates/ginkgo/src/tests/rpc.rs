@@ -21,7 +21,7 @@ fn compact(json: &str) -> String {
 }
 
 #[test]
-fn reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
+fn slow_reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
     for version in versions() {
         let directory = tempfile::tempdir().unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

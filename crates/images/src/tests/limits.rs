@@ -60,7 +60,7 @@ async fn assert_archive_refused(bytes: &[u8], expected: &str) {
 }
 
 #[tokio::test]
-async fn layers_beyond_the_limits_are_refused() {
+async fn slow_layers_beyond_the_limits_are_refused() {
     let deep = |top: usize, depth| format!("{top}/{}x", "a/".repeat(depth));
     let deep_ones: Vec<String> = (0..20).map(|top| deep(top, 2000)).collect();
     let deep_ones: Vec<(&str, &[u8])> = deep_ones.iter().map(|path| (&**path, &b""[..])).collect();

@@ -195,7 +195,7 @@ fn large(failures: usize) -> String {
 }
 
 #[test]
-fn if_everything_fails_the_page_is_small_and_the_first_failures_have_details() {
+fn slow_if_everything_fails_the_page_is_small_and_the_first_failures_have_details() {
     let page = large(7_500);
     assert!(page.len() < 5_000_000, "{}", page.len());
     assert!(page.contains("<details class=\"failure\" id=\"failure-1\""));

@@ -12,7 +12,7 @@ const LOG_BYTES: u64 = 96 << 20;
 const LIMIT_KIB: u64 = 48 * 1024;
 
 #[test]
-fn a_large_log_is_not_held_in_memory() {
+fn slow_a_large_log_is_not_held_in_memory() {
     if ran_in_child() {
         return;
     }

@@ -163,7 +163,7 @@ fn a_group_that_binds_pods_is_alone_only_on_small_nodes() {
 }
 
 #[test]
-fn slow_pods_are_tolerated_only_while_unknown_groups_wait() {
+fn pods_that_start_slowly_are_tolerated_only_while_unknown_groups_wait() {
     let unknown = || limited(BuiltInLimit::UnknownLoad, 0, 9);
     for (group, guessed, pod_wait, is_lowered) in [
         (unknown(), &[0][..], 12, false),

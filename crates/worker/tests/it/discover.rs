@@ -56,7 +56,7 @@ async fn fails(suite: &Path) -> DiscoverError {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn finds_the_zoo_of_every_version() {
+async fn slow_finds_the_zoo_of_every_version() {
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
         let options = options(&built(version, "zoo.test"), &dir);
@@ -88,7 +88,7 @@ async fn finds_the_zoo_of_every_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn finds_the_shaped_suite_of_every_version_and_keeps_it() {
+async fn slow_finds_the_shaped_suite_of_every_version_and_keeps_it() {
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
         let mut options = large(&built(version, "shaped.test"), &dir);
@@ -128,7 +128,7 @@ fn report_of(found: &Discovery) -> Bytes {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_order_with_another_seed_can_be_computed() {
+async fn slow_the_order_with_another_seed_can_be_computed() {
     let zoos = VERSIONS.into_iter().map(|version| (version, "zoo.test"));
     for (version, name) in zoos.chain([(NEWEST, "shaped.test")]) {
         let dir = tempfile::tempdir().unwrap();
@@ -152,7 +152,7 @@ async fn the_order_with_another_seed_can_be_computed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
+async fn slow_a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
     // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
     let mut options = large(&built("2.28.0", "shaped.test"), &dir);
@@ -183,7 +183,7 @@ async fn a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
 
 /// The orders with two seeds show whether those with others can be computed.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_third_seed_of_a_large_suite_needs_no_listing() {
+async fn slow_the_third_seed_of_a_large_suite_needs_no_listing() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = large(&built(NEWEST, "shaped.test"), &dir);
     for (seed, is_remembered) in [(1, false), (2, false), (3, true)] {
@@ -195,7 +195,7 @@ async fn the_third_seed_of_a_large_suite_needs_no_listing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_second_seed_needs_no_listing_if_somebody_looked_ahead() {
+async fn slow_the_second_seed_needs_no_listing_if_somebody_looked_ahead() {
     let dir = tempfile::tempdir().unwrap();
     let counted = wrapped(&dir, "case $* in *parallel.total=0*) ;; *) echo >> starts ;; esac");
     let count = || std::fs::read_to_string(dir.path().join("starts")).unwrap().lines().count();
@@ -220,7 +220,7 @@ async fn the_second_seed_needs_no_listing_if_somebody_looked_ahead() {
 }
 
 #[tokio::test]
-async fn a_remembered_list_is_held_against_the_suite() {
+async fn slow_a_remembered_list_is_held_against_the_suite() {
     let dir = tempfile::tempdir().unwrap();
     let options = options(&wrapped(&dir, "export SHAPED_EXTRA=$(cat extra)"), &dir);
     for (extra, is_remembered) in [(600, false), (600, true), (601, false), (601, true)] {
@@ -231,7 +231,7 @@ async fn a_remembered_list_is_held_against_the_suite() {
 }
 
 #[tokio::test]
-async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
+async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = large(&built(NEWEST, "shaped.test"), &dir);
     let first = find(&options).await.unwrap();
@@ -252,7 +252,7 @@ async fn a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
 }
 
 #[tokio::test]
-async fn damaged_caches_are_replaced() {
+async fn slow_damaged_caches_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let options = large(&built(NEWEST, "shaped.test"), &dir);
     let found = find(&options).await.unwrap();
@@ -278,7 +278,7 @@ async fn damaged_caches_are_replaced() {
 }
 
 #[tokio::test]
-async fn filters_are_the_suites_own() {
+async fn slow_filters_are_the_suites_own() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.skip = vec!["Dangerous".into(), "hostile".into()];
@@ -298,7 +298,7 @@ async fn filters_are_the_suites_own() {
 }
 
 #[tokio::test]
-async fn errors_name_files_that_are_not_suites() {
+async fn slow_errors_name_files_that_are_not_suites() {
     let dir = tempfile::tempdir().unwrap();
     assert!(matches!(fails(Path::new("/no/such")).await, DiscoverError::NotFound { .. }));
     assert!(matches!(fails(dir.path()).await, DiscoverError::NotAFile { .. }));
@@ -321,13 +321,13 @@ async fn errors_name_files_that_are_not_suites() {
 }
 
 #[tokio::test]
-async fn ginkgo_1_is_named() {
+async fn slow_ginkgo_1_is_named() {
     let error = fails(&built("v1", "v1.test")).await;
     assert!(matches!(error, DiscoverError::GinkgoV1 { .. }), "{error}");
 }
 
 #[tokio::test]
-async fn programmatic_focus_is_refused_unless_allowed() {
+async fn slow_programmatic_focus_is_refused_unless_allowed() {
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
         let mut options = options(&built(version, "zoo-focused.test"), &dir);
@@ -343,7 +343,7 @@ async fn programmatic_focus_is_refused_unless_allowed() {
 }
 
 #[tokio::test]
-async fn a_selection_of_nothing_is_an_error() {
+async fn slow_a_selection_of_nothing_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.focus = vec!["no spec is called this".into()];
@@ -352,7 +352,7 @@ async fn a_selection_of_nothing_is_an_error() {
 }
 
 #[tokio::test]
-async fn a_suite_that_refuses_its_arguments_says_why() {
+async fn slow_a_suite_that_refuses_its_arguments_says_why() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.args = vec!["--no-such-flag=1".into()];
@@ -371,7 +371,7 @@ async fn a_suite_that_refuses_its_arguments_says_why() {
 }
 
 #[tokio::test]
-async fn a_suite_that_hangs_is_killed() {
+async fn slow_a_suite_that_hangs_is_killed() {
     let dir = tempfile::tempdir().unwrap();
     let script = dir.path().join("hang");
     std::fs::write(&script, "#!/bin/sh\necho waiting; while :; do sleep 1; done\n").unwrap();

@@ -157,7 +157,7 @@ async fn all(cases: impl IntoIterator<Item = impl Future<Output = ()> + Send + '
 
 /// Workers of several versions compare catalogs byte by byte, and runs are resumed with them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_catalog_is_byte_for_byte_that_of_dry_runs() {
+async fn slow_a_catalog_is_byte_for_byte_that_of_dry_runs() {
     let suites = [
         ("zoo.test", false),
         ("zoo.test", true),
@@ -191,7 +191,7 @@ fn line_of(container: &str) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_selection_is_that_of_a_dry_run() {
+async fn slow_the_selection_is_that_of_a_dry_run() {
     let focus = [&[][..], &["one|first"], &["^Reporting suite reports", "third$"]];
     let skip = [&[][..], &["twice"], &["tw", "in(ner| any)"]];
     let label = [None, Some("a || size: isSubsetOf {big}"), Some("!(a || /^d$/)")];
@@ -229,7 +229,7 @@ async fn the_selection_is_that_of_a_dry_run() {
 
 /// A suite does not get flags that would make it write reports.
 #[tokio::test]
-async fn a_suite_writes_no_report_during_discovery() {
+async fn slow_a_suite_writes_no_report_during_discovery() {
     let reports = tempfile::tempdir().unwrap();
     let path = reports.path().display();
     let args = vec![format!("--report-dir={path}"), format!("--test.coverprofile={path}/cover")];
@@ -240,7 +240,7 @@ async fn a_suite_writes_no_report_during_discovery() {
 
 /// Settings in a suite's own code take precedence.
 #[tokio::test(flavor = "multi_thread")]
-async fn suites_that_configure_themselves_are_discovered_correctly() {
+async fn slow_suites_that_configure_themselves_are_discovered_correctly() {
     let codes = [
         "shuffled",
         "unshuffled",
@@ -269,7 +269,7 @@ async fn suites_that_configure_themselves_are_discovered_correctly() {
 /// Only the newest releases report priorities. Without these, the order of a run with one process is not
 /// known.
 #[tokio::test(flavor = "multi_thread")]
-async fn specs_with_priorities_are_found() {
+async fn slow_specs_with_priorities_are_found() {
     for version in WITH_COMMAND {
         let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
         let (found, case) = look_into_set(version, "quirks.test", 1, settings, "priority").await;

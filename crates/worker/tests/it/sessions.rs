@@ -123,7 +123,7 @@ fn expect_ordered_kept_together(version: &str, catalog: &Catalog, traces: &[Vec<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_zoo_of_every_version_runs_once_over_two_clusters() {
+async fn slow_the_zoo_of_every_version_runs_once_over_two_clusters() {
     // All specs that pass in a normal run.
     let options = SuiteOptions { label_filter: Some("!red".into()), ..SuiteOptions::default() };
     for version in VERSIONS {

@@ -76,7 +76,7 @@ fn assert_leaderless(system: &System) {
 }
 
 #[test]
-fn a_backup_restores_the_whole_group_elsewhere() {
+fn slow_a_backup_restores_the_whole_group_elsewhere() {
     let mut system = System::start();
     let results = finished(&system);
     let at = |name: &str| system.scratch.path().join(name);
@@ -122,7 +122,7 @@ fn a_backup_restores_the_whole_group_elsewhere() {
 }
 
 #[test]
-fn a_single_survivor_continues_and_says_what_may_be_missing() {
+fn slow_a_single_survivor_continues_and_says_what_may_be_missing() {
     let mut system = System::start();
     let results = finished(&system);
     system.kill(1);

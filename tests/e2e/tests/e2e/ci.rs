@@ -59,7 +59,7 @@ fn summary(github: &GitHub<'_>) -> String {
 }
 
 #[test]
-fn conformance_in_four_jobs_is_merged_verified_and_bundled() {
+fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let (mut github, workflow) =
@@ -121,7 +121,7 @@ fn the_action_confirms_failures_and_takes_notes() {
 }
 
 #[test]
-fn a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
+fn slow_a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let (mut github, workflow) =
@@ -213,7 +213,7 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
 }
 
 #[test]
-fn shards_agree_whatever_the_cache_answers_and_no_file_name_loses_an_artifact() {
+fn slow_shards_agree_whatever_the_cache_answers_and_no_file_name_loses_an_artifact() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let mut github = set_up(&scratch, &cluster);

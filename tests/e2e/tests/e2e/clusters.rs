@@ -67,7 +67,7 @@ fn ended(scratch: &Scratch, clusters: &[&Cluster<'_>]) -> usize {
 }
 
 #[test]
-fn the_api_server_of_one_of_three_clusters_dies_halfway() {
+fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     let lab = Lab::new();
     let mut clusters = ["lab-a", "lab-b", "lab-c"].map(|name| lab.cluster(name));
     let file = |scale: u32, [a, b, c]: &[Cluster<'_>; 3]| {
@@ -132,7 +132,7 @@ fn the_api_server_of_one_of_three_clusters_dies_halfway() {
 }
 
 #[test]
-fn the_api_server_dies_in_the_serial_phase() {
+fn slow_the_api_server_dies_in_the_serial_phase() {
     let lab = Lab::new();
     let mut clusters = ["lab-a", "lab-b"].map(|name| lab.cluster(name));
     let file = |[a, b]: &[Cluster<'_>; 2]| {

@@ -155,7 +155,7 @@ fn assert_metrics(system: &System<'_>) {
 }
 
 #[test]
-fn the_units_start_a_system_that_runs_suites() {
+fn slow_the_units_start_a_system_that_runs_suites() {
     let lab = Lab::new();
     let mut system = System::install(&lab);
     // All start at once, in no particular order, like after a power failure.

@@ -116,7 +116,7 @@ fn a_spec_that_panics_in_a_goroutine() {
 }
 
 #[test]
-fn a_crash_that_would_not_happen_again_fails_the_run() {
+fn slow_a_crash_that_would_not_happen_again_fails_the_run() {
     crashes("ZOO_SERIAL_EXIT_ONCE", "$D/once", "crashes once, alone", &["exit status 7"], 0);
     crashes("ZOO_ORDERED_CRASH_ONCE", "$D/once", "crashes once", &["exit status 7"], 1);
     let scratch = Scratch::new();
@@ -128,7 +128,7 @@ fn a_crash_that_would_not_happen_again_fails_the_run() {
 }
 
 #[test]
-fn processes_that_are_killed_once() {
+fn slow_processes_that_are_killed_once() {
     let cases = [
         ("ZOO_CRASH_ONCE", 1),
         ("ZOO_SERIAL_EXIT_ONCE", 1),
@@ -267,7 +267,7 @@ fn a_hung_spec_that_does_not_end_is_killed() {
 }
 
 #[test]
-fn a_stopped_process_is_killed_as_hung() {
+fn slow_a_stopped_process_is_killed_as_hung() {
     let scratch = Scratch::new();
     // The spec would end at its interrupt, if its process were not stopped.
     let file = file(json!({"ZOO_HANG_POLITE": "1"}), &[])

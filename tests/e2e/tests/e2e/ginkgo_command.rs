@@ -219,7 +219,7 @@ fn both(version: &str, status: i32, line: &str) -> [(Scratch, Ended); 2] {
 }
 
 #[test]
-fn the_command_lines_of_real_projects() {
+fn slow_the_command_lines_of_real_projects() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let kubeconfig = format!("--kubeconfig={}", cluster.kubeconfig.display());
@@ -244,7 +244,7 @@ fn the_command_lines_of_real_projects() {
 }
 
 #[test]
-fn flags_and_binaries() {
+fn slow_flags_and_binaries() {
     for (status, line) in [
         (1, "-p --randomize-all --json-report=r.json --junit-report r.xml bin/zoo.test"),
         (
@@ -318,7 +318,7 @@ fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
 }
 
 #[test]
-fn the_console_has_the_same_blocks() {
+fn slow_the_console_has_the_same_blocks() {
     for flags in ["", "--succinct --silence-skips --trace", "-v --github-output --show-node-events"]
     {
         let line = format!(

@@ -107,7 +107,7 @@ fn an_empty_filter_is_no_filter() {
 }
 
 #[test]
-fn a_spec_whose_report_is_too_large_runs_once_and_keeps_its_failure() {
+fn slow_a_spec_whose_report_is_too_large_runs_once_and_keeps_its_failure() {
     let scratch = Scratch::new();
     let (ended, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "large"));
     let ended = ended.expect(1);

@@ -21,7 +21,7 @@ fn quick() -> RunFile {
 }
 
 #[test]
-fn a_second_run_expects_the_durations_of_the_first() {
+fn slow_a_second_run_expects_the_durations_of_the_first() {
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", quick());
     let file = path.to_str().unwrap();
@@ -128,7 +128,7 @@ fn a_run_with_a_damaged_history_warns_once() {
 
 /// The first run starts its suite once more while its last specs run, to learn how it orders them.
 #[test]
-fn a_second_run_of_a_large_suite_need_not_list_its_specs() {
+fn slow_a_second_run_of_a_large_suite_need_not_list_its_specs() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .env("SHAPED_EXTRA", "600")

@@ -65,7 +65,7 @@ fn wait_for_specs(scratch: &Scratch, cluster: &str, count: usize) {
 }
 
 #[test]
-fn workers_in_pods_join_again_after_the_program_was_paused() {
+fn slow_workers_in_pods_join_again_after_the_program_was_paused() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
@@ -94,7 +94,7 @@ fn assert_complete(scratch: &Scratch, cluster: &Cluster<'_>) {
 }
 
 #[test]
-fn a_run_in_pods_goes_on_when_streams_break_and_pods_are_lost() {
+fn slow_a_run_in_pods_goes_on_when_streams_break_and_pods_are_lost() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
@@ -121,7 +121,7 @@ fn a_run_in_pods_goes_on_when_streams_break_and_pods_are_lost() {
 }
 
 #[test]
-fn a_killed_run_finds_its_pods_again() {
+fn slow_a_killed_run_finds_its_pods_again() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
@@ -141,7 +141,7 @@ fn a_killed_run_finds_its_pods_again() {
 }
 
 #[test]
-fn a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
+fn slow_a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
@@ -162,7 +162,7 @@ fn a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
 }
 
 #[test]
-fn pods_that_nobody_comes_back_for_remove_themselves_and_new_ones_clean_up() {
+fn slow_pods_that_nobody_comes_back_for_remove_themselves_and_new_ones_clean_up() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
@@ -236,7 +236,7 @@ fn a_user_without_rights_is_told_so_and_nothing_is_left() {
 }
 
 #[test]
-fn a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() {
+fn slow_a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() {
     let lab = Lab::new();
     let (east, west) = (lab.cluster("east"), lab.cluster("west"));
     east.server.run_pods();
@@ -255,7 +255,7 @@ fn a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() {
 }
 
 #[test]
-fn a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
+fn slow_a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();

@@ -73,17 +73,17 @@ fn ginkgo_2_15_0() {
 }
 
 #[test]
-fn ginkgo_2_19_0() {
+fn slow_ginkgo_2_19_0() {
     small_zoo("2.19.0");
 }
 
 #[test]
-fn ginkgo_2_21_0() {
+fn slow_ginkgo_2_21_0() {
     small_zoo("2.21.0");
 }
 
 #[test]
-fn ginkgo_2_27_2() {
+fn slow_ginkgo_2_27_2() {
     small_zoo("2.27.2");
 }
 
@@ -93,14 +93,14 @@ fn ginkgo_2_28_0() {
 }
 
 #[test]
-fn ginkgo_2_34_0() {
+fn slow_ginkgo_2_34_0() {
     small_zoo("2.34.0");
 }
 
 /// A run like those of vendors: a certified matrix of versions and kube-proxy modes, with a JUnit file for
 /// all of them.
 #[test]
-fn a_certified_matrix() {
+fn slow_a_certified_matrix() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["certified"], true)

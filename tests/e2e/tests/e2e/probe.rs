@@ -59,7 +59,7 @@ fn has_probed(cluster: &Cluster<'_>) -> bool {
 }
 
 #[test]
-fn a_fault_ends_a_run_that_requires_a_ready_cluster() {
+fn slow_a_fault_ends_a_run_that_requires_a_ready_cluster() {
     let lab = Lab::new();
     let (cluster, image) = (lab.cluster("west"), AGNHOST);
     let suite = suites::shaped(suites::KUBERNETES);

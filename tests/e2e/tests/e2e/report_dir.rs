@@ -97,7 +97,7 @@ fn files_come_from_the_workers_of_services() {
 }
 
 #[test]
-fn files_go_into_pods_and_come_back() {
+fn slow_files_go_into_pods_and_come_back() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     cluster.server.run_pods();

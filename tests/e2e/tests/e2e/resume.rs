@@ -89,7 +89,7 @@ fn moments(seed: u64) -> impl Iterator<Item = usize> {
 }
 
 #[test]
-fn the_whole_run_is_killed_again_and_again() {
+fn slow_the_whole_run_is_killed_again_and_again() {
     let scratch = Scratch::new();
     let mut program = start(&scratch, file(300));
     let mut moments = moments(7);
@@ -121,7 +121,7 @@ fn the_whole_run_is_killed_again_and_again() {
 }
 
 #[test]
-fn suite_processes_and_guards_are_killed() {
+fn slow_suite_processes_and_guards_are_killed() {
     let scratch = Scratch::new();
     let mut program = start(&scratch, file(300));
     let mut moments = moments(11);
@@ -170,7 +170,7 @@ fn parent(pid: i32) -> Option<i32> {
 }
 
 #[test]
-fn a_resume_waits_for_earlier_processes() {
+fn slow_a_resume_waits_for_earlier_processes() {
     let scratch = Scratch::new();
     let mut program = start(&scratch, file(100));
     wait_for_specs(&scratch, &mut program, 5);
@@ -193,7 +193,7 @@ fn a_resume_waits_for_earlier_processes() {
 }
 
 #[test]
-fn a_run_is_not_resumed_with_another_suite() {
+fn slow_a_run_is_not_resumed_with_another_suite() {
     let scratch = Scratch::new();
     let suite = scratch.path().join("suite.test");
     copy_program(&suites::shaped(VERSION), &suite);
@@ -226,7 +226,7 @@ fn a_run_is_not_resumed_with_another_suite() {
 }
 
 #[test]
-fn a_cancelled_run_is_only_resumed_with_force() {
+fn slow_a_cancelled_run_is_only_resumed_with_force() {
     let scratch = Scratch::new();
     let mut program = start(&scratch, file(400));
     wait_for_specs(&scratch, &mut program, 20);

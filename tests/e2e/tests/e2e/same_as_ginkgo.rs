@@ -18,7 +18,7 @@ fn as_ginkgo_of_the_newest_kubernetes() {
 
 /// `make newest-ginkgo` names another version.
 #[test]
-fn as_the_newest_ginkgo() {
+fn slow_as_the_newest_ginkgo() {
     as_ginkgo(std::env::var("MULTIBEAM_GINKGO").as_deref().unwrap_or(suites::NEWEST));
 }
 

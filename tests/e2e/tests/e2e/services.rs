@@ -79,7 +79,7 @@ fn assert_refusals(scratch: &Scratch, system: &System<'_>) {
 }
 
 #[test]
-fn failures_are_rerun_on_the_same_system() {
+fn slow_failures_are_rerun_on_the_same_system() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let run =
@@ -114,7 +114,7 @@ fn failures_are_rerun_on_the_same_system() {
 }
 
 #[test]
-fn a_worker_with_another_suite_does_not_decide_what_a_run_is() {
+fn slow_a_worker_with_another_suite_does_not_decide_what_a_run_is() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let others = system.workers.pop().unwrap();
@@ -146,7 +146,7 @@ fn a_worker_with_another_suite_does_not_decide_what_a_run_is() {
 }
 
 #[test]
-fn detached_and_cancelled() {
+fn slow_detached_and_cancelled() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let run = system.submit(shaped(12));
@@ -180,7 +180,7 @@ fn assert_whole(scratch: &Scratch, results: &Results) {
 }
 
 #[test]
-fn a_worker_is_killed() {
+fn slow_a_worker_is_killed() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let run = system.submit(shaped(16));
@@ -199,7 +199,7 @@ fn a_worker_is_killed() {
 }
 
 #[test]
-fn a_worker_is_stopped() {
+fn slow_a_worker_is_stopped() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let run = system.submit(shaped(16));
@@ -227,7 +227,7 @@ fn a_worker_is_stopped() {
 }
 
 #[test]
-fn a_worker_that_is_restarted_is_not_waited_for() {
+fn slow_a_worker_that_is_restarted_is_not_waited_for() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let long = json!({"grace": "2s", "lease": "10m", "heartbeat": "1s"});
@@ -250,7 +250,7 @@ fn a_worker_that_is_restarted_is_not_waited_for() {
 }
 
 #[test]
-fn a_new_coordinator_waits_for_unreachable_processes() {
+fn slow_a_new_coordinator_waits_for_unreachable_processes() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let run = system.submit(shaped(8));
@@ -266,7 +266,7 @@ fn a_new_coordinator_waits_for_unreachable_processes() {
 }
 
 #[test]
-fn ctrl_c_without_a_ledger() {
+fn slow_ctrl_c_without_a_ledger() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let path = scratch.run_file("run.yaml", shaped(7));
@@ -284,7 +284,7 @@ fn ctrl_c_without_a_ledger() {
 }
 
 #[test]
-fn a_worker_removes_old_output_once_it_knows_its_runs() {
+fn slow_a_worker_removes_old_output_once_it_knows_its_runs() {
     let scratch = Scratch::new();
     let process = scratch.path().join("w/20260101-000000-0001/s1p1");
     std::fs::create_dir_all(&process).unwrap();
@@ -312,7 +312,7 @@ fn a_worker_removes_old_output_once_it_knows_its_runs() {
 }
 
 #[test]
-fn the_log_includes_what_the_storage_engine_says() {
+fn slow_the_log_includes_what_the_storage_engine_says() {
     let scratch = Scratch::new();
     let args = ["aggregator", "--plaintext", "--listen", "127.0.0.1:0", "--log", "info,sled=trace"];
     let aggregator = scratch.start(args);

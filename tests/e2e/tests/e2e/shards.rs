@@ -107,7 +107,7 @@ fn shards_of_the_zoo_give_the_results_of_one_run() {
 }
 
 #[test]
-fn what_a_job_lists_and_plans_is_what_it_runs_and_an_empty_shard_is_fine() {
+fn slow_what_a_job_lists_and_plans_is_what_it_runs_and_an_empty_shard_is_fine() {
     let (lab, here) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     let file = || {
@@ -171,7 +171,7 @@ fn what_a_job_lists_and_plans_is_what_it_runs_and_an_empty_shard_is_fine() {
 }
 
 #[test]
-fn a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
+fn slow_a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
     let lab = Lab::new();
     let [a, b] = ["a", "b"].map(|name| lab.cluster(name));
     a.server.run_pods();

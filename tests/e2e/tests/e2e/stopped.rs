@@ -100,7 +100,7 @@ fn the_own_worker_joins_again_after_a_pause() {
 }
 
 #[test]
-fn a_remote_worker_joins_again_after_a_pause() {
+fn slow_a_remote_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let run = system.submit(scratch.gated(file()).target("t", &["b"]));

@@ -105,7 +105,7 @@ fn the_lines_of_the_guides_work_in_their_order() {
 
 /// As the scripts of Antrea, k0s, and k3s find their verdicts.
 #[test]
-fn failed_tests_are_found_where_scripts_look() {
+fn slow_failed_tests_are_found_where_scripts_look() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);

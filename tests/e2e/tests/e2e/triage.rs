@@ -114,7 +114,7 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
 }
 
 #[test]
-fn tries_do_not_overlap_and_keep_to_their_budget() {
+fn slow_tries_do_not_overlap_and_keep_to_their_budget() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", focused("States (times out|fails|panics)$").target("t", &["a"]));
     let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 2", 1);
@@ -128,7 +128,7 @@ fn tries_do_not_overlap_and_keep_to_their_budget() {
 }
 
 #[test]
-fn the_findings_of_shards_survive_a_merge_without_secrets() {
+fn slow_the_findings_of_shards_survive_a_merge_without_secrets() {
     let scratch = Scratch::new();
     let file =
         focused("Serial fails alone|States fails$").env("API_TOKEN", "nobody else was there");
@@ -148,7 +148,7 @@ fn the_findings_of_shards_survive_a_merge_without_secrets() {
 }
 
 #[test]
-fn a_stopped_run_gets_its_tries_when_it_is_resumed() {
+fn slow_a_stopped_run_gets_its_tries_when_it_is_resumed() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let file = shaped(20000)
@@ -169,7 +169,7 @@ fn a_stopped_run_gets_its_tries_when_it_is_resumed() {
 }
 
 #[test]
-fn a_repeated_run_gives_rates_and_stays_out_of_histories() {
+fn slow_a_repeated_run_gives_rates_and_stays_out_of_histories() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
     let (printed, run) = new_run(&scratch, "run -f run.yaml --repeat 5", 1);
@@ -197,7 +197,7 @@ fn a_repeated_run_gives_rates_and_stays_out_of_histories() {
 }
 
 #[test]
-fn a_repeated_run_of_all_conformance_specs_proves_nothing() {
+fn slow_a_repeated_run_of_all_conformance_specs_proves_nothing() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let file = shaped(20000)

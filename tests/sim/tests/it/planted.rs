@@ -30,7 +30,7 @@ fn show(fault: Fault, seed: Option<&(u64, String)>) {
 }
 
 #[test]
-fn every_planted_fault_is_found() {
+fn slow_every_planted_fault_is_found() {
     if ran_in_child() {
         return;
     }

@@ -111,7 +111,7 @@ const PATHS: &[&str] = &[
 ];
 
 #[test]
-fn the_rules_hold_in_every_world() {
+fn slow_the_rules_hold_in_every_world() {
     if let Some(seed) = number("SIM_SEED") {
         return replay(seed);
     }

@@ -196,7 +196,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 6, max_shrink_iters: 20, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn all_commands_agree(letters in "[PRS]{1,3}|[PFRS]{1,9}", build_passed: Option<bool>) {
+    fn slow_all_commands_agree(letters in "[PRS]{1,3}|[PFRS]{1,9}", build_passed: Option<bool>) {
         for dialect in DIALECTS {
             agree(dialect, &letters, build_passed);
         }
@@ -204,7 +204,7 @@ proptest! {
 }
 
 #[test]
-fn all_commands_agree_on_every_outcome_and_end() {
+fn slow_all_commands_agree_on_every_outcome_and_end() {
     for dialect in DIALECTS {
         for (letters, build_passed) in [("PFRS", None), ("PR", Some(false)), ("S", Some(true))] {
             agree(dialect, letters, build_passed);

@@ -107,7 +107,7 @@ fn decompression_bombs_are_stopped() {
 }
 
 #[test]
-fn a_limit_that_is_reached_within_a_file_is_reported_as_a_limit() {
+fn slow_a_limit_that_is_reached_within_a_file_is_reported_as_a_limit() {
     let xml = format!("<testsuites><testsuite>{}", "<a></a>".repeat(12 << 20));
     let bomb =
         archive(|builder| add(builder, EntryType::Regular, "junit_01.xml", "", xml.as_bytes()));

@@ -29,7 +29,7 @@ fn suite_that_waits(scratch: &Scratch) -> PathBuf {
 }
 
 #[test]
-fn a_cause_is_on_a_page_that_is_fetched_from_a_restored_backup() {
+fn slow_a_cause_is_on_a_page_that_is_fetched_from_a_restored_backup() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     offer_watches(&cluster);
@@ -72,7 +72,7 @@ fn a_cause_is_on_a_page_that_is_fetched_from_a_restored_backup() {
 }
 
 #[test]
-fn a_worker_that_has_left_is_still_in_the_timeline_of_the_next_coordinator() {
+fn slow_a_worker_that_has_left_is_still_in_the_timeline_of_the_next_coordinator() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let file = shaped(5000).env("SHAPED_NEEDS_API", "");
@@ -91,7 +91,7 @@ fn a_worker_that_has_left_is_still_in_the_timeline_of_the_next_coordinator() {
 }
 
 #[test]
-fn what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
+fn slow_what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let mut rng = fastrand::Rng::with_seed(1);
@@ -119,7 +119,7 @@ fn what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
 }
 
 #[test]
-fn a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
+fn slow_a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let file = shaped(5000).env("SHAPED_NEEDS_API", "");
@@ -140,7 +140,7 @@ fn a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
 }
 
 #[test]
-fn the_grid_knows_the_clusters_and_skips_of_detached_nights() {
+fn slow_the_grid_knows_the_clusters_and_skips_of_detached_nights() {
     let lab = Lab::new();
     let scratch = Scratch::new();
     let cluster = lab.cluster("a");

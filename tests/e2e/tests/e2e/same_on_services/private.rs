@@ -22,7 +22,7 @@ fn open_files(path: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn ledgers_backups_and_output_are_private_even_in_open_directories() {
+fn slow_ledgers_backups_and_output_are_private_even_in_open_directories() {
     let scratch = Scratch::new();
     // As volumes are. A worker makes `a-1` and `a-2` by itself.
     for name in ["ledger", "b-1", "volume"] {

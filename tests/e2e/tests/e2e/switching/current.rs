@@ -25,7 +25,7 @@ fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
 }
 
 #[test]
-fn a_new_cluster_does_not_get_the_run_of_the_old_one() {
+fn slow_a_new_cluster_does_not_get_the_run_of_the_old_one() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -44,7 +44,7 @@ fn a_new_cluster_does_not_get_the_run_of_the_old_one() {
 }
 
 #[test]
-fn the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_the_user() {
+fn slow_the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_the_user() {
     let lab = Lab::new();
     let mut east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -58,7 +58,7 @@ fn the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_the_us
 }
 
 #[test]
-fn a_refused_run_does_not_get_the_results_of_the_last_one() {
+fn slow_a_refused_run_does_not_get_the_results_of_the_last_one() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -77,7 +77,7 @@ fn a_refused_run_does_not_get_the_results_of_the_last_one() {
 }
 
 #[test]
-fn a_dry_run_leaves_results_that_prove_and_teach_nothing() {
+fn slow_a_dry_run_leaves_results_that_prove_and_teach_nothing() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -117,7 +117,7 @@ fn a_dry_run_leaves_results_that_prove_and_teach_nothing() {
 }
 
 #[test]
-fn a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
+fn slow_a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -160,7 +160,7 @@ fn a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
 }
 
 #[test]
-fn delete_waits_until_the_namespaces_of_its_runs_are_gone() {
+fn slow_delete_waits_until_the_namespaces_of_its_runs_are_gone() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -186,7 +186,7 @@ fn delete_waits_until_the_namespaces_of_its_runs_are_gone() {
 }
 
 #[test]
-fn delete_waits_for_a_program_that_takes_no_more_requests() {
+fn slow_delete_waits_for_a_program_that_takes_no_more_requests() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);

@@ -18,7 +18,7 @@ fn replay(script: &str) -> String {
 }
 
 #[test]
-fn minikube_passes_a_flag_of_the_log() {
+fn slow_minikube_passes_a_flag_of_the_log() {
     let stdout = replay(
         r#"
         sonobuoy run --plugin-env=e2e.E2E_EXTRA_ARGS="--ginkgo.v" --mode=certified-conformance --wait --alsologtostderr >&2
@@ -30,7 +30,7 @@ fn minikube_passes_a_flag_of_the_log() {
 }
 
 #[test]
-fn rancher_looks_for_the_word_deleted() {
+fn slow_rancher_looks_for_the_word_deleted() {
     let stdout = replay(
         r#"
         sonobuoy --alsologtostderr run --kubeconfig=$KUBECONFIG --mode=quick --kubernetes-version=v1.36.2 \
@@ -45,7 +45,7 @@ fn rancher_looks_for_the_word_deleted() {
 }
 
 #[test]
-fn bottlerocket_generates_the_plugins_of_its_workloads() {
+fn slow_bottlerocket_generates_the_plugins_of_its_workloads() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -70,7 +70,7 @@ fn bottlerocket_generates_the_plugins_of_its_workloads() {
 }
 
 #[test]
-fn sovereign_cloud_stack_tries_its_pipeline_with_a_dry_run() {
+fn slow_sovereign_cloud_stack_tries_its_pipeline_with_a_dry_run() {
     let stdout = replay(
         r#"
         s="sonobuoy --kubeconfig $KUBECONFIG"
@@ -85,7 +85,7 @@ fn sovereign_cloud_stack_tries_its_pipeline_with_a_dry_run() {
 }
 
 #[test]
-fn metalk8s_runs_on_a_machine_that_cannot_get_the_suite() {
+fn slow_metalk8s_runs_on_a_machine_that_cannot_get_the_suite() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{FAILS, PASSES, assert_has, focused, job_summary, new_run, output, shell, triage};
 
 #[test]
-fn known_failures_are_shown_and_do_not_fail_the_job() {
+fn slow_known_failures_are_shown_and_do_not_fail_the_job() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", focused("States fails$|States passes").target("t", &["a"]));
     scratch.write(
@@ -37,7 +37,7 @@ fn known_failures_are_shown_and_do_not_fail_the_job() {
 }
 
 #[test]
-fn notes_cover_nothing_but_failed_specs() {
+fn slow_notes_cover_nothing_but_failed_specs() {
     let with = |other: &str| focused(&format!("States fails$|{other}"));
     for (file, status, why) in [
         (with("States passes").env("ZOO_AFTERSUITE_FAIL", "1"), 1, "a suite node failed"),
@@ -62,7 +62,7 @@ fn notes_cover_nothing_but_failed_specs() {
 }
 
 #[test]
-fn a_merge_with_notes_needs_all_shards_and_no_error_of_a_job() {
+fn slow_a_merge_with_notes_needs_all_shards_and_no_error_of_a_job() {
     let scratch = Scratch::new();
     scratch.write("notes", "known States");
     scratch.run_file("run.yaml", focused("States (fails|panics)$").target("t", &["a"]));
@@ -84,7 +84,7 @@ fn a_merge_with_notes_needs_all_shards_and_no_error_of_a_job() {
 }
 
 #[test]
-fn a_certified_run_takes_no_notes() {
+fn slow_a_certified_run_takes_no_notes() {
     let scratch = Scratch::new();
     scratch.write("notes", "known States");
     scratch.run_file(

@@ -72,7 +72,7 @@ fn attach_ends_with_the_files_and_the_conclusion_of_the_run() {
 }
 
 #[test]
-fn a_service_keeps_the_notes_of_a_run() {
+fn slow_a_service_keeps_the_notes_of_a_run() {
     let suite = Generated::new(&[it("ships", &["fail"])]);
     let system = System::start(&suite.scratch);
     suite.run_file(|file| file.set(&["notes"], "notes").target("t", &["b"]));

@@ -7,14 +7,14 @@ use super::{RUN, assert_has};
 use crate::support::generated::{Generated, check_after, it, marked, node, ordered};
 
 #[test]
-fn no_note_covers_a_crash() {
+fn slow_no_note_covers_a_crash() {
     let suite = Generated::new(&[it("imports", &["goroutine"]), node("AfterSuite", &["fail"])]);
     suite.scratch.write("notes", "known imports");
     assert_has(&suite.output(&format!("{RUN} --notes notes"), 1), "The job fails");
 }
 
 #[test]
-fn a_known_failure_does_not_hide_the_status_of_test_main() {
+fn slow_a_known_failure_does_not_hide_the_status_of_test_main() {
     for (other, after, status) in
         [("pass", "", 0), ("leak", "", 1), ("skip", "leak", 1), ("pass", "fail", 1)]
     {
@@ -27,7 +27,7 @@ fn a_known_failure_does_not_hide_the_status_of_test_main() {
 }
 
 #[test]
-fn nor_does_one_in_the_same_container_or_with_the_same_text() {
+fn slow_nor_does_one_in_the_same_container_or_with_the_same_text() {
     for (other, status) in [("pass", 0), ("leak", 1)] {
         let steps = [it("exports", &[other]), it("imports", &["fail"])];
         let suite = Generated::new(&[ordered("A backup", &steps)]);
@@ -42,7 +42,7 @@ fn nor_does_one_in_the_same_container_or_with_the_same_text() {
 }
 
 #[test]
-fn a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
+fn slow_a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
     let suite = Generated::new(&[it("imports", &["fail"]), it("imports", &["leak"])]);
     suite.scratch.write("notes", "known imports");
     for line in [&format!("{RUN} --shard 1/1 --results jobs"), "merge jobs"] {
@@ -51,7 +51,7 @@ fn a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
 }
 
 #[test]
-fn a_data_race_outlasts_a_stop() {
+fn slow_a_data_race_outlasts_a_stop() {
     let suite = Generated::new(&[
         it("counts", &["race"]),
         marked("Serial", it("waits", &["pause+hang", "pass"])),
@@ -61,7 +61,7 @@ fn a_data_race_outlasts_a_stop() {
 }
 
 #[test]
-fn an_after_suite_that_was_killed_runs_again() {
+fn slow_an_after_suite_that_was_killed_runs_again() {
     for spec in [it("works", &["pass"]), marked("Serial", it("works", &["pass"]))] {
         let suite = Generated::new(&[spec, node("AfterSuite", &["pause+fail"])]);
         let _ = suite.interrupt(RUN, Signal::SIGKILL);
@@ -70,7 +70,7 @@ fn an_after_suite_that_was_killed_runs_again() {
 }
 
 #[test]
-fn a_rerun_has_the_specs_that_a_failure_kept_from_running() {
+fn slow_a_rerun_has_the_specs_that_a_failure_kept_from_running() {
     let backup = [
         node("BeforeAll", &["fail", "pass"]),
         it("is written", &["pass"]),
@@ -95,7 +95,7 @@ fn a_rerun_has_the_specs_that_a_failure_kept_from_running() {
 }
 
 #[test]
-fn another_command_does_not_replace_a_failed_shard() {
+fn slow_another_command_does_not_replace_a_failed_shard() {
     let suite = Generated::new(&[it("reads", &["pass"]), it("writes", &["fail-with=disk"])]);
     for shard in [1, 2] {
         for store in ["disk", "memory"] {
@@ -108,7 +108,7 @@ fn another_command_does_not_replace_a_failed_shard() {
 }
 
 #[test]
-fn the_last_node_of_each_cluster_sees_the_specs_of_all() {
+fn slow_the_last_node_of_each_cluster_sees_the_specs_of_all() {
     let specs = ["asks for the check", "works"].map(|text| it(text, &["meet=east,west"]));
     let suite = Generated::new(
         &[&specs[..], &[check_after("asks for the check", "fail-on=east")]].concat(),
@@ -121,7 +121,7 @@ fn the_last_node_of_each_cluster_sees_the_specs_of_all() {
 }
 
 #[test]
-fn the_last_node_sees_the_specs_of_all_workers_once() {
+fn slow_the_last_node_sees_the_specs_of_all_workers_once() {
     let specs = (0..12).map(|step| it(&format!("step {step}"), &["slow"]));
     let nodes: Vec<_> = specs
         .chain([marked("Serial", it("is alone", &["pass"])), check_after("step 0", "fail")])
@@ -135,7 +135,7 @@ fn the_last_node_sees_the_specs_of_all_workers_once() {
 }
 
 #[test]
-fn the_marker_of_kubernetes_runs_in_each_shard_and_counts_once() {
+fn slow_the_marker_of_kubernetes_runs_in_each_shard_and_counts_once() {
     const MARKER: &str = "should enable checking invariant metrics";
     let suite = Generated::new(&[
         it(MARKER, &["pass"]),

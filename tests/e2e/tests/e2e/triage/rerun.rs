@@ -8,7 +8,7 @@ use crate::in_cluster::with_launcher;
 use crate::support::lab::{Lab, shaped, target};
 
 #[test]
-fn failures_run_again_from_any_results_which_also_have_logs() {
+fn slow_failures_run_again_from_any_results_which_also_have_logs() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a"]));
     output(&scratch, "run -f run.yaml --results jobs --confirm-failures", 1);
@@ -45,7 +45,7 @@ fn failures_run_again_from_any_results_which_also_have_logs() {
 }
 
 #[test]
-fn a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
+fn slow_a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
     let scratch = Scratch::new();
     let file = focused("States").set(&["suite", "skip"], json!(["panics"]));
     scratch.run_file("run.yaml", file.target("t", &["a"]));
@@ -82,7 +82,7 @@ fn a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
 }
 
 #[test]
-fn a_ledger_from_elsewhere_gives_only_names_and_a_run_file_says_where_its_runs_are() {
+fn slow_a_ledger_from_elsewhere_gives_only_names_and_a_run_file_says_where_its_runs_are() {
     let scratch = Scratch::new();
     let file = focused("States fails$").set(&["results", "dir"], json!("download"));
     scratch.run_file("other.yaml", file.target("t", &["a"]));
@@ -101,7 +101,7 @@ fn a_ledger_from_elsewhere_gives_only_names_and_a_run_file_says_where_its_runs_a
 }
 
 #[test]
-fn one_new_cluster_does_not_stand_for_several_targets() {
+fn slow_one_new_cluster_does_not_stand_for_several_targets() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     scratch.run_file("run.yaml", focused("States fails$").target("t", &["a"]).target("u", &["b"]));
     let (first, new) = (new_run(&scratch, "run -f run.yaml", 1).1.run(), lab.cluster("new"));
@@ -110,7 +110,7 @@ fn one_new_cluster_does_not_stand_for_several_targets() {
 }
 
 #[test]
-fn flags_replace_the_cluster_of_a_run_and_keep_its_other_settings() {
+fn slow_flags_replace_the_cluster_of_a_run_and_keep_its_other_settings() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let (mut old, new) = (lab.cluster("old"), lab.cluster("new"));
     let file = shaped(20000)
@@ -131,7 +131,7 @@ fn flags_replace_the_cluster_of_a_run_and_keep_its_other_settings() {
 }
 
 #[test]
-fn pods_confirm_failures_and_show_a_missing_spec_at_the_end() {
+fn slow_pods_confirm_failures_and_show_a_missing_spec_at_the_end() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     cluster.server.run_pods();

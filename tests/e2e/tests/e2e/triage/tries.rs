@@ -6,7 +6,7 @@ use super::{RUN, assert_has, output, tally};
 use crate::support::generated::{Generated, it, marked, node};
 
 #[test]
-fn a_try_whose_process_fails_has_not_passed() {
+fn slow_a_try_whose_process_fails_has_not_passed() {
     let suite = Generated::new(&[it("stops", &["leak+fail", "leak"])]);
     suite.output(&format!("{RUN} --confirm-failures"), 1);
     let run = suite.results();
@@ -17,7 +17,7 @@ fn a_try_whose_process_fails_has_not_passed() {
 }
 
 #[test]
-fn tries_and_rounds_have_the_name_of_their_target() {
+fn slow_tries_and_rounds_have_the_name_of_their_target() {
     let suite = Generated::new(&[it("reaches the gateway", &["fail-in=ipv6"])]);
     suite.run_file(|file| file.target("ipv4", &["a"]).target("ipv6", &["b"]));
     assert_has(&suite.output("run -f run.yaml --confirm-failures", 1), "fails alone, 3 of 3");
@@ -25,7 +25,7 @@ fn tries_and_rounds_have_the_name_of_their_target() {
 }
 
 #[test]
-fn tries_keep_the_report_that_the_suite_has_written() {
+fn slow_tries_keep_the_report_that_the_suite_has_written() {
     let writes = marked("Writes", node("ReportAfterSuite", &["pass"]));
     let suite =
         Generated::new(&[it("adds", &["fail", "pass"]), it("subtracts", &["pass"]), writes]);
@@ -34,7 +34,7 @@ fn tries_keep_the_report_that_the_suite_has_written() {
 }
 
 #[test]
-fn tries_keep_the_cover_profile() {
+fn slow_tries_keep_the_cover_profile() {
     let binary = suites::built(suites::KUBERNETES, "covered.test");
     let [plain, tried] = ["", "--confirm-failures --confirm-specs 1"].map(|flags| {
         let scratch = Scratch::new();
@@ -50,7 +50,7 @@ fn tries_keep_the_cover_profile() {
 }
 
 #[test]
-fn findings_with_a_large_unknown_key_take_little_memory() {
+fn slow_findings_with_a_large_unknown_key_take_little_memory() {
     let suite = Generated::new(&[it("works", &["pass"])]);
     suite.output(RUN, 0);
     let run = suite.results();

@@ -273,7 +273,7 @@ fn assert_group(stored: &Stored, directories: &str) {
 }
 
 #[test]
-fn a_group_and_its_backup() {
+fn slow_a_group_and_its_backup() {
     for stored in every_release() {
         // Tests of another checkout may be using the same addresses.
         let lock = File::create(Path::new(PLACE).join("group.lock")).unwrap();

@@ -1,0 +1,9 @@
+//! Topics whose tests are all slow, so only `make test-slow` runs them.
+
+mod group;
+mod host;
+mod large_reports;
+mod network;
+mod search;
+mod takeover;
+mod tracing;
