@@ -14,7 +14,7 @@ pub use table::{FIELDS, FieldInfo};
 pub(crate) use table::{directory_hint, is_directory};
 
 /// An example of a product file with comments. It is valid as it is.
-pub const EXAMPLE: &str = include_str!("../../examples/product.yaml");
+pub const EXAMPLE: &str = include_str!("../examples/product.yaml");
 
 /// A valid product file.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -28,8 +28,8 @@ pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> 
     };
     Page::new(&format!("API coverage of {scope}"))
         .wide()
-        .style(include_str!("page.css"))
-        .script(include_str!("map.js"))
+        .style(include_str!("page/page.css"))
+        .script(include_str!("page/map.js"))
         .introduction(introduction(&summary.eligible))
         .section("map", "Map", map(&own))
         .section("releases", "Releases", releases(progress))

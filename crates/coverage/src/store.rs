@@ -21,13 +21,13 @@ pub use age::Outdated;
 pub use sql::{Answer, Cell};
 
 /// The tables.
-const TABLES: &str = include_str!("schema.sql");
+const TABLES: &str = include_str!("store/schema.sql");
 
 /// The views.
-const VIEWS: &str = include_str!("views.sql");
+const VIEWS: &str = include_str!("store/views.sql");
 
 /// Brings the tables of format 1 to the next one.
-const FROM_1: &str = include_str!("from_1.sql");
+const FROM_1: &str = include_str!("store/from_1.sql");
 
 /// Marks a database as a store.
 const APPLICATION: i64 = 0x4d62_636f;

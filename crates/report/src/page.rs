@@ -29,7 +29,7 @@ use crate::input::Run;
 use words::{clock_with_date, count, list, span};
 
 /// What only this page needs.
-const STYLE: &str = include_str!("style.css");
+const STYLE: &str = include_str!("page/style.css");
 
 /// How many failures are linked to. Each link in a chart repeats the name of its spec.
 const MAX_LINKS: usize = 500;

@@ -24,8 +24,8 @@ use crate::news::News;
 use crate::results::{Column, Sign};
 use crate::series::{Head, Row, RunState, Series, Status};
 
-const STYLE: &str = include_str!("grid.css");
-const SCRIPT: &str = include_str!("order.js");
+const STYLE: &str = include_str!("html/grid.css");
+const SCRIPT: &str = include_str!("html/order.js");
 
 /// How many runs are shown, the newest first.
 const MAX_RUNS: usize = 200;
