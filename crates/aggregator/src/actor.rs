@@ -23,8 +23,8 @@ use multibeam_rt::clock::now_us;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-use crate::LedgerError;
 use crate::actor::shared::Shared;
+use crate::error::LedgerError;
 use crate::peers::{PeerEvent, Peers};
 use crate::store::Disk;
 

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use crate::actor::shared::Shared;
 use crate::actor::{Message, Question, is_large};
+use crate::error::{Leader, LedgerError};
 use crate::metrics::{Writes, commit_times};
-use crate::{Leader, LedgerError};
 
 /// How the ledger ended, once it has.
 pub(crate) type End = Option<Result<(), Arc<LedgerError>>>;

@@ -27,7 +27,8 @@ use multibeam_results::layout::{
 };
 use multibeam_results::required_tests;
 
-use crate::{Handle, LedgerError};
+use crate::error::LedgerError;
+use crate::handle::Handle;
 
 pub use follow::Follower;
 #[doc(hidden)]

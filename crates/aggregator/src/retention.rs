@@ -7,7 +7,7 @@ use multibeam_model::command::Command;
 use multibeam_model::{RunId, Timestamp};
 use multibeam_rt::clock::wall_ns;
 
-use crate::Handle;
+use crate::handle::Handle;
 
 /// How often to look for old runs.
 const LOOK: Duration = Duration::from_secs(600);

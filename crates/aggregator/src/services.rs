@@ -17,9 +17,10 @@ use multibeam_proto::aggregator::v1::ledger_server::LedgerServer;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use tonic::Status;
 
+use crate::error::LedgerError;
+use crate::handle::Handle;
 use crate::render::FileError;
 use crate::store::Acquaintances;
-use crate::{Handle, LedgerError};
 
 pub use forward::{Connect, Forward, LEADER};
 pub use group::GroupService;

@@ -8,7 +8,7 @@ use multibeam_results::archive::Archive;
 use multibeam_results::{ExportError, Input};
 use sha2::{Digest as _, Sha256};
 
-use crate::Submission;
+use crate::plan::Submission;
 
 /// Bytes that are hashed at a time.
 const CHUNK: usize = 64 << 10;

@@ -114,7 +114,7 @@ pub fn file_text(file: &ProductFile) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parse;
+    use crate::product_file::parse;
 
     const ANSWERS: &str = "Yoyodyne\nTurbo \"T\"\n1.30\nboat\ninstaller\nOne sentence: yes.\nyoyo\n\
         https://yoyo.dyne\n\nhttps://yoyo.dyne/docs\n\na@yoyo.dyne\n../x\nturbo\n.\nturbo up\n  wait\n.\n";

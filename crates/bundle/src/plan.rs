@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_conformance::Minor;
 use multibeam_results::{RunJson, TargetJson};
 
-use crate::{EXAMPLE, Product, ProductFile, parse};
+use crate::product_file::{EXAMPLE, Product, ProductFile, parse};
 
 /// A submission to write.
 #[derive(Debug, Clone)]

@@ -6,7 +6,8 @@ use multibeam_conformance::rules::Status;
 use multibeam_conformance::{Checked, Verdict};
 use multibeam_model::markdown::code;
 
-use crate::{FILES, Submission};
+use crate::FILES;
+use crate::plan::Submission;
 
 /// The most findings of a rule that are listed.
 const SHOWN: usize = 5;

@@ -8,7 +8,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::markdown::{block, cell, code};
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
 
-use crate::Submission;
+use crate::plan::Submission;
 use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
 
 /// The most characters of a cause. The rest is output of a process.

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 pub use error::{EntryFault, InputError};
 
-use crate::Evidence;
+use crate::evidence::Evidence;
 use collector::{Collector, Reading};
 
 /// Reads all paths, and returns the evidence for each place, in the order of the paths. Single files in the

@@ -175,7 +175,7 @@ impl Store {
     /// # Errors
     /// When it knows no earlier release, or not the operations of this one.
     pub fn check_earlier(&self, release: Minor) -> Result<(), StoreError> {
-        if let Some(crate::Outdated::Operations { .. }) = self.outdated(release)? {
+        if let Some(crate::store::Outdated::Operations { .. }) = self.outdated(release)? {
             return Err(StoreError::Operations(release));
         }
         let any = "select exists (select 1 from releases where release < ?)";

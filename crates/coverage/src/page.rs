@@ -87,8 +87,8 @@ mod tests {
     use multibeam_conformance::Minor;
 
     use super::*;
-    use crate::Store;
     use crate::answers::summary;
+    use crate::store::Store;
 
     #[test]
     fn the_map_and_the_table_have_all_operations() {

@@ -9,11 +9,13 @@ use std::collections::BTreeMap;
 use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
 
+use crate::Rules;
+use crate::digest::{Digest, Kind, Verdict};
+use crate::grid::{Grid, Wanted};
+use crate::notes::Notes;
+use crate::results::{Column, End, Results};
+use crate::series::{RunState, Series, State, Status};
 use crate::show::{badge, github, json, junit, markdown, words};
-use crate::{
-    Column, Digest, End, Grid, Kind, Notes, Results, Rules, RunState, Series, State, Status,
-    Verdict, Wanted,
-};
 
 const DAY: i64 = 86_400_000_000_000;
 

@@ -16,10 +16,10 @@ use tokio::time::{sleep, timeout};
 use trials::{Outcomes, Trials};
 
 use crate::client::{Cluster, said};
-use crate::doctor::room::Places;
-use crate::doctor::{Finding, Severity, Wanted, diagnose_in_run, some};
+use crate::diagnosis::doctor::room::Places;
+use crate::diagnosis::doctor::{Finding, Severity, Wanted, diagnose_in_run, some};
+use crate::diagnosis::probe::{ProbeSettings, UNPROBED_ADVICE};
 use crate::pods::namespace::{Purpose, Scratch};
-use crate::probe::{ProbeSettings, UNPROBED_ADVICE};
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);

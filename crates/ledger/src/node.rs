@@ -39,7 +39,8 @@ use multibeam_model::{Epoch, Moment};
 use raft::eraftpb::{Message, MessageType};
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
-use crate::{Ledger, SnapshotError};
+use crate::Ledger;
+use crate::snapshot::SnapshotError;
 use disk::{Install, NodeId, ReadLog, Recovered, Write};
 use envelope::Received;
 use incumbent::Incumbent;

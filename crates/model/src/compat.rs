@@ -1,7 +1,7 @@
 //! How options are written into a [`RunSpec`](crate::run::RunSpec), which cannot get new fields: as variables, modes,
 //! and names. Stored runs, scripts, and services of earlier releases rely on these bytes.
 
-use crate::Cause;
+use crate::outcome::Cause;
 use crate::run::{RunMode, SuiteSpec, TargetSpec};
 
 /// Makes discovery ask a suite for `--version`, which releases up to 0.3.0 always did.

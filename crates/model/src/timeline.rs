@@ -174,7 +174,8 @@ impl Recorder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{GroupId, LossCause, TargetId};
+    use crate::ids::{GroupId, TargetId};
+    use crate::outcome::LossCause;
 
     #[test]
     fn an_outage_lasts_until_its_own_cluster_is_ready_and_is_kept_once() {

@@ -9,7 +9,8 @@ use std::fs;
 use multibeam_model::Timestamp;
 use tempfile::TempDir;
 
-use crate::{Outcome, Role, Run, TargetRun};
+use crate::model::{Role, Run, TargetRun};
+use crate::outcome::Outcome;
 
 /// The beginning of 2026.
 const NOW: Timestamp = Timestamp(1_767_225_600_000_000_000);
@@ -26,13 +27,13 @@ fn tree(files: &[(&str, &str)]) -> TempDir {
 
 /// The run in a directory with these files.
 fn read(files: &[(&str, &str)]) -> Run {
-    crate::read(tree(files).path(), NOW).unwrap()
+    crate::place::read(tree(files).path(), NOW).unwrap()
 }
 
 /// The tests that count, each with the letter for its outcome, or the message of its failure.
 fn tests(target: &TargetRun) -> Vec<String> {
     let counted = target.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
-    let line = |test: &crate::Test| match &test.outcome {
+    let line = |test: &crate::model::Test| match &test.outcome {
         Outcome::Passed => format!("{} P", test.name),
         Outcome::Flaked => format!("{} R", test.name),
         Outcome::Skipped => format!("{} S", test.name),

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use flate2::write::GzEncoder;
 use flate2::{Compression, GzBuilder};
 
-use crate::ExportError;
+use crate::error::ExportError;
 use crate::input::Input;
 
 /// An archive that is being written. Files are added in the order of their names.

@@ -3,10 +3,11 @@
 use multibeam_model::LossCause;
 use multibeam_model::compat::{Round, has_rounds, idle_waits};
 
+use crate::conclusion::Conclusion;
 use crate::plugins::ONLY_PLUGINS;
 use crate::problem::{Kind, Problem};
+use crate::run_json::{RunJson, TargetJson};
 use crate::triage::{Noted, Triage};
-use crate::{Conclusion, RunJson, TargetJson};
 
 /// Why a run without a mode is not certifiable, if it was not meant to be.
 pub const UNCERTIFIED: &str = "it does not ask for a certified run";

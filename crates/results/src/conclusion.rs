@@ -7,8 +7,8 @@ use multibeam_model::spec_text::squeeze;
 use serde::Serialize;
 
 use crate::problem::{Kind, Problem};
+use crate::run_json::{RunJson, TargetJson};
 use crate::triage::{MAX_REASONS, NotedSpec, Row, Section, Tally, Triage};
-use crate::{RunJson, TargetJson};
 
 /// The exit status for wrong input.
 const WRONG_INPUT: u8 = 3;

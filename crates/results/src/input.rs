@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use crate::ExportError;
+use crate::error::ExportError;
 
 /// A file to read, and its length.
 pub struct Input<'a> {

@@ -11,7 +11,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
-use crate::RunJson;
+use crate::run_json::RunJson;
 
 /// The directory of a target with a directory for each plugin.
 pub const PLUGINS: &str = "plugins";

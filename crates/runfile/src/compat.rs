@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Contents, Examined, Mode, PluginList, read};
+use crate::mode::Mode;
+use crate::settings::plugins::PluginList;
+use crate::{Contents, Examined, read};
 
 /// Does the same as [`examine`](crate::examine), and also returns what the file says about plugins.
 #[must_use]

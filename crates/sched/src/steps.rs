@@ -30,7 +30,7 @@ use multibeam_model::SessionId;
 use multibeam_model::link::StopHow;
 use multibeam_model::outcome::Verdict;
 
-use crate::Output;
+use crate::messages::Output;
 use crate::state::process::StopReason;
 use crate::state::run::Run;
 

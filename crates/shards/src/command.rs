@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use multibeam_ginkgo::report::GoTime;
 use serde::{Deserialize, Serialize};
 
-use crate::Shard;
+use crate::shard::Shard;
 
 /// One try of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,8 +12,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::Shard;
 use crate::balance::{Work, balance};
+use crate::shard::Shard;
 
 /// The selected specs of each shard, by the text that Ginkgo's filters match, and sorted by it.
 ///

@@ -6,7 +6,8 @@ use multibeam_ginkgo::report::GoTime;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{Division, Shard};
+use crate::division::Division;
+use crate::shard::Shard;
 
 /// The name of the file with a [`Record`].
 pub const SHARD_JSON: &str = "shard.json";

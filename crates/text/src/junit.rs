@@ -6,7 +6,8 @@ use std::io;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
-use crate::{ci, visible};
+use crate::ci;
+use crate::safe::visible;
 
 /// A `<testsuite>`.
 #[derive(Clone, Debug, Default, PartialEq)]

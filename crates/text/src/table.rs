@@ -1,6 +1,7 @@
 //! Tables with aligned columns.
 
-use crate::{clean, width};
+use crate::safe::clean;
+use crate::width;
 
 /// The head of a column. One that is made from a text is flushed right if all of its values are numbers.
 #[derive(Clone, Debug)]

@@ -96,7 +96,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::clean;
+    use crate::safe::clean;
 
     #[test]
     fn text_is_cut_at_columns_not_at_characters() {

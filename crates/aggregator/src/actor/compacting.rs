@@ -13,7 +13,7 @@ use multibeam_ledger::node::Compaction;
 use multibeam_ledger::node::disk::Compact;
 use multibeam_rt::background::{Priority, in_background};
 
-use crate::LedgerError;
+use crate::error::LedgerError;
 
 /// How far a newer state has got on its way to the disk.
 #[derive(Default)]

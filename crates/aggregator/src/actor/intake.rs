@@ -3,7 +3,7 @@
 use multibeam_ledger::node::io::Input;
 
 use super::{Message, Owner, Question};
-use crate::LedgerError;
+use crate::error::LedgerError;
 use crate::peers::PeerEvent;
 use crate::store::Disk;
 

@@ -5,7 +5,7 @@ use multibeam_ledger::node::io::{Answer, Outgoing, SnapshotOrder, Ticket};
 use tokio::time::Instant;
 
 use super::{Compacting, Owner};
-use crate::LedgerError;
+use crate::error::LedgerError;
 use crate::store::Disk;
 
 impl<D: Disk> Owner<D> {

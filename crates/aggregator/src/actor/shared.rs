@@ -14,7 +14,7 @@ use multibeam_ledger::node::disk::ReadLog;
 use tokio::sync::Semaphore;
 
 use super::Limits;
-use crate::LedgerError;
+use crate::error::LedgerError;
 use crate::metrics::Writes;
 use crate::store::SharedReader;
 

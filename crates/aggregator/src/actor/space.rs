@@ -9,7 +9,7 @@ use multibeam_ledger::node::io::Input;
 use multibeam_model::command::{Change, Command, Decision};
 
 use super::Owner;
-use crate::LedgerError;
+use crate::error::LedgerError;
 use crate::store::{Disk, DiskSpace};
 
 /// The time between two checks of the disk.

@@ -17,7 +17,7 @@ use super::shared::Shared;
 use super::space::Space;
 use super::watchdog::{self, Looks, STANDSTILL};
 use super::{Compacting, Limits, Owner};
-use crate::LedgerError;
+use crate::error::LedgerError;
 use crate::handle::{End, Handle};
 use crate::peers::{PeerEvent, Peers};
 use crate::store::{Disk, Identity};

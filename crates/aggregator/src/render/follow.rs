@@ -11,7 +11,7 @@ use multibeam_model::spec_id::SpecId;
 use multibeam_model::{RunId, TargetId};
 
 use super::{FileError, PayloadError, catalog, payload, run_spec};
-use crate::Handle;
+use crate::handle::Handle;
 
 /// The position of a reader of the log.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use multibeam_results::run_json::FailedProcessJson;
 
 use super::incidents::cluster_name;
 use super::{PayloadError, payload};
-use crate::Handle;
+use crate::handle::Handle;
 
 /// The failed processes of a target, by session and number.
 pub(super) fn failed_processes(

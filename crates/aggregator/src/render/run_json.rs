@@ -25,7 +25,7 @@ use super::incidents::{cluster_name, cut_output, over_limit, refused_workers};
 use super::processes::failed_processes;
 use super::suite::go_time;
 use super::{FileError, catalog};
-use crate::Handle;
+use crate::handle::Handle;
 
 /// Sums a run up. Reads its catalogs, and no report but those of failed processes.
 ///

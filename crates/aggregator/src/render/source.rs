@@ -16,7 +16,7 @@ use multibeam_model::{LossCause, TargetId};
 
 use super::suite::go_time;
 use super::{FileError, PayloadError, admission, dialect, payload, suite};
-use crate::Handle;
+use crate::handle::Handle;
 
 /// One target's merged report.
 #[derive(Debug)]

@@ -17,7 +17,8 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::ledger_status;
-use crate::{Handle, Leader, LedgerError};
+use crate::error::{Leader, LedgerError};
+use crate::handle::Handle;
 
 /// Set by a member on a call that it passes on, so that nobody passes it on again.
 const FORWARDED: &str = "multibeam-forwarded";
@@ -154,7 +155,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
-    use crate::Aggregator;
+    use crate::actor::Aggregator;
     use crate::store::MemoryDisk;
 
     #[tokio::test]

@@ -10,8 +10,9 @@ use multibeam_proto::aggregator::v1::group_server::Group;
 use tonic::{Request, Response, Status};
 
 use super::forward::{Forward, at_the_leader};
+use crate::error::LedgerError;
+use crate::handle::Handle;
 use crate::store::Acquaintances;
-use crate::{Handle, LedgerError};
 
 /// Serves the group.
 #[derive(Clone, Debug)]

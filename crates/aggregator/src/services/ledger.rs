@@ -19,7 +19,8 @@ use tonic::{Request, Response, Status};
 use super::clusters::{Clusters, cluster_of};
 use super::forward::{Forward, at_the_leader};
 use super::{chunk, ledger_status};
-use crate::{Handle, LedgerError};
+use crate::error::LedgerError;
+use crate::handle::Handle;
 
 /// Serves the ledger.
 #[derive(Clone, Debug)]

@@ -20,7 +20,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{CHUNKS_AHEAD, file_status, ledger_status};
-use crate::Handle;
+use crate::handle::Handle;
 use crate::render::{catalog, payload, run_spec};
 
 /// How often a waiting session looks at the others.

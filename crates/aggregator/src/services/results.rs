@@ -13,7 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{CHUNKS_AHEAD, chunk, file_status, ledger_status};
-use crate::Handle;
+use crate::handle::Handle;
 use crate::render::{Follower, render};
 
 /// Bytes of lines in one message of a followed log, roughly.

@@ -14,8 +14,9 @@ use multibeam_fixtures::submission::{
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
+use crate::FILES;
+use crate::product_file::parse;
 use crate::tests::support::{Bundle, product_file};
-use crate::{FILES, parse};
 
 /// Text that may break out of Markdown, YAML, or a shell.
 fn text() -> impl Strategy<Value = String> {

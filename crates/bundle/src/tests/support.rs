@@ -8,14 +8,17 @@ use multibeam_fixtures::submission::Run;
 use multibeam_results::RunJson;
 use serde_json::Value;
 
-use crate::{ProductFile, Reproduction, Submission, parse, plan, product_yaml, readme};
+use crate::plan::{self, Submission};
+use crate::product_file::{ProductFile, parse};
+use crate::product_yaml;
+use crate::readme::{self, Reproduction};
 
 /// The product file of the example, with a target that is different.
 pub(crate) fn product_file() -> ProductFile {
     let target = "targets: {v1.36-ipvs: {directory: turbo-ipvs}}";
     let text = format!(
         "{}\n{target}\n",
-        crate::EXAMPLE.replace(
+        crate::product_file::EXAMPLE.replace(
             "# releases:\n#   v1.36:\n#     product:\n#  ",
             "releases:\n  v1.35:\n    product:\n "
         )

@@ -7,8 +7,10 @@ use multibeam_results::{Input, RunJson};
 use serde_json::{Value, json};
 
 use crate::archive::{self, Checksums};
+use crate::plan::{self, PlanError, of_the_example, unused};
+use crate::product_file::{EXAMPLE, parse};
+use crate::pull_request;
 use crate::tests::support::{Bundle, product_file};
-use crate::{EXAMPLE, PlanError, of_the_example, parse, plan, pull_request, unused};
 
 fn facts(run: &Value) -> RunJson {
     RunJson::read(run.to_string().as_bytes()).unwrap()

@@ -11,8 +11,7 @@ use tar::EntryType;
 
 use super::collector::{Collector, Reading};
 use super::{EntryFault, InputError};
-use crate::Evidence;
-use crate::evidence::FileKind;
+use crate::evidence::{Evidence, FileKind};
 use crate::limits::HEADERS;
 use guard::Guard;
 

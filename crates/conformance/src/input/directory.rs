@@ -5,8 +5,7 @@ use std::path::Path;
 
 use super::InputError;
 use super::collector::{Collector, Reading};
-use crate::Evidence;
-use crate::evidence::FileKind;
+use crate::evidence::{Evidence, FileKind};
 use crate::limits::TREE_DEPTH;
 
 /// Directories of version control systems, which are skipped.

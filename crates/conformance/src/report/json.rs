@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use super::{not_checked, outdated, verdict};
 use crate::catalog::{Origin, Outdated};
+use crate::request::Claim;
 use crate::rules::{Finding, Info, Rule, Status};
-use crate::{Checked, Claim, Verdict};
+use crate::verify::{Checked, Verdict};
 
 /// The number of this format.
 const FORMAT: u32 = 1;

@@ -6,8 +6,9 @@ use multibeam_text::{Column, Table, shorten};
 
 use super::paint::{Paint, Role, printable};
 use super::{not_checked, outdated, outdated_text, verdict};
+use crate::request::ClaimSource;
 use crate::rules::{Finding, Level, Outcome, Rule, Status};
-use crate::{Checked, ClaimSource, Verdict};
+use crate::verify::{Checked, Verdict};
 
 /// How many findings of a rule are shown. The other formats have all of them.
 const SHOWN: usize = 10;

@@ -25,7 +25,7 @@ pub(super) struct Held {
 
 impl Held {
     pub(super) fn new() -> Self {
-        Self { holder: crate::random_seed().cast_unsigned(), left_out: LeftOut::default() }
+        Self { holder: crate::service::random_seed().cast_unsigned(), left_out: LeftOut::default() }
     }
 
     /// Counts a file. The result tells the next coordinator what it lacks.

@@ -26,9 +26,9 @@ use tonic::Code;
 use tonic::transport::Endpoint;
 
 use super::*;
-use crate::CoordinatorService;
 use crate::election::{CONFIRMED, Hub};
 use crate::run::Watched;
+use crate::service::CoordinatorService;
 
 /// A hub whose ledger never answers.
 fn hub() -> Task {

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::answers::{Counts, summary};
 use crate::operations::Description;
-use crate::{Log, Store};
+use crate::store::{Log, Store};
 
 /// Tab-separated: operation, path, level, method, and which tests used it.
 const PUBLISHED: &str = include_str!("apisnoop-1.22.tsv");

@@ -6,8 +6,8 @@ use multibeam_conformance::Minor;
 
 use crate::answers::{Answer, Used};
 use crate::operations::{Description, built_in};
+use crate::store::{Log, Outdated, Store, StoreError};
 use crate::tests::store::{event, events, log, store, suite};
-use crate::{Log, Outdated, Store, StoreError};
 
 /// A store as format 1 wrote it, with the log of [`events`] as `night`.
 const FORMAT_1: &[u8] = include_bytes!("format-1.db.zst");

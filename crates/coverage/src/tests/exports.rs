@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::answers::{Cell, Used};
 use crate::events::Problem;
+use crate::store::{Added, Store};
 use crate::tests::store::{event, events, log, suite};
-use crate::{Added, Store};
 
 fn add(path: &Path) -> (Added, Store) {
     let mut store = Store::empty().unwrap();

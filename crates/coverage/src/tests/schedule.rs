@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::answers::Cell;
 use crate::schedule::{Schedule, Turn};
-use crate::{Log, Store};
+use crate::store::{Log, Store};
 
 const SECOND: i64 = 1_000_000_000;
 

@@ -8,7 +8,7 @@ use multibeam_conformance::Minor;
 use crate::answers::{Cell, Used, changes, gate, summary};
 use crate::events::{Problem, reduce};
 use crate::live::{Live, News};
-use crate::{Log, Store, StoreError};
+use crate::store::{Log, Store, StoreError};
 
 const RELEASE: Minor = Minor::new(1, 36);
 const SPEC: &str = "[sig-node] Pods should be submitted and removed [Conformance]";

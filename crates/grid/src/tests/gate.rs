@@ -4,8 +4,11 @@ use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
 
 use super::{DAY, add, look, of, with};
+use crate::digest::{Kind, Verdict};
+use crate::grid::Wanted;
+use crate::results::{Column, End, Results};
+use crate::series::Status;
 use crate::show::{github, junit, words};
-use crate::{Column, End, Kind, Results, Status, Verdict, Wanted};
 
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]

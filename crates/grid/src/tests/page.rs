@@ -5,8 +5,8 @@ use std::time::Duration;
 use multibeam_compare::input::{Outcome, Target};
 
 use super::{borrowed, look, matrix, of, ten};
+use crate::results::{Column, Results};
 use crate::show::html;
-use crate::{Column, Results};
 
 #[test]
 fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {

@@ -1,7 +1,12 @@
 //! The strict gate, and what every output says of specs that have stopped running.
 
 use super::{add, of};
-use crate::{Grid, News, Notes, Results, Rules, Verdict, Wanted};
+use crate::Rules;
+use crate::digest::Verdict;
+use crate::grid::{Grid, Wanted};
+use crate::news::News;
+use crate::notes::Notes;
+use crate::results::Results;
 
 fn with_news(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, News)) {
     let now = results.columns().map(|column| column.started).max().unwrap();

@@ -7,10 +7,12 @@ use serde_json::{Value, json};
 use tar::{EntryType, Header};
 use tempfile::tempdir;
 
+use crate::fuzzing::read_as_anything;
+use crate::mirror::{self, MirrorTarget, Mirroring};
+use crate::source::SuiteSource;
 use crate::tests::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::tests::server::{Fault, Server};
 use crate::tests::suite::{RELEASE, get, left, registry};
-use crate::{MirrorTarget, Mirroring, SuiteSource, mirror, read_as_anything};
 
 const SUITE: &str = "usr/local/bin/e2e.test";
 

@@ -6,11 +6,12 @@ use std::path::Path;
 use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use tempfile::tempdir;
 
+use crate::error::ImageError;
+use crate::mirror::{MirrorTarget, Mirrored, Mirroring, images_in, mirror_with, plan};
+use crate::source::SuiteSource;
+use crate::suite;
 use crate::tests::build::{Image, architectures};
 use crate::tests::server::without_pauses;
-use crate::{
-    ImageError, MirrorTarget, Mirrored, Mirroring, SuiteSource, images_in, mirror_with, plan, suite,
-};
 
 const CONFORMANCE: &str = "registry.k8s.io/conformance:v1.36.2";
 const AGNHOST: &str = "registry.k8s.io/e2e-test-images/agnhost:2.55";

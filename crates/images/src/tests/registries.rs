@@ -10,13 +10,15 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use crate::cache::SuiteFiles;
+use crate::error::ImageError;
+use crate::mirror::{MirrorTarget, Mirroring, mirror_with};
+use crate::registry::RegistryAccess;
+use crate::source::SuiteSource;
+use crate::suite::suite_with;
 use crate::tests::build::{Image, Packing, architectures, archive, digest};
 use crate::tests::server::{Fault, Server};
 use crate::tests::suite::{RELEASE, assert_works, published};
-use crate::{
-    ImageError, MirrorTarget, Mirroring, RegistryAccess, SuiteFiles, SuiteSource, mirror_with,
-    suite_with,
-};
 
 const IMAGE: &str = "example.com/conformance:v1.36.2";
 

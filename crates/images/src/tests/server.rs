@@ -8,7 +8,7 @@ use std::thread::{self, JoinHandle};
 
 use serde_json::json;
 
-use crate::RegistryAccess;
+use crate::registry::RegistryAccess;
 use crate::tests::build::{Image, digest};
 
 /// No settings, and no waiting between tries.

@@ -8,9 +8,13 @@ use std::sync::Mutex;
 use multibeam_fixtures::{ClosedPort, SmallDisk};
 use tempfile::tempdir;
 
+use crate::cache::SuiteFiles;
+use crate::error::ImageError;
+use crate::extract::Progress;
+use crate::source::SuiteSource;
+use crate::suite::{self, suite_with};
 use crate::tests::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::tests::server::{Fault, Server, without_pauses};
-use crate::{ImageError, Progress, SuiteFiles, SuiteSource, suite, suite_with};
 
 pub(crate) const RELEASE: &str = "v1.36.2";
 

@@ -5,11 +5,11 @@ use multibeam_probe::needs::Unmet;
 use multibeam_probe::state::{items, text};
 use serde_json::{Value, json};
 
-use crate::SuiteMark;
 use crate::client::{Cluster, read};
-use crate::doctor::hook::{labels_of_a_spec, selects};
-use crate::doctor::some;
-use crate::inspect::mask_text;
+use crate::diagnosis::doctor::hook::{labels_of_a_spec, selects};
+use crate::diagnosis::doctor::some;
+use crate::leftovers::mark::SuiteMark;
+use crate::observe::inspect::mask_text;
 
 /// The most webhook configurations, and the most policies, that are read.
 const MAX_MUTATORS: usize = 200;

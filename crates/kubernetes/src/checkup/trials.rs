@@ -18,12 +18,12 @@ use tokio::time::{Instant, sleep, timeout};
 use super::admission::{dry_run, name_mutators};
 use crate::client::cluster::minor;
 use crate::client::{Cluster, ClusterError, Patience, each, message};
-use crate::doctor::node::NodeView;
-use crate::doctor::room::{FIRST_TRIAL_PODS, Places};
-use crate::inspect::mask_text;
+use crate::diagnosis::doctor::node::NodeView;
+use crate::diagnosis::doctor::room::{FIRST_TRIAL_PODS, Places};
+use crate::diagnosis::probe::ProbeSettings;
+use crate::observe::inspect::mask_text;
 use crate::pods::exec::{self, Ended};
 use crate::pods::namespace::Scratch;
-use crate::probe::ProbeSettings;
 
 /// How many nodes get pods.
 const MAX_NODES: usize = 3;

@@ -14,11 +14,11 @@ use futures::future::join;
 use multibeam_probe::{Board, Observations, diagnose, doubts};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::PullSecret;
 use crate::client::Cluster;
-use crate::doctor::room::{Company, Places, Room};
-use crate::doctor::{Finding, Severity};
+use crate::diagnosis::doctor::room::{Company, Places, Room};
+use crate::diagnosis::doctor::{Finding, Severity};
 use crate::pods::namespace::{Purpose, Scratch};
+use crate::pods::pull_secret::PullSecret;
 use checks::Checks;
 use look::ProbeError;
 

@@ -16,11 +16,11 @@ use kube::api::ListParams;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::PullSecret;
 use crate::client::{Cluster, ClusterError, Patience, each};
-use crate::doctor::room::{Company, Places};
-use crate::doctor::{Finding, Severity, some};
+use crate::diagnosis::doctor::room::{Company, Places};
+use crate::diagnosis::doctor::{Finding, Severity, some};
 use crate::pods::namespace::{Purpose, Scratch};
+use crate::pods::pull_secret::PullSecret;
 use verdict::Verdict;
 
 /// How to try images.

@@ -16,8 +16,8 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::ListParams;
 
-use crate::cleanup::{CleanupReport, Entry, Kind, Lists, Step, carry_out, others};
 use crate::client::{Cluster, ClusterError, Patience, each};
+use crate::leftovers::cleanup::{CleanupReport, Entry, Kind, Lists, Step, carry_out, others};
 use crate::lock::{self, LockError, LockSettings, Member, Policy, RunLock};
 use plan::Inventory;
 

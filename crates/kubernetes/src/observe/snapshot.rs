@@ -23,7 +23,7 @@ use multibeam_model::secrets::Redactor;
 use serde_json::json;
 
 use crate::client::Cluster;
-use crate::doctor::some;
+use crate::diagnosis::doctor::some;
 
 /// The file that says when a snapshot was taken, and what it lacks. It is written last.
 pub const INDEX: &str = "meta/snapshot.json";

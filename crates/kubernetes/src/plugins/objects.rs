@@ -7,8 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::definition::{Definition, list};
 use super::sidecar::{self, RESULTS};
-use crate::PullSecret;
 use crate::pods::Site;
+use crate::pods::pull_secret::PullSecret;
 
 /// The service account that definitions name.
 pub(super) const ACCOUNT: &str = "sonobuoy-serviceaccount";

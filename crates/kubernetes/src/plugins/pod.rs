@@ -13,8 +13,8 @@ use super::place::PluginPlace;
 use super::sidecar::{self, LOOK, PACK, READ};
 use super::state::{Stage, stage};
 use crate::client::ClusterError;
-use crate::doctor::node::NodeView;
-use crate::inspect::{LogOptions, pod_log};
+use crate::diagnosis::doctor::node::NodeView;
+use crate::observe::inspect::{LogOptions, pod_log};
 use crate::pods::exec::{self, Ended};
 
 /// The most bytes of the results of a pod, compressed.

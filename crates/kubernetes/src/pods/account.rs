@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::kubeconfig::private::replace_file;
+use crate::client::kubeconfig::private::replace_file;
 
 /// The credentials of a pod cannot be used.
 #[derive(Debug, thiserror::Error)]

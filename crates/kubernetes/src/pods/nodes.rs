@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt as _;
 
-use crate::doctor::node::NodeView;
+use crate::diagnosis::doctor::node::NodeView;
 
 /// The names of the nodes that are not ready or cordoned, if there are others with these labels.
 pub(super) fn to_avoid(nodes: Vec<Node>, labels: &BTreeMap<String, String>) -> Vec<String> {

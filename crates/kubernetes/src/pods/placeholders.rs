@@ -16,8 +16,8 @@ use tokio::time::sleep;
 use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
 use crate::client::{Cluster, ClusterError, Patience, each};
-use crate::doctor::node::NodeView;
-use crate::doctor::room::{Company, Places};
+use crate::diagnosis::doctor::node::NodeView;
+use crate::diagnosis::doctor::room::{Company, Places};
 
 /// The only namespace in which the suite looks for add-ons.
 const NAMESPACE: &str = "kube-system";

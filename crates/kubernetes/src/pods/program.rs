@@ -11,7 +11,7 @@ use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 use tokio::sync::OnceCell;
 
-use crate::host::{Executable, LAUNCHER, LIBRARIES};
+use crate::diagnosis::host::{Executable, LAUNCHER, LIBRARIES};
 
 /// The name under which the program, or the script that starts it, is tried in a pod.
 const NEW: &str = "new";

@@ -6,7 +6,7 @@ use multibeam_model::measurement::{Measurement, Took};
 use multibeam_model::plan::Planned;
 
 use super::*;
-use crate::{SNAPSHOT_FORMAT, SnapshotError};
+use crate::snapshot::{SNAPSHOT_FORMAT, SnapshotError};
 
 fn learn(source: &str, at: i64, millis: u32) -> Command {
     Command::Learn(Measurement {

@@ -4,7 +4,7 @@ use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::Verdict;
 
 use super::*;
-use crate::SnapshotError;
+use crate::snapshot::SnapshotError;
 
 fn cancel(force: bool) -> Change {
     Change::Cancel { by: "me".to_owned(), force, at: Timestamp(9) }

@@ -94,8 +94,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::ids::SpecIndex;
     use crate::outcome::SpecState;
-    use crate::{SpecIndex, record::PayloadRef};
+    use crate::record::PayloadRef;
 
     fn report(spec: u32) -> ReportRecord {
         ReportRecord {

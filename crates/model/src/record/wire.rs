@@ -83,7 +83,8 @@ fn format_for(reads: u32) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{RunId, Timestamp};
+    use crate::ids::RunId;
+    use crate::time::Timestamp;
 
     fn line() -> RunLine {
         let (created, run) = (Timestamp(5), RunId::from("r"));

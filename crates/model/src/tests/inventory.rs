@@ -1,9 +1,10 @@
 //! What the inventory says about output that was cut off.
 
+use crate::ids::{ProcessId, ProcessNumber, RunId, SessionId, TargetId};
 use crate::incident::OutputCut;
 use crate::inventory::ProcessInventory;
 use crate::link::{ProcessNews, ProcessOrder, StartProcess};
-use crate::{Moment, ProcessId, ProcessNumber, RunId, SessionId, TargetId};
+use crate::time::Moment;
 
 #[test]
 fn only_the_newest_count_of_lost_output_is_listed() {

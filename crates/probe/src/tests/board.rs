@@ -5,7 +5,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::{Board, Check, Kind, Node, Path, Role, Service, Site, diagnose, doubts};
+use crate::board::Board;
+use crate::diagnose::{self, doubts};
+use crate::fault::Kind;
+use crate::observation::{Check, Path};
+use crate::site::{Node, Role, Service, Site};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -80,8 +84,9 @@ fn run(
         }
     }
     let seen = board.observations();
-    let fault =
-        |fault: crate::Fault| format!("{:?} {:?} {}", fault.kind, fault.nodes, fault.is_minor);
+    let fault = |fault: crate::fault::Fault| {
+        format!("{:?} {:?} {}", fault.kind, fault.nodes, fault.is_minor)
+    };
     (diagnose(&seen).into_iter().map(fault).collect(), doubts(&seen))
 }
 

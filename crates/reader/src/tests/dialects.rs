@@ -1,7 +1,9 @@
 //! JUnit as tools write it, and how runs end.
 
 use super::{NOW, read, tests, tree};
-use crate::{End, Reason, Warning, limits};
+use crate::end::{End, Reason};
+use crate::error::Warning;
+use crate::limits;
 
 fn suite(cases: &str) -> String {
     format!("<testsuite name='s'>{cases}</testsuite>")
@@ -150,7 +152,7 @@ fn files_may_be_in_utf_16() {
     let text = "\u{feff}<?xml version='1.0' encoding='UTF-16'?><testsuite><testcase name='ä'/></testsuite>";
     let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(home.path().join("out.xml"), bytes).unwrap();
-    assert_eq!(tests(&crate::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
+    assert_eq!(tests(&crate::place::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
 }
 
 #[test]
@@ -172,7 +174,7 @@ fn summaries_have_limits() {
     ] {
         let home = tree(&[]);
         std::fs::File::create(home.path().join(name)).unwrap().set_len(8 << 30).unwrap();
-        let error = crate::read(home.path(), NOW).and_then(|run| run.whole()).unwrap_err();
+        let error = crate::place::read(home.path(), NOW).and_then(|run| run.whole()).unwrap_err();
         let cause = std::error::Error::source(&error).unwrap().to_string();
         assert_eq!(cause, format!("expected at most {most} bytes"), "{name}");
     }
@@ -229,5 +231,5 @@ fn a_title_that_jest_has_twice_is_no_retry() {
 fn the_suite_nodes_of_ginkgo_1_are_no_tests() {
     let xml =
         "<testsuite name='E2E'><testcase name='BeforeSuite'><failure/></testcase></testsuite>";
-    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::Role::Setup);
+    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::model::Role::Setup);
 }

@@ -1,7 +1,9 @@
 //! The events of `go test -json`.
 
 use super::{read, tests};
-use crate::{End, Reason, Run, Warning};
+use crate::end::{End, Reason};
+use crate::error::Warning;
+use crate::model::Run;
 
 /// Reads events, each as `ACTION TEST OUTPUT`, with `-` for the package. Other lines begin with `!`.
 fn events(lines: &[&str]) -> Run {

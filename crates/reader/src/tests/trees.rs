@@ -5,7 +5,10 @@ use std::io::Write as _;
 use std::path::Path;
 
 use super::{NOW, tree};
-use crate::{End, Warning, archive_files, find};
+use crate::archive::archive_files;
+use crate::end::End;
+use crate::error::Warning;
+use crate::search::find;
 
 const JUNIT: &str = "<testsuite><testcase name='a'/></testsuite>";
 
@@ -155,7 +158,7 @@ fn json_reports_that_are_not_read_are_named() {
     let warnings = |json: &str| {
         let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
         assert_eq!(ends(home.path()), ["job 1 NoFailure"]);
-        let of_run = crate::read(&home.path().join("job/1"), NOW).unwrap().warnings;
+        let of_run = crate::place::read(&home.path().join("job/1"), NOW).unwrap().warnings;
         [find(home.path()).unwrap().warnings.len(), of_run.len()]
     };
     for json in [

@@ -13,8 +13,8 @@ use multibeam_model::outcome::Verdict;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::ExportError;
 use crate::archive::Archive;
+use crate::error::ExportError;
 use crate::export::subject::Subject;
 use crate::input::Input;
 pub use item::Item;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::Verdict;
 use serde::Serialize;
 
-use crate::ExportError;
+use crate::error::ExportError;
 use crate::export::subject::Subject;
 use crate::layout::{JUNIT, LOG};
 

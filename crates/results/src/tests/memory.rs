@@ -4,8 +4,8 @@ use std::io::{self, Read as _};
 
 use multibeam_fixtures::process::{peak_kib, ran_in_child};
 
-use crate::Input;
 use crate::export::sonobuoy::{Files, write};
+use crate::input::Input;
 use crate::tests::common::{junit, report, subject};
 
 const LOG_BYTES: u64 = 96 << 20;

@@ -4,9 +4,10 @@ use std::io::{Cursor, Read};
 
 use serde_json::Value;
 
+use crate::error::ExportError;
 use crate::export::sonobuoy::{Files, write};
+use crate::input::Input;
 use crate::tests::common::{junit, report, subject};
-use crate::{ExportError, Input};
 
 fn archive(log: &[u8], announced: usize) -> Result<Vec<u8>, ExportError> {
     let report = report();

@@ -3,7 +3,7 @@
 use multibeam_model::outcome::Verdict;
 use serde_json::{Value, json};
 
-use crate::ExportError;
+use crate::error::ExportError;
 use crate::export::{Subject, testgrid};
 use crate::tests::common::subject;
 

@@ -5,7 +5,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{Diagnostics, Example, RunFile, Severity, parse, parse_bytes, template};
+use crate::example::Example;
+use crate::settings::run::RunFile;
+use crate::{Diagnostics, Severity, parse, parse_bytes, template};
 
 fn files(dir: &str) -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(dir);
@@ -115,7 +117,7 @@ fn a_matrix_gives_all_combinations_except_the_excluded_ones() {
     assert_eq!(first.clusters.len(), 2);
     assert_eq!(first.clusters[1].name, "v1.35-cilium-iptables-2");
     assert_eq!(first.clusters[1].context.as_deref(), Some("iptables-2"));
-    assert_eq!(first.clusters[1].processes, crate::AUTO_PROCESSES);
+    assert_eq!(first.clusters[1].processes, crate::settings::cluster::AUTO_PROCESSES);
     assert_eq!(run.targets.last().unwrap().matrix["cni"], "flannel");
 }
 

@@ -1,7 +1,8 @@
 //! The files and directories that a run file names are returned with their positions, even if it has
 //! mistakes.
 
-use crate::{Mention, Mentioned, examine};
+use crate::examine;
+use crate::mention::{Mention, Mentioned};
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run

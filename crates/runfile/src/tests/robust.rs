@@ -2,7 +2,9 @@
 
 use proptest::prelude::*;
 
-use crate::{Example, RunFile, Styles, parse, parse_bytes, template};
+use crate::example::Example;
+use crate::settings::run::RunFile;
+use crate::{Styles, parse, parse_bytes, template};
 
 /// Does everything that can be done with a file. Returns the run, if the file is valid.
 fn all(bytes: &[u8]) -> Option<RunFile> {

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value, json};
 
-use crate::{Code, Example, Severity, parse_bytes, schema, schema_text, template};
+use crate::example::Example;
+use crate::schema::{self, schema_text};
+use crate::{Code, Severity, parse_bytes, template};
 
 fn dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))

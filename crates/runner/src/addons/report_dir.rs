@@ -16,10 +16,10 @@ use multibeam_results::layout::{JUNIT, REPORT, RunDirectory};
 use multibeam_rt::walk::files_below;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind};
-use crate::files::{unwritten, write_beside, write_with};
-use crate::runs::report_file::ReportFile;
-use crate::suites::questions::has_flag;
+use crate::results::runs::report_file::ReportFile;
+use crate::setup::suites::questions::has_flag;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::{unwritten, write_beside, write_with};
 
 /// The suite's flag. Each process gets a directory of its own in place of its value.
 const FLAG: &str = "report-dir";

@@ -15,13 +15,13 @@ use multibeam_results::layout::{RunDirectory, is_plain_name};
 use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{MAX_TEXT, read, unwritten, write_json};
-use crate::notice::Notices;
-use crate::plugins::plan::Plan;
-use crate::run_file::clusters::open_cluster;
+use crate::addons::plugins::plan::Plan;
 use crate::services::secrets::{decrypted_text, encrypted_text};
-use crate::suites::repo_list::busybox;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::setup::suites::repo_list::busybox;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{MAX_TEXT, read, unwritten, write_json};
+use crate::support::notice::Notices;
 
 /// The folder of snapshots in a run, with a directory for each cluster. No target can have this name.
 #[doc(hidden)]

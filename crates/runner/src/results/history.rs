@@ -13,12 +13,12 @@ use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::coordinator::v1::{LearnRequest, ReadHistoryRequest};
 use multibeam_rt::endpoints::Endpoints;
 
-use crate::blocking::block_on;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::location::Location;
-use crate::notice::Notices;
 use crate::services::connect;
 use crate::services::served::Served;
+use crate::support::blocking::block_on;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// Where durations are stored.
 #[derive(Debug)]

@@ -16,12 +16,12 @@ use multibeam_results::layout::{PAGE, RUN_JSON};
 use multibeam_results::triage::Triage;
 pub use written::{KnownCause, Written};
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, write_file};
-use crate::notice::Notices;
-use crate::runs::checksums::{is_sealed, seal};
-use crate::runs::paste::RunAt;
-use crate::runs::read::RunResults;
+use crate::results::runs::checksums::{is_sealed, seal};
+use crate::results::runs::paste::RunAt;
+use crate::results::runs::read::RunResults;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, write_file};
+use crate::support::notice::Notices;
 
 /// Writes the page of a run, or of another tool's results; without a name, of the newest run. Gives its path.
 ///

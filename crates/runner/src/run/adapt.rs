@@ -10,8 +10,8 @@ use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::options::{Options, Probe};
-use crate::error::Error;
 use crate::services::inputs;
+use crate::support::error::Error;
 
 /// Writes the options that the coordinator and the workers act on into a run.
 pub(super) fn apply(options: &Options, spec: &mut RunSpec) {

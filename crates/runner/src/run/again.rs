@@ -24,16 +24,16 @@ use super::control::Control;
 use super::describe::Run;
 use super::handle::Event;
 use super::own_files::OwnFiles;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{private_scratch, unwritten};
-use crate::location::Location;
-use crate::notice::Notices;
-use crate::run_file::origin::Origin;
-use crate::runs::earlier::join_rounds;
-use crate::runs::fetch;
+use crate::results::runs::earlier::join_rounds;
+use crate::results::runs::fetch;
 use crate::services::directory;
 use crate::services::served::Served;
-use crate::suites::discovery::catalogs;
+use crate::setup::run_file::origin::Origin;
+use crate::setup::suites::discovery::catalogs;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{private_scratch, unwritten};
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// The name of a log that is kept. `verify` would take an `e2e.log` for the results of a target.
 const KEPT_LOG: &str = "spec.log";

@@ -12,8 +12,8 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_text::size;
 use multibeam_worker::host_load::processes_on_this_host;
 
-use crate::notice::Notices;
-use crate::run_file::clusters::open_cluster;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::support::notice::Notices;
 
 const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 

@@ -8,7 +8,7 @@ use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_model::spec_text::squeeze;
 use multibeam_runfile::Mode;
 
-use crate::notice::Notices;
+use crate::support::notice::Notices;
 
 const UNCERTIFIED: &str =
     "a certificate needs `--mode certified-conformance`, or `certified: true` in a run file";

@@ -14,14 +14,14 @@ use multibeam_worker::agent::host::missing_programs;
 use super::adapt::{expect_suites, fit_into_pods};
 use super::auto::look_at_auto;
 use super::certifiable::{note_gaps, note_uncertified};
-use crate::doctor::open_and_diagnose;
-use crate::error::Error;
-use crate::notice::{Notice, Notices};
-use crate::run_file::kubeconfigs;
-use crate::run_file::origin::Origin;
-use crate::shards::names::ChangingNames;
-use crate::suites::discovery::catalogs;
-use crate::suites::releases::{of_cluster, of_suites};
+use crate::addons::shards::names::ChangingNames;
+use crate::setup::doctor::open_and_diagnose;
+use crate::setup::run_file::kubeconfigs;
+use crate::setup::run_file::origin::Origin;
+use crate::setup::suites::discovery::catalogs;
+use crate::setup::suites::releases::{of_cluster, of_suites};
+use crate::support::error::Error;
+use crate::support::notice::{Notice, Notices};
 
 /// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. For a shard,
 /// it returns the specs whose names change.

@@ -11,10 +11,10 @@ use super::describe::{Run, Source};
 use super::dry::{DRY_RUN_FLAGS, dry_runs};
 use super::options::Options;
 use super::request::Request;
-use crate::files::{MAX_TEXT, read};
-use crate::report_dir::ReportDir;
-use crate::runs::find;
-use crate::triage::examine::is_certified;
+use crate::addons::report_dir::ReportDir;
+use crate::addons::triage::examine::is_certified;
+use crate::results::runs::find;
+use crate::support::files::{MAX_TEXT, read};
 
 /// The version of `report-dir.json`.
 const FORMAT: u32 = 1;

@@ -16,11 +16,11 @@ use multibeam_text::count;
 
 use super::again::{Again, CutShort, focus_on};
 use super::options::Options;
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::triage::repeat::{Trial, failure_outside, trials};
-use crate::triage::reported::Reported;
-use crate::triage::{CONFIRM_SPECS, CONFIRM_TIME};
+use crate::addons::triage::repeat::{Trial, failure_outside, trials};
+use crate::addons::triage::reported::Reported;
+use crate::addons::triage::{CONFIRM_SPECS, CONFIRM_TIME};
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// How often a failed spec runs again.
 const TRIES: usize = 3;

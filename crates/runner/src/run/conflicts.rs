@@ -5,8 +5,8 @@ use multibeam_runfile::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
 use multibeam_text::count;
 
 use super::options::{Options, Probe};
-use crate::error::Error;
 use crate::services::limits::Limit;
+use crate::support::error::Error;
 
 /// What kind of run the options are for.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,10 +6,10 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_results::context::{Context, Facts};
 use multibeam_results::layout::RunDirectory;
 
-use crate::error::Error;
-use crate::run_file::clusters::open_cluster;
-use crate::run_file::load::Loaded;
-use crate::runs::files::write_context;
+use crate::results::runs::files::write_context;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::setup::run_file::load::Loaded;
+use crate::support::error::Error;
 
 /// The context of each target, with the name of its directory.
 #[derive(Debug, Default)]

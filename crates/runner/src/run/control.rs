@@ -2,8 +2,8 @@
 
 use tokio::sync::watch;
 
-use crate::error::{Error, ErrorKind};
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind};
 
 /// Asks a run to end, from any task. The run obeys while its [`Handle`](super::Handle) is polled.
 #[derive(Clone, Debug, Default)]

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use multibeam_model::run::RunSpec;
 
 use super::options::Options;
-use crate::location::Location;
-use crate::notice::Notices;
-use crate::plugins::Plugins;
-use crate::run_file::clusters::Clusters;
-use crate::suites::selection::Selection;
+use crate::addons::plugins::Plugins;
+use crate::setup::run_file::clusters::Clusters;
+use crate::setup::suites::selection::Selection;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// A run that has not started, with all that its user asks for. Nothing is read before [`Run::start`] or
 /// [`Run::resolve`], which refuse an option that cannot take effect.

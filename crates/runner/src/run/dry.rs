@@ -21,13 +21,13 @@ use multibeam_results::{RunJson, TargetJson};
 use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 
-use crate::clock::go_now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{write_whole, write_with};
-use crate::notice::Notices;
-use crate::plugins::records::concluded;
-use crate::runs::report_file::ReportFile;
-use crate::suites::cache;
+use crate::addons::plugins::records::concluded;
+use crate::results::runs::report_file::ReportFile;
+use crate::setup::suites::cache;
+use crate::support::clock::go_now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{write_whole, write_with};
+use crate::support::notice::Notices;
 
 /// Ginkgo's names for the switch.
 pub const DRY_RUN_FLAGS: [&str; 2] = ["ginkgo.dry-run", "ginkgo.dryRun"];

@@ -9,12 +9,12 @@ use multibeam_rt::backoff::{Recover as _, Recovery};
 use tonic::{Code, Status, Streaming};
 
 use super::handle::{Event, FrontEnd, Handle};
-use crate::error::{Error, ErrorKind};
-use crate::notice::Notices;
-use crate::runs::status::current;
+use crate::results::runs::status::current;
 use crate::services::connect;
 use crate::services::own_workers::Workers;
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::notice::Notices;
 
 /// How long to look for a coordinator after the last one is gone.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);

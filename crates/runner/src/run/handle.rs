@@ -11,7 +11,7 @@ use multibeam_model::status::RunStatus;
 use tokio::sync::mpsc;
 
 use super::control::Control;
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// What has happened to a run.
 #[derive(Clone, Debug)]

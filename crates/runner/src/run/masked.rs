@@ -24,9 +24,9 @@ use multibeam_worker::guard::clock::BootMillis;
 use multibeam_worker::suite::process::{GuardProgram, Launch, spawn};
 
 use super::again::{Again, focus_on};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::triage::reported::{Reported, Spec};
+use crate::addons::triage::reported::{Reported, Spec};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// Whether a failed spec may hide a failure of one of these suites.
 pub(super) async fn is_possible(spec: &RunSpec) -> bool {

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::describe::{InCluster, Run};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::report_dir::ReportDir;
-use crate::shards::{Shard, Sharding};
-use crate::snapshot::Journals;
+use crate::addons::report_dir::ReportDir;
+use crate::addons::shards::{Shard, Sharding};
+use crate::addons::snapshot::Journals;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The options that a resume may change. They concern only what happens after the specs.
 const CHANGEABLE: [&str; 6] =

@@ -5,9 +5,9 @@ use multibeam_reader::RunResults;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::{Conclusion, RunJson};
 
-use crate::error::Error;
-use crate::page::Written;
-use crate::runs::conclusion::conclude;
+use crate::results::page::Written;
+use crate::results::runs::conclusion::conclude;
+use crate::support::error::Error;
 
 /// A run that is left to another program.
 #[derive(Debug)]

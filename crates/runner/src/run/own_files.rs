@@ -17,10 +17,10 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::run_json::timestamp;
 use multibeam_worker::agent::host::directory_of;
 
-use crate::error::Error;
-use crate::files::{read, write_file};
-use crate::notice::Notices;
-use crate::triage::reported::Reported;
+use crate::addons::triage::reported::Reported;
+use crate::support::error::Error;
+use crate::support::files::{read, write_file};
+use crate::support::notice::Notices;
 
 /// How many entries of directories are looked at, the nearest first.
 const MAX_ENTRIES: usize = 20_000;

@@ -10,15 +10,15 @@ use super::compat;
 use super::options::Options;
 use super::request::Request;
 use super::resolve::Resolved;
-use crate::error::Error;
-use crate::plugins::plan::Plan;
-use crate::plugins::stage::{self, Stage};
-use crate::runs::find;
+use crate::addons::plugins::plan::Plan;
+use crate::addons::plugins::stage::{self, Stage};
+use crate::addons::shards::Job;
+use crate::results::runs::find;
 use crate::services::directory::{self, Claim};
 use crate::services::embedded::Start;
 use crate::services::limits::Limit;
 use crate::services::served::Served;
-use crate::shards::Job;
+use crate::support::error::Error;
 
 /// Where a run is about to start.
 pub(super) enum Prepared {

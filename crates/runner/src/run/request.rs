@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::options::Options;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, unread, write_json};
-use crate::runs::fetch;
+use crate::addons::triage::examine::Criteria;
+use crate::results::runs::fetch;
 use crate::services::served::Served;
-use crate::triage::examine::Criteria;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, unread, write_json};
 
 /// The version of a stored [`Request`].
 const FORMAT: u32 = 1;

@@ -17,12 +17,12 @@ use multibeam_results::problem::{Kind, Problem};
 use multibeam_text::count;
 
 use super::again::focus_on;
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::run_file::origin::Origin;
-use crate::runs::earlier::focus;
-use crate::suites::discovery::catalogs;
-use crate::triage::examine::{Expected, named};
+use crate::addons::triage::examine::{Expected, named};
+use crate::results::runs::earlier::focus;
+use crate::setup::run_file::origin::Origin;
+use crate::setup::suites::discovery::catalogs;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// What earlier results leave open.
 #[derive(Debug)]

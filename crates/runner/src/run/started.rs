@@ -8,15 +8,15 @@ use multibeam_results::layout::RunDirectory;
 
 use super::handle::FrontEnd;
 use super::resolve::Resolved;
-use crate::coverage::spool::Spool;
-use crate::error::{Error, ErrorKind};
-use crate::history::LocalHistory;
-use crate::runs::fetch::{fetch_all, mark_stopped};
-use crate::runs::{files, timeline};
+use crate::addons::coverage::spool::Spool;
+use crate::addons::snapshot;
+use crate::results::history::LocalHistory;
+use crate::results::runs::fetch::{fetch_all, mark_stopped};
+use crate::results::runs::{files, timeline};
 use crate::services::directory::Claim;
 use crate::services::embedded::Embedded;
 use crate::services::served::Served;
-use crate::snapshot;
+use crate::support::error::{Error, ErrorKind};
 
 /// How long to try to write the results of a run whose parts have failed.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -89,7 +89,7 @@ pub(super) async fn collect(
     }
     let spool = std::mem::take(&mut started.spool);
     spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
-    crate::coverage::collect::collect(&path, notices);
+    crate::addons::coverage::collect::collect(&path, notices);
     // A run with plugins has not ended yet, and takes its snapshots after them.
     snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
     let directory = started.directory.clone();

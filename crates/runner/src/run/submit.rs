@@ -6,10 +6,10 @@ use multibeam_proto::STANDBY;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use tonic::Status;
 
-use crate::error::Error;
-use crate::notice::Notices;
 use crate::services::connect::find_active;
 use crate::services::served::Served;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// If a coordinator takes longer to start a run, the user is told why.
 const SHORT_WAIT: Duration = Duration::from_secs(2);

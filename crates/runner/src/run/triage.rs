@@ -16,15 +16,15 @@ use super::request::Request;
 use super::resolve::Resolved;
 use super::started::Ended;
 use super::tries::Tries;
-use crate::error::Error;
-use crate::page;
-use crate::runs::conclusion::add_findings;
-use crate::runs::earlier;
-use crate::runs::paste::RunAt;
+use crate::addons::triage::examine::{examine, is_certified};
+use crate::addons::triage::stored;
+use crate::results::page;
+use crate::results::runs::conclusion::add_findings;
+use crate::results::runs::earlier;
+use crate::results::runs::paste::RunAt;
 use crate::services::embedded::Start;
 use crate::services::served::Served;
-use crate::triage::examine::{examine, is_certified};
-use crate::triage::stored;
+use crate::support::error::Error;
 
 /// Stores what the conclusion needs beside the summary. If that is interrupted, the run counts as stopped.
 pub(super) async fn examine_results(

@@ -27,14 +27,14 @@ use super::follow::watch;
 use super::handle::Event;
 use super::options::{Options, Probe};
 use super::request::Request;
-use crate::clock::now;
-use crate::error::{Error, ErrorKind};
-use crate::files::private_scratch;
-use crate::notice::Notices;
-use crate::runs::fetch::{self, FetchError, fetch_all};
-use crate::runs::files;
+use crate::addons::triage::examine::examine;
+use crate::results::runs::fetch::{self, FetchError, fetch_all};
+use crate::results::runs::files;
 use crate::services::served::Served;
-use crate::triage::examine::examine;
+use crate::support::clock::now;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::private_scratch;
+use crate::support::notice::Notices;
 
 /// How long after the end of a run its tries may still start. Later, its clusters are other ones.
 const MAX_DELAY: Duration = Duration::from_secs(60 * 60);

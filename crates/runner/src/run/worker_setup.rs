@@ -11,12 +11,12 @@ use multibeam_worker::agent::Setup;
 use tokio::sync::Mutex;
 
 use super::certifiable::gap;
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::run_file::spec::IN_IMAGE;
-use crate::suites::images::{download, source};
-use crate::suites::releases::use_files;
-use crate::suites::required::too_old;
+use crate::setup::run_file::spec::IN_IMAGE;
+use crate::setup::suites::images::{download, source};
+use crate::setup::suites::releases::use_files;
+use crate::setup::suites::required::too_old;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// The checks that another worker of the same run would trip. The run's lock keeps others out.
 const OF_OTHER_RUNS: [&str; 2] = ["in-use", "leftovers"];

@@ -11,9 +11,9 @@ use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::Status;
 
 use super::site;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::location::Tls;
-use crate::notice::Notices;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::location::Tls;
+use crate::support::notice::Notices;
 
 /// Reads the certificates for connections to other services.
 ///

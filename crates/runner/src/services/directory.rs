@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use multibeam_results::layout::RunDirectory;
 
-use crate::error::{Error, ErrorKind};
+use crate::support::error::{Error, ErrorKind};
 
 /// The mode of the hidden directory, which has the ledger and the output of suite processes.
 const PRIVATE: u32 = 0o700;

@@ -27,10 +27,10 @@ use super::roles;
 use super::secrets::{decrypted, encrypted};
 use super::served::Served;
 use super::server::{host_name, spawn_server};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::run_file::kubeconfigs;
-use crate::shards::{Job, shared_durations};
+use crate::addons::shards::{Job, shared_durations};
+use crate::setup::run_file::kubeconfigs;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// How long the parts may take to shut down.
 const GRACE: Duration = Duration::from_secs(20);

@@ -8,9 +8,9 @@ use multibeam_ginkgo::argv::given::{replace_values, value_of};
 use multibeam_kubernetes::pods::INPUTS;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 
-use crate::error::Error;
-use crate::files::read;
-use crate::suites::arguments::{existing, replace_paths};
+use crate::setup::suites::arguments::{existing, replace_paths};
+use crate::support::error::Error;
+use crate::support::files::read;
 
 /// The largest file that is copied into pods.
 const INPUT_BYTES: usize = 16 << 20;

@@ -1,6 +1,6 @@
 //! What a run on services cannot do. docs/services-limits.md shows this table.
 
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// Something that a user can ask for, and services cannot give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,9 +17,9 @@ use tokio::sync::watch;
 
 use super::pods::Pods;
 use super::server::host_name;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::suites::cache;
+use crate::setup::suites::cache;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// The workers of a run.
 #[derive(Debug)]

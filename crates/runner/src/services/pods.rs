@@ -26,10 +26,10 @@ use tokio::task::JoinSet;
 
 use super::inputs::{self, Inputs};
 use super::served::Served;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _, both};
-use crate::notice::Notices;
-use crate::run_file::clusters::open_cluster;
-use crate::suites::pulls;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::setup::suites::pulls;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, both};
+use crate::support::notice::Notices;
 
 /// How often to check whether serial specs begin while a pod starts.
 const PHASE_POLL_INTERVAL: Duration = Duration::from_secs(1);

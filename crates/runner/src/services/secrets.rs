@@ -11,9 +11,9 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::secrets::ENCRYPTED;
 use nix::unistd::getuid;
 
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::suites::cache::own;
+use crate::setup::suites::cache::own;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// The length of the key in bytes.
 const KEY_BYTES: usize = 32;

@@ -11,10 +11,10 @@ use multibeam_rt::endpoints::Endpoints;
 use tonic::Status;
 
 use super::connect;
-use crate::error::Error;
-use crate::location::Tls;
-use crate::notice::Notices;
 use crate::run::request::Request;
+use crate::support::error::Error;
+use crate::support::location::Tls;
+use crate::support::notice::Notices;
 
 /// The id of a run, with gRPC clients of the coordinator that has it.
 #[derive(Clone, Debug)]

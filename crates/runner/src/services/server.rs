@@ -7,7 +7,7 @@ use multibeam_rt::tasks::Spawner;
 use multibeam_rt::tls::{Incoming, Security};
 use tokio::net::TcpListener;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The host's name, for people.
 pub fn host_name() -> String {

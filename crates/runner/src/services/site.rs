@@ -11,9 +11,9 @@ use multibeam_rt::pki::AUTHORITY_CERTIFICATE;
 use multibeam_rt::tls::{Credentials, PemFiles};
 use serde::Deserialize;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::read_text;
-use crate::location::Tls;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::read_text;
+use crate::support::location::Tls;
 
 /// The file that marks such a directory, and says where its services run.
 pub const ENDPOINT_FILE: &str = "endpoint.yaml";

@@ -19,13 +19,13 @@ use multibeam_text::count;
 use multibeam_worker::agent::{host, own_flags};
 use tokio::sync::watch;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::run_file::clusters::without_cluster;
-use crate::run_file::load::Loaded;
-use crate::suites::pulls;
-use crate::suites::releases::{of_cluster, of_suites};
-use crate::suites::required::too_old;
+use crate::setup::run_file::clusters::without_cluster;
+use crate::setup::run_file::load::Loaded;
+use crate::setup::suites::pulls;
+use crate::setup::suites::releases::{of_cluster, of_suites};
+use crate::setup::suites::required::too_old;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// A probe waits for its namespace to go until this long after its beginning, and no longer than [`REMOVAL`].
 const WHOLE_PROBE: Duration = Duration::from_secs(53);

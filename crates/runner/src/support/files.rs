@@ -10,7 +10,7 @@ use multibeam_conformance::text::decode;
 use multibeam_files::{read_at_most, read_head};
 use multibeam_results::ExportError;
 
-use crate::error::{Error, ErrorKind, with_causes};
+use crate::support::error::{Error, ErrorKind, with_causes};
 
 /// The most bytes that are read of a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use multibeam_kubernetes::Diagnosis;
 
-use crate::error::{Error, Findings};
+use crate::support::error::{Error, Findings};
 
 /// Work that takes less time than this, for example because of a cache, shows no progress.
 const QUIET_START: Duration = Duration::from_millis(800);

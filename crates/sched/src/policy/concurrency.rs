@@ -12,7 +12,7 @@ use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
 
 use super::limit::{Bounds, unknown_weight};
-use crate::Hints;
+use crate::hints::Hints;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;

@@ -18,8 +18,9 @@ use super::recovered::{Recovered, Takeover};
 use super::session::Session;
 use super::target::{Halt, Target};
 use super::unconfirmed::Unconfirmed;
+use crate::RunShape;
+use crate::messages::{Input, Order, Output};
 use crate::state::passes::Passes;
-use crate::{Input, Order, Output, RunShape};
 
 /// The state of a run.
 #[derive(Clone, Debug, Default)]

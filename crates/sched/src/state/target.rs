@@ -15,8 +15,9 @@ use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
 use super::turns::Turns;
 use super::unfinished::Unfinished;
+use crate::TargetShape;
+use crate::hints::Hints;
 use crate::state::horizon::Horizon;
-use crate::{Hints, TargetShape};
 
 /// The estimates count as much as finished groups with this much expected time that took exactly that.
 const TRUSTED: Duration = Duration::from_secs(60);

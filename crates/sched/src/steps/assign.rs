@@ -6,10 +6,10 @@ use multibeam_model::event::Phase;
 use multibeam_model::link::ProcessOrder;
 use multibeam_model::{AttemptId, GroupId, ProcessId, TargetId};
 
+use crate::messages::{Order, Output};
 use crate::policy::assignment::Alone;
 use crate::state::horizon::Horizon;
 use crate::state::run::Run;
-use crate::{Order, Output};
 
 impl Run {
     pub(super) fn assign_groups(&mut self) {

@@ -10,7 +10,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId, TargetId};
 
-use crate::Output;
+use crate::messages::Output;
 use crate::policy::limit::State;
 use crate::state::group::{Group, GroupState};
 use crate::state::process::{Process, Running, StopReason};

@@ -9,7 +9,7 @@ use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, WorkerId};
 
 use super::attempts::hung_for;
-use crate::Output;
+use crate::messages::Output;
 use crate::state::cluster::Cleaning;
 use crate::state::group::SIGKILL;
 use crate::state::process::{Process, Stop, StopReason};

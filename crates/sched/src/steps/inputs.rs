@@ -5,10 +5,10 @@ use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{Cause, Moment};
 
 use super::passes::routine;
+use crate::messages::{Input, Output};
 use crate::state::cluster::Worker;
 use crate::state::run::Run;
 use crate::state::target::{Exclusion, Halt};
-use crate::{Input, Output};
 
 impl Run {
     pub(crate) fn handle(&mut self, now: Moment, input: Input, out: &mut Vec<Output>) {

@@ -4,10 +4,10 @@ use multibeam_model::event::What;
 use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
+use crate::messages::{Input, Output};
 use crate::policy::limit::{Bounds, State, UNKNOWN_TOLERANCE};
 use crate::state::run::Run;
 use crate::state::target::Target;
-use crate::{Input, Output};
 
 impl Run {
     pub(crate) fn observe(

@@ -7,7 +7,7 @@ use multibeam_model::link::{ProcessNews, SessionFact};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState, Verdict};
 use multibeam_model::{Cause, ProcessId, SessionId, WorkerId};
 
-use crate::Output;
+use crate::messages::Output;
 use crate::policy::limit::is_timeout;
 use crate::state::run::Run;
 use crate::state::session::BeforeSuite;

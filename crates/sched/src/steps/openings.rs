@@ -10,10 +10,10 @@ use multibeam_model::{
     ClusterId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId,
 };
 
+use crate::messages::{Order, Output};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::{Order, Output};
 
 impl Run {
     /// Gives each free cluster a session of the target that was served longest ago there.

@@ -20,7 +20,7 @@ use multibeam_model::link::ProcessNews;
 use multibeam_model::{ProcessId, SpecState};
 
 use super::timers::hung_at;
-use crate::Input;
+use crate::messages::Input;
 use crate::state::run::Run;
 use crate::state::session::Session;
 

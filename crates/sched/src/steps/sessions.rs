@@ -9,11 +9,11 @@ use multibeam_model::link::{ProcessOrder, StopHow};
 use multibeam_model::{ProcessId, ProcessNumber, SessionId};
 
 use super::ends::MAX_USELESS;
+use crate::messages::{Order, Output};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::{BeforeSuite, Session};
 use crate::state::target::{Exclusion, Target};
-use crate::{Order, Output};
 
 impl Run {
     /// Has a session do what is next.

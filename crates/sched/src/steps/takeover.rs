@@ -18,13 +18,13 @@ use multibeam_model::{
     AttemptId, Cause, LossCause, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
 
+use crate::messages::{Input, Output};
 use crate::state::group::GroupState;
 use crate::state::process::{Process, Running};
 use crate::state::recovered::{RecoveredSession, Takeover};
 use crate::state::run::{Adoption, Run};
 use crate::state::session::{BeforeSuite, Number, Session};
 use crate::state::target::{Halt, Target};
-use crate::{Input, Output};
 
 // === what the ledger says ===
 

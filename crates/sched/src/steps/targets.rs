@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use multibeam_model::{Cause, ClusterId, TargetId};
 
-use crate::Output;
+use crate::messages::Output;
 use crate::state::cluster::{Cluster, Worker};
 use crate::state::run::Run;
 use crate::state::target::{Exclusion, Halt, Target};

@@ -6,7 +6,7 @@ use multibeam_results::{RunJson, TargetJson};
 use super::invocation::Invocation;
 use super::job::Job;
 use super::sort::{Target, into_targets};
-use crate::Shard;
+use crate::shard::Shard;
 
 /// Sorts results into targets by their names and labels.
 #[must_use]

@@ -8,7 +8,8 @@ use multibeam_model::timeline::Timeline;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::cut;
 
-use crate::{Divided, LABEL, Record, SHARD_JSON, Shard};
+use crate::record::{Divided, Record, SHARD_JSON};
+use crate::shard::{LABEL, Shard};
 
 /// How many digits of a digest are shown.
 const DIGEST: usize = 12;

@@ -12,8 +12,8 @@ use multibeam_text::list;
 use super::job::{Part, Unusable};
 use super::proof::{Report, check, text};
 use super::sort::Target;
-use crate::Shard;
 use crate::division::skipped;
+use crate::shard::Shard;
 
 /// The merged report of a target.
 #[derive(Clone, Debug)]

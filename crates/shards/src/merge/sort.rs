@@ -7,7 +7,7 @@ use multibeam_text::list;
 
 use super::invocation::{Invocation, hides_failure};
 use super::job::{Job, Part};
-use crate::Shard;
+use crate::shard::Shard;
 
 type Labels = BTreeMap<String, String>;
 

@@ -4,8 +4,9 @@ use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::sample;
 use proptest::prelude::*;
 
+use crate::division::Division;
+use crate::shard::Shard;
 use crate::tests::suite::{catalog, duration, groups};
-use crate::{Division, Shard};
 
 proptest! {
     #[test]

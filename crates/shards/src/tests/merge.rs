@@ -11,9 +11,11 @@ use multibeam_results::{RunJson, TargetJson};
 use proptest::prelude::*;
 use serde_json::{Value, from_value, json};
 
+use crate::division::Division;
 use crate::merge::{Job, Report, Summary, join, sort};
+use crate::record::{Divided, Record};
+use crate::shard::{LABEL, Shard};
 use crate::tests::suite::{catalog, duration, groups};
-use crate::{Divided, Division, LABEL, Record, Shard};
 
 /// What a job leaves.
 #[derive(Clone, Debug)]

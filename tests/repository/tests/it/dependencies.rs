@@ -2,9 +2,10 @@
 //! crate that is not in the table fails here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Command;
 
 use serde_json::Value;
+
+use crate::cargo::{host, metadata};
 
 /// The crates of this workspace, and what each may use outside of its tests. All may use `text` and `files`.
 const TABLE: &[(&str, &[&str])] = &[
@@ -243,14 +244,7 @@ struct Graph {
 
 impl Graph {
     fn read() -> Self {
-        let metadata = output(Command::new(env!("CARGO")).args([
-            "metadata",
-            "--format-version=1",
-            "--locked",
-            "--filter-platform",
-            &host(),
-        ]));
-        let metadata: Value = serde_json::from_str(&metadata).unwrap();
+        let metadata = metadata(&["--filter-platform", &host()]);
         let list = |value: &Value| value.as_array().unwrap().clone();
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let packages: BTreeMap<String, Value> =
@@ -292,16 +286,4 @@ impl Graph {
         }
         found
     }
-}
-
-/// The platform that this compiler builds for.
-fn host() -> String {
-    let version = output(Command::new("rustc").arg("-vV"));
-    version.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
-}
-
-fn output(command: &mut Command) -> String {
-    let output = command.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
 }

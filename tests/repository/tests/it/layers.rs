@@ -3,15 +3,12 @@
 //! that the table allows.
 //!
 //! The source is read as tokens. A file uses another one if it names a path into it: `crate::terminal::warn`
-//! is in `terminal/mod.rs`, which may re-export it from `terminal/notice.rs`. Tests may use everything.
-//!
-//! The length of files is checked here too, for all crates.
+//! is in `terminal.rs`, which may re-export it from `terminal/notice.rs`. Tests may use everything.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
+use crate::source::{Module, children, find_paths, modules, tokens};
 
 /// The layers of `crates/cli/src`, and what each may use. The lowest comes first.
 const LAYERS: &[(&str, &[&str])] = &[
@@ -40,15 +37,6 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("compat", &["args", "commands", "error"]),
 ];
-
-/// The most lines of a file with shipped code.
-const MAX_LINES: usize = 400;
-
-/// Tables of data, which may be longer.
-const TABLES: &[&str] = &["ginkgo/src/order/shuffle/state.rs"];
-
-/// The path of a module, from the root of the crate.
-type Module = Vec<String>;
 
 #[test]
 fn no_files_use_each_other() {
@@ -95,44 +83,6 @@ fn a_planted_cycle_is_found() {
     }
 }
 
-#[test]
-fn no_file_of_shipped_code_is_too_long() {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates");
-    let crates = crates.as_path();
-    let entries = |directory: &Path| {
-        fs::read_dir(directory).into_iter().flatten().map(|entry| entry.unwrap().path())
-    };
-    let mut roots = Vec::new();
-    for source in entries(crates).map(|one| one.join("src")) {
-        roots.extend([source.join("lib.rs"), source.join("main.rs")]);
-        roots.extend(entries(&source.join("bin")));
-    }
-    let files = roots.iter().filter(|root| root.is_file()).flat_map(|root| modules(root));
-    let long = files.filter_map(|(_, file, text)| {
-        let name = file.strip_prefix(crates).unwrap().display().to_string();
-        (text.lines().count() > MAX_LINES).then_some(name)
-    });
-    let mut long: Vec<String> = long.collect();
-    long.sort();
-    assert_eq!(long, TABLES, "split files with more than {MAX_LINES} lines by topic");
-}
-
-/// The modules of a crate outside of tests, each with its file and source.
-fn modules(root: &Path) -> Vec<(Module, PathBuf, String)> {
-    let mut found = Vec::new();
-    let mut open = vec![(Module::new(), root.to_owned(), root.parent().unwrap().to_owned())];
-    while let Some((module, file, below)) = open.pop() {
-        let text = fs::read_to_string(&file).unwrap();
-        for child in children(&tokens(&text)) {
-            let (alone, folder) = (below.join(format!("{child}.rs")), below.join(&child));
-            let file = if alone.is_file() { alone } else { folder.join("mod.rs") };
-            open.push(([&module[..], &[child]].concat(), file, folder));
-        }
-        found.push((module, file, text));
-    }
-    found
-}
-
 /// The source of each module outside of tests.
 struct Sources(BTreeMap<Module, String>);
 
@@ -141,8 +91,7 @@ struct Sources(BTreeMap<Module, String>);
 impl Sources {
     fn of_the_program() -> Self {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/cli/src/lib.rs");
-        let sources: BTreeMap<Module, String> =
-            modules(&root).into_iter().map(|(module, _, text)| (module, text)).collect();
+        let sources = modules(&root);
         assert!(sources.len() > 80, "{} files", sources.len());
         Self(sources)
     }
@@ -231,95 +180,4 @@ fn circle_from<'a>(
 /// The layer of a module; the root of the crate has none.
 fn layer(module: &Module) -> Option<&str> {
     module.first().map(String::as_str)
-}
-
-/// The tokens of a file, without items that are for tests only.
-fn tokens(text: &str) -> Vec<TokenTree> {
-    let all: TokenStream = text.parse().unwrap();
-    let mut all = all.into_iter();
-    let mut kept = Vec::new();
-    while let Some(token) = all.next() {
-        if !matches!(&token, TokenTree::Group(group) if is_for_tests(group)) {
-            kept.push(token);
-            continue;
-        }
-        // Also remove the `#` before it.
-        kept.pop();
-        let ends = |token: &TokenTree| match token {
-            TokenTree::Punct(punct) => punct.as_char() == ';',
-            TokenTree::Group(group) => group.delimiter() == Delimiter::Brace,
-            _ => false,
-        };
-        all.find(ends);
-    }
-    kept
-}
-
-/// Whether an attribute is `#[cfg(test)]`.
-fn is_for_tests(attribute: &Group) -> bool {
-    attribute.stream().to_string().replace(' ', "") == "cfg(test)"
-}
-
-/// The modules that a file declares and that are in their own files.
-fn children(tokens: &[TokenTree]) -> Vec<String> {
-    let declared = tokens.windows(3).filter_map(|three| match three {
-        [TokenTree::Ident(word), TokenTree::Ident(name), TokenTree::Punct(end)]
-            if word == "mod" && end.as_char() == ';' =>
-        {
-            Some(name.to_string())
-        }
-        _ => None,
-    });
-    declared.collect()
-}
-
-/// All paths with more than one name. `use` trees are expanded.
-fn find_paths(tokens: &[TokenTree], paths: &mut Vec<Vec<String>>) {
-    let mut rest = tokens;
-    while let Some(token) = rest.first() {
-        rest = match token {
-            TokenTree::Ident(_) => find_path(rest, &[], paths),
-            TokenTree::Group(group) => {
-                find_paths(&group.stream().into_iter().collect::<Vec<_>>(), paths);
-                &rest[1..]
-            }
-            _ => &rest[1..],
-        };
-    }
-}
-
-/// Reads the path that begins here and continues `before`, and returns the tokens after it.
-fn find_path<'a>(
-    mut rest: &'a [TokenTree],
-    before: &[String],
-    paths: &mut Vec<Vec<String>>,
-) -> &'a [TokenTree] {
-    let is = |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
-    let mut path = before.to_vec();
-    loop {
-        match rest {
-            [TokenTree::Ident(name), one, two, after @ ..] if is(one, ':') && is(two, ':') => {
-                path.push(name.to_string());
-                rest = after;
-                continue;
-            }
-            [TokenTree::Ident(name), after @ ..] => {
-                path.push(name.to_string());
-                rest = after;
-            }
-            [TokenTree::Group(group), after @ ..] if group.delimiter() == Delimiter::Brace => {
-                let parts: Vec<TokenTree> = group.stream().into_iter().collect();
-                for part in parts.split(|token| is(token, ',')) {
-                    find_path(part, &path, paths);
-                }
-                return after;
-            }
-            // `*`, or the type arguments of a function.
-            _ => {}
-        }
-        if path.len() > 1 {
-            paths.push(path);
-        }
-        return rest;
-    }
 }

@@ -2,7 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 mod architecture_page;
+mod cargo;
+mod conventions;
 mod dependencies;
 mod formats_page;
 mod layers;
 mod limits_page;
+mod source;

@@ -15,7 +15,8 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
-use super::{Asked, Objects, Reply, StandIn, State};
+use super::{Asked, Reply, StandIn, State};
+use crate::objects::Objects;
 
 /// Where Kubernetes puts the credentials of a service account.
 const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

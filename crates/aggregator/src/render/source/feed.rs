@@ -8,7 +8,7 @@ use multibeam_model::{RunId, TargetId};
 use tokio::sync::watch;
 
 use super::{Origin, TargetReport};
-use crate::Handle;
+use crate::handle::Handle;
 use crate::render::{FileError, payload, run_spec};
 
 /// Gives each report of a target once. Its calls read the disk, and only work while the ledger is open.

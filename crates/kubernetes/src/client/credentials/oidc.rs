@@ -21,11 +21,11 @@ use super::{Credentials, Source};
 use crate::client::error::ClusterError;
 use crate::client::explain::words;
 use crate::client::input::{self, ANSWER_BYTES};
+use crate::client::kubeconfig::private::replace_texts;
 use crate::client::proxy::{ProxyError, environment_proxy};
 use crate::client::redact::redact;
 use crate::client::tls::{self, TlsError, Trust};
 use crate::client::transport::{self, ConnectOptions, Http, basic};
-use crate::kubeconfig::private::replace_texts;
 
 /// How long before their expiry tokens are renewed. Suites read them from a file once a minute.
 const MARGIN: SignedDuration = SignedDuration::from_secs(120);

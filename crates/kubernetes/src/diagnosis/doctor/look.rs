@@ -20,8 +20,8 @@ use super::hook::{Backend, Hook};
 use super::kubelet::dns_servers;
 use super::node::NodeView;
 use super::pod::PodView;
-use crate::clean::{Leftover, survey};
 use crate::client::{Cluster, ClusterError, Patience, each, read, said, server_now};
+use crate::leftovers::clean::{Leftover, survey};
 
 /// Names and labels of the DNS that most clusters have.
 const DNS: [&str; 2] = ["kube-dns", "coredns"];

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeStatus};
 
 use super::quantity::number;
-use crate::cleanup::last_write;
+use crate::leftovers::cleanup::last_write;
 
 /// A taint of control planes. The suite does not wait for nodes that have it.
 pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";

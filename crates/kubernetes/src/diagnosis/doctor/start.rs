@@ -13,7 +13,7 @@ use multibeam_text::count;
 use super::node::{CONTROL_PLANE, NodeView};
 use super::pod::PodView;
 use super::{NO_WAIT_FOR_PODS, some};
-use crate::cleanup::{is_of_controllers, is_test_key};
+use crate::leftovers::cleanup::{is_of_controllers, is_test_key};
 
 /// How long nodes are waited for if none is usable. The suite waits as long.
 const WAIT_FOR_FIRST_NODE: Duration = Duration::from_mins(30);

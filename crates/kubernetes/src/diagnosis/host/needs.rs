@@ -11,7 +11,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::{Executable, LoadError};
-use crate::doctor::{Finding, Severity};
+use crate::diagnosis::doctor::{Finding, Severity};
 
 /// The way out that works on every host.
 const IN_CLUSTER: &str = "or run the suite in pods with --in-cluster";

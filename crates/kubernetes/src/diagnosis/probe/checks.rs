@@ -14,7 +14,7 @@ use super::objects::{self, CONTAINER, CONTROLLERS, Controller, IDLE};
 use crate::checkup::dry_run;
 use crate::client::redact::redact;
 use crate::client::{Cluster, ClusterError, Patience, message, said};
-use crate::doctor::room::Places;
+use crate::diagnosis::doctor::room::Places;
 use crate::pods::exec::{self, Ended};
 use crate::pods::namespace::Scratch;
 

@@ -12,8 +12,8 @@ use serde_json::json;
 
 use super::objects::{self, ACCOUNT};
 use crate::client::{Cluster, ClusterError, Patience, read, said};
-use crate::doctor::node::NodeView;
-use crate::doctor::room::Places;
+use crate::diagnosis::doctor::node::NodeView;
+use crate::diagnosis::doctor::room::Places;
 use crate::pods::namespace::Scratch;
 
 /// How many DNS servers are asked one by one.

@@ -7,12 +7,12 @@ use k8s_openapi::api::core::v1::Namespace;
 
 use super::tool::{Tool, ToolNamespace, is_for, is_of_multibeam};
 use super::{Leftover, Survey};
-use crate::SuiteMark;
-use crate::cleanup::others::Other;
-use crate::cleanup::{
+use crate::leftovers::cleanup::others::Other;
+use crate::leftovers::cleanup::{
     Action, E2E_RUN, Entry, Kind, Lists, NodeState, Object, Snapshot, Step, Why, is_spec_key,
     is_spec_namespace, is_suite, is_test_program, named,
 };
+use crate::leftovers::mark::SuiteMark;
 
 /// Namespaces that are never removed, whatever their labels say.
 const PROTECTED: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];

@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
-use crate::cleanup::others::Other;
-use crate::cleanup::{Object, named};
+use crate::leftovers::cleanup::others::Other;
+use crate::leftovers::cleanup::{Object, named};
 use crate::pods::namespace::is_our_name;
 use crate::pods::objects::{MANAGED_BY, RUN};
 use crate::pods::state::terminated;

@@ -7,7 +7,7 @@ use kube::{Api, Client};
 use serde::{Deserialize, Serialize};
 
 use super::state::Taint;
-use crate::SuiteMark;
+use crate::leftovers::mark::SuiteMark;
 
 /// What kind of thing an action is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -18,8 +18,8 @@ use super::action::{Action, Step, Why};
 use super::owner::other_writer;
 use super::plan::Scope;
 use super::state::{Object, Snapshot, named};
-use crate::SuiteMark;
 use crate::client::{Cluster, ClusterError, Patience};
+use crate::leftovers::mark::SuiteMark;
 
 /// Namespaces that exist before any suite, and in which some specs create objects.
 const SHARED_NAMESPACES: [&str; 2] = ["default", "kube-system"];

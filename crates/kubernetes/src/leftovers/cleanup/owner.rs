@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use serde_json::Value;
 
-use crate::SuiteMark;
+use crate::leftovers::mark::SuiteMark;
 
 /// The names under which Kubernetes' controllers write: usually, and in k3s, MicroK8s, MicroShift, and OpenShift.
 const CONTROLLERS: [&str; 5] =

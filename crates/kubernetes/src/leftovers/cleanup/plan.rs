@@ -6,7 +6,7 @@ use super::action::{Action, Kind, Step, Why};
 use super::owner::is_test_program;
 use super::state::{Baseline, NodeState, Object, Snapshot};
 use super::upstream::{is_spec_key, is_test_key, is_uuid};
-use crate::SuiteMark;
+use crate::leftovers::mark::SuiteMark;
 
 /// Whose leftovers to remove.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lists::Lists;
 use super::owner;
-use crate::SuiteMark;
+use crate::leftovers::mark::SuiteMark;
 use crate::pods::namespace::Purpose;
 
 /// The label that Kubernetes' e2e framework puts on every namespace: a UUID per suite process.

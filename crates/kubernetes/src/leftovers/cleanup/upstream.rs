@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::owner::is_test_program;
 use super::state::{E2E_RUN, named};
-use crate::SuiteMark;
+use crate::leftovers::mark::SuiteMark;
 
 /// The label of a spec's first namespace. Its value is the beginning of the namespace's name.
 const E2E_FRAMEWORK: &str = "e2e-framework";

@@ -12,7 +12,7 @@ use multibeam_redact::Cleaner;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::inspect::mask_text;
+use crate::observe::inspect::mask_text;
 
 /// How the file with a list ends.
 const LIST_END: &str = "\n]}\n";

@@ -12,7 +12,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Cluster, ClusterError, Patience};
-use crate::inspect::{LogOptions, pod_log};
+use crate::observe::inspect::{LogOptions, pod_log};
 use crate::pods::namespace::{Purpose, Scratch};
 
 /// The name of the container.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::folder::Folder;
 use super::journal_pod::JournalPods;
 use crate::client::{Cluster, ClusterError, Patience};
-use crate::inspect::{LogOptions, mask_object, node_log, pod_log, tail};
+use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, tail};
 
 /// The file with the journal of a node, in `hosts/NODE`.
 pub const JOURNAL: &str = "journal.txt";

@@ -14,7 +14,7 @@ use super::health::Health;
 use super::logs::{Container, Node};
 use crate::client::cluster::Readiness;
 use crate::client::{Cluster, ClusterError, Patience, read};
-use crate::inspect::mask_object;
+use crate::observe::inspect::mask_object;
 
 /// How many objects of one kind are saved.
 const MAX_OBJECTS: usize = 1_000_000;

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::manifest;
-use crate::PullSecret;
-use crate::cleanup::E2E_RUN;
 use crate::client::{Cluster, ClusterError, Patience};
+use crate::leftovers::cleanup::E2E_RUN;
 use crate::pods::objects::MANAGED_BY;
+use crate::pods::pull_secret::PullSecret;
 
 /// The name of the Secret with the logins.
 const SECRET: &str = "logins";

@@ -9,7 +9,7 @@ use multibeam_ginkgo::report::{GoTime, SpecReport, read_reports};
 use multibeam_ginkgo::spec::full_text;
 
 use super::item::Item;
-use crate::ExportError;
+use crate::error::ExportError;
 
 /// The longest text of a failure, in bytes. The rest is cut off.
 const MAX_TEXT: usize = 64 << 10;

@@ -17,11 +17,11 @@ use serde_json::value::RawValue;
 use super::description;
 use super::sources::Sources;
 use super::store::{STORE, complain};
-use crate::clock::now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _, with_causes};
-use crate::notice::Notices;
-use crate::runs::paste::{RunAt, command};
-use crate::runs::read::RunResults;
+use crate::results::runs::paste::{RunAt, command};
+use crate::results::runs::read::RunResults;
+use crate::support::clock::now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, with_causes};
+use crate::support::notice::Notices;
 
 /// Collects the coverage of a run whose files were just written to `directory`, if its run file asked for it. Doing so
 /// again only adds what is new. A failure is announced, and does not change how the run ended.

@@ -12,10 +12,10 @@ use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files;
-use crate::notice::Notices;
-use crate::run_file::clusters::open_cluster;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files;
+use crate::support::notice::Notices;
 
 /// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
 const MAX_DESCRIPTION: usize = 128 << 20;

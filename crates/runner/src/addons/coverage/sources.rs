@@ -13,10 +13,10 @@ use multibeam_webhook::bind;
 use serde::{Deserialize, Serialize};
 
 use super::description::of_clusters;
-use crate::error::Error;
-use crate::files::{MAX_TEXT, read, unwritten, write_file, write_json};
-use crate::notice::Notices;
 use crate::services::limits::Limit;
+use crate::support::error::Error;
+use crate::support::files::{MAX_TEXT, read, unwritten, write_file, write_json};
+use crate::support::notice::Notices;
 
 /// The folder for coverage data in a run's directory. Runs of services have no `.multibeam` to put it into.
 const FOLDER: &str = ".coverage";

@@ -14,8 +14,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::sources::Sources;
-use crate::error::Error;
-use crate::notice::Notices;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// API servers send a list when it has this many events, unless they are told otherwise. After a shorter one, they hold
 /// no events back.

@@ -3,8 +3,8 @@
 use multibeam_coverage::Added;
 use multibeam_text::count;
 
-use crate::error::with_causes;
-use crate::notice::Notices;
+use crate::support::error::with_causes;
+use crate::support::notice::Notices;
 
 /// The name of the database in the results directory.
 pub const STORE: &str = "coverage.db";

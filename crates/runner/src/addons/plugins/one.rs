@@ -19,8 +19,8 @@ use tokio::time::{Instant, timeout};
 
 use super::plan::{Plan, Plugin};
 use super::unpack::unpack;
-use crate::error::with_causes;
-use crate::notice::Notices;
+use crate::support::error::with_causes;
+use crate::support::notice::Notices;
 
 /// The shortest pause between two looks at a pod, and what each pod of the plugin adds to it.
 const PAUSE: Duration = Duration::from_millis(200);

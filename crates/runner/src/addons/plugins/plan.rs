@@ -12,11 +12,11 @@ use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
 use super::wanted::Plugins;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, read_text, unread, write_json};
-use crate::notice::Notices;
-use crate::run_file::load::Loaded;
 use crate::services::secrets::{decrypted_text, encrypted_text};
+use crate::setup::run_file::load::Loaded;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, read_text, unread, write_json};
+use crate::support::notice::Notices;
 
 /// The file in the hidden directory of a run, its version, and its largest size.
 const SAVED: &str = "plugins.json";

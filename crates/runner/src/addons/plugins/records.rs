@@ -9,8 +9,8 @@ use multibeam_results::layout::RUN_JSON;
 use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, PluginJson, conclude};
 use serde::Serialize;
 
-use crate::files::{WriteError, write_beside};
-use crate::runs::checksums::check_plugins;
+use crate::results::runs::checksums::check_plugins;
+use crate::support::files::{WriteError, write_beside};
 
 /// Writes the summary of a plugin below the directory of its target.
 pub(super) fn write(target: &Path, record: &PluginJson) -> Result<(), WriteError> {

@@ -23,11 +23,11 @@ use tokio::sync::{Mutex, watch};
 use super::plan::{self, Plan};
 use super::records::{all as records_of_run, concluded, write, write_json};
 use super::target::{self, Shared};
-use crate::clock::go_now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::runs::conclusion::written;
+use crate::results::runs::conclusion::written;
 use crate::services::directory::{Claim, is_unfinished};
+use crate::support::clock::go_now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// The plugins of a run that this program has claimed.
 #[derive(Debug)]

@@ -17,13 +17,13 @@ use tokio::sync::{Mutex, watch};
 use super::one::PluginRun;
 use super::plan::{Plan, Target};
 use super::records::write;
-use crate::clock::go_now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::run_file::clusters::open_cluster;
 use crate::services::server::host_name;
-use crate::suites::pulls;
-use crate::suites::repo_list::busybox;
+use crate::setup::run_file::clusters::open_cluster;
+use crate::setup::suites::pulls;
+use crate::setup::suites::repo_list::busybox;
+use crate::support::clock::go_now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// How long to wait for a cluster that another run has.
 const WAIT_FOR_CLUSTER: Duration = Duration::from_secs(30 * 60);

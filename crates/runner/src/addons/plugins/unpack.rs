@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::{Cleaner, LeftOut};
 
-use crate::files::{create_with_parents, each_in_archive};
+use crate::support::files::{create_with_parents, each_in_archive};
 
 /// Unpacks a tar archive with gzip into the directory `to`, without secrets. It exists only when it is whole.
 /// Returns the binary files that are left out.

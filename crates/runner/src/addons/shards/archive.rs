@@ -6,8 +6,8 @@ use std::path::{Component, Path};
 
 use multibeam_reader::archive_files;
 
-use crate::error::with_causes;
-use crate::files::create_with_parents;
+use crate::support::error::with_causes;
+use crate::support::files::create_with_parents;
 
 /// How many bytes all archives of one merge may have when they are unpacked.
 const MAX_UNPACKED: u64 = 16 << 30;

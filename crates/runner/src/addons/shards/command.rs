@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::cover::{COVER_PROFILE, profile_beside};
-use crate::Outcome;
-use crate::clock::go_now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, write_file, write_whole};
-use crate::runs::checksums::write_listed;
+use crate::results::runs::checksums::write_listed;
+use crate::run::Outcome;
+use crate::support::clock::go_now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, write_file, write_whole};
 
 /// The end of the name of such a file.
 const ENDING: &str = ".job";

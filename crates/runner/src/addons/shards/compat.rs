@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use super::merge::Merge;
-use crate::{Error, Notices, Outcome};
+use crate::run::Outcome;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// The end of the name of a file which says that a package has failed in a shard, and has no run that says so.
 /// Earlier versions wrote such files. They do not say of which try they are, so they always count.

@@ -9,8 +9,8 @@ use multibeam_ginkgo::cover;
 use multibeam_reader::checksums::sha256;
 use multibeam_shards::command::CommandRecord;
 
-use crate::error::{Error, ErrorKind};
-use crate::files::{read, unread};
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::{read, unread};
 
 /// The profile of a job in one of its runs, and the sum of all jobs in the merged run.
 pub(super) const COVER_PROFILE: &str = "coverprofile.out";

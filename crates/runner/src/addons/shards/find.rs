@@ -18,10 +18,10 @@ use super::archive::Unpacker;
 use super::command::{is_record, read_record};
 use super::compat::FAILED_MARK;
 use super::cover::LooseProfiles;
-use crate::error::with_causes;
-use crate::files::read;
-use crate::notice::Notices;
-use crate::runs::timeline;
+use crate::results::runs::timeline;
+use crate::support::error::with_causes;
+use crate::support::files::read;
+use crate::support::notice::Notices;
 
 /// Files in a directory are taken for archives if their names end like this.
 const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];

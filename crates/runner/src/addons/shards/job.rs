@@ -23,12 +23,12 @@ use sha2::{Digest as _, Sha256};
 use super::command::read_record;
 use super::names::ChangingNames;
 use super::settings::{Settings, read_durations};
-use crate::clock::go_now;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, write_file, write_whole};
-use crate::notice::Notices;
 use crate::run::request::Request;
-use crate::suites::discovery::SEED;
+use crate::setup::suites::discovery::SEED;
+use crate::support::clock::go_now;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, write_file, write_whole};
+use crate::support::notice::Notices;
 
 /// The variables in which GitHub, GitLab, and Buildkite name the pipeline of a job. A retry has the same value.
 const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];

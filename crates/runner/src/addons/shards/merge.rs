@@ -21,18 +21,19 @@ use super::job::invocation;
 use super::scratch::Scratch;
 use super::settings::{Settings, read_durations};
 use super::write::{self, DURATIONS};
-use crate::error::Error;
-use crate::files::{unwritten, write_file, write_json, write_whole};
-use crate::history::import;
-use crate::notice::Notices;
+use crate::addons::triage::examine::{Criteria, examine, is_certified};
+use crate::addons::triage::stored;
+use crate::results::history::import;
+use crate::results::page;
+use crate::results::runs::past;
+use crate::results::runs::paste::RunAt;
+use crate::run::Outcome;
 use crate::run::conflicts::notes_in_certified_run;
-use crate::run_file::disk::Extent;
-use crate::run_file::load::load;
-use crate::runs::past;
-use crate::runs::paste::RunAt;
-use crate::triage::examine::{Criteria, examine, is_certified};
-use crate::triage::stored;
-use crate::{Outcome, page};
+use crate::setup::run_file::disk::Extent;
+use crate::setup::run_file::load::load;
+use crate::support::error::Error;
+use crate::support::files::{unwritten, write_file, write_json, write_whole};
+use crate::support::notice::Notices;
 
 /// What to merge.
 #[derive(Clone, Debug, Default)]

@@ -10,11 +10,11 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::layout::RunDirectory;
 use multibeam_shards::{Shard, changing_places};
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{MAX_TEXT, read, write_file};
-use crate::notice::Notices;
-use crate::run_file::origin::Origin;
-use crate::suites::discovery::catalogs;
+use crate::setup::run_file::origin::Origin;
+use crate::setup::suites::discovery::catalogs;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{MAX_TEXT, read, write_file};
+use crate::support::notice::Notices;
 
 /// So many digits in a word may be a time.
 const DIGITS_OF_A_TIME: usize = 6;

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use multibeam_images::internal::Scratch as Folder;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// A shell script that waits for the end of its input, which comes when this process ends, and removes the folder.
 const SWEEPER: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""#;

@@ -9,10 +9,10 @@ use multibeam_history::{Durations, History, Labels};
 use multibeam_shards::{Division, Shard};
 
 use super::names::ChangingNames;
-use crate::error::{Error, ErrorKind};
-use crate::files::read;
-use crate::history::history_of;
-use crate::notice::Notices;
+use crate::results::history::history_of;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::read;
+use crate::support::notice::Notices;
 
 const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
 const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";

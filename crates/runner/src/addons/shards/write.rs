@@ -21,11 +21,11 @@ use multibeam_shards::merge::{Entry, Job, Joined, Report, Target, join};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
 use super::find::without;
-use crate::error::Error;
-use crate::files::{unwritten, write_beside, write_with};
-use crate::runs::report_file::ReportFile;
-use crate::snapshot::SNAPSHOTS;
-use crate::triage;
+use crate::addons::snapshot::SNAPSHOTS;
+use crate::addons::triage;
+use crate::results::runs::report_file::ReportFile;
+use crate::support::error::Error;
+use crate::support::files::{unwritten, write_beside, write_with};
 
 /// The durations of a merged run's specs.
 pub(super) const DURATIONS: &str = "durations.csv";

@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use super::repeat;
 use super::reported::Reported;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
 
 /// How many specs a message names.
 const MAX_NAMED: usize = 5;

@@ -13,7 +13,7 @@ use multibeam_results::triage::{FailedRound, Tally};
 use multibeam_text::shorten;
 
 use super::reported::Reported;
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// Most characters that are kept of a failure's message.
 const MAX_MESSAGE: usize = 300;

@@ -9,8 +9,8 @@ use multibeam_results::TargetJson;
 use multibeam_results::layout::REPORT;
 use multibeam_results::run_json::SessionJson;
 
-use crate::error::Error;
-use crate::runs::report_file::ReportFile;
+use crate::results::runs::report_file::ReportFile;
+use crate::support::error::Error;
 
 /// The report of a target, without the output of its specs.
 #[derive(Debug, Default)]

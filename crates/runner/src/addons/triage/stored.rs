@@ -12,8 +12,8 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::examine::Criteria;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::runs::checksums::write_listed;
+use crate::results::runs::checksums::write_listed;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// It is read apart from the rest: `flatten` would keep all unknown keys in memory.
 #[derive(Deserialize)]

@@ -16,7 +16,7 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, RunResults, Test, Warning};
 
 use super::local::history_of;
-use crate::clock::now;
+use crate::support::clock::now;
 
 /// What was found in the given files and directories.
 #[derive(Debug, Default)]

@@ -11,9 +11,9 @@ use multibeam_history::History;
 use multibeam_history::file::{self, FileError, Learned, Origin};
 use multibeam_model::measurement::Measurement;
 
-use crate::error::with_causes;
-use crate::files::{WriteError, write_beside};
-use crate::notice::Notices;
+use crate::support::error::with_causes;
+use crate::support::files::{WriteError, write_beside};
+use crate::support::notice::Notices;
 
 /// The file's name in a results directory.
 const FILE: &str = "history.csv";

@@ -11,9 +11,9 @@ use multibeam_report::input::{Answer, Certificate, Listed, Problem};
 use multibeam_results::layout::{JUNIT, LOG};
 use multibeam_results::plugins::PLUGINS;
 
-use crate::clock::today;
-use crate::error::Error;
-use crate::suites::required::known;
+use crate::setup::suites::required::known;
+use crate::support::clock::today;
+use crate::support::error::Error;
 
 /// What the results in a place prove; `None` if no conformance test ran there.
 pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, Error> {

@@ -6,8 +6,8 @@ use multibeam_evidence::record::{FOLDER, Record, Spec};
 use multibeam_report::evidence::Collected;
 use multibeam_rt::walk::files_below;
 
-use crate::files::read;
-use crate::runs::files::lost;
+use crate::results::runs::files::lost;
+use crate::support::files::read;
 
 /// The most bytes of one `evidence.json`.
 const MAX_FILE_BYTES: usize = 4 << 20;

@@ -9,10 +9,10 @@ use multibeam_report::foreign;
 use multibeam_report::input::{Run, Target};
 
 use super::certificate::verified;
-use crate::clock::now;
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::runs::read::warn_of;
+use crate::results::runs::read::warn_of;
+use crate::support::clock::now;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// Reads whatever `multibeam compare` can read.
 ///

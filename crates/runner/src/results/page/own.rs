@@ -19,12 +19,12 @@ use multibeam_results::{Conclusion, TargetJson};
 
 use super::certificate::certificate;
 use super::evidence::collected;
-use crate::error::{Error, ErrorKind};
-use crate::runs::conclusion::conclude;
-use crate::runs::paste::{RunAt, command, rerun_words};
-use crate::runs::read::RunResults;
-use crate::runs::timeline;
-use crate::snapshot::SNAPSHOTS;
+use crate::addons::snapshot::SNAPSHOTS;
+use crate::results::runs::conclusion::conclude;
+use crate::results::runs::paste::{RunAt, command, rerun_words};
+use crate::results::runs::read::RunResults;
+use crate::results::runs::timeline;
+use crate::support::error::{Error, ErrorKind};
 
 /// Reads the results of a run. `results` has earlier runs, which show since when something fails.
 ///

@@ -14,8 +14,8 @@ use multibeam_results::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
 
 use super::own::reported;
-use crate::files::read;
-use crate::runs::read::RunResults;
+use crate::results::runs::read::RunResults;
+use crate::support::files::read;
 
 /// The page of a run, and the failures in its reports.
 #[derive(Debug, Default)]

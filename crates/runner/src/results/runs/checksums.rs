@@ -10,9 +10,9 @@ use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
-use crate::error::Error;
-use crate::files::{unwritten, write_beside, write_file};
-use crate::snapshot::SNAPSHOTS;
+use crate::addons::snapshot::SNAPSHOTS;
+use crate::support::error::Error;
+use crate::support::files::{unwritten, write_beside, write_file};
 
 /// The files with checksums, besides those of targets. The page, exports, and coverage have none: they get rewritten.
 const LISTED: [&str; 9] = [

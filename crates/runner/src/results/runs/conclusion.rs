@@ -11,14 +11,14 @@ use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::Triage;
 
 use super::fetch::{fetch_all, summary};
-use crate::error::Error;
-use crate::files::private_scratch;
-use crate::notice::Notices;
+use crate::addons::triage::examine::examine;
+use crate::addons::triage::{repeat, stored};
 use crate::run::request::Request;
 use crate::run::tries::Tries;
 use crate::services::served::Served;
-use crate::triage::examine::examine;
-use crate::triage::{repeat, stored};
+use crate::support::error::Error;
+use crate::support::files::private_scratch;
+use crate::support::notice::Notices;
 
 /// How often to look whether the program of a run has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -16,10 +16,10 @@ use super::fetch;
 use super::find::{Found, look};
 use super::read::read;
 use super::stored::Stored;
-use crate::error::Error;
-use crate::location::Location;
-use crate::notice::Notices;
 use crate::services::secrets::decrypted;
+use crate::support::error::Error;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// The ledger of a run, wherever it is.
 struct Ledger {

@@ -11,9 +11,9 @@ use multibeam_results::{ExportError, TargetJson};
 pub use sonobuoy::{sonobuoy_archive, sonobuoy_archive_with};
 
 use super::read::RunResults;
-use crate::error::Error;
-use crate::files::write_whole;
-use crate::notice::Notices;
+use crate::support::error::Error;
+use crate::support::files::write_whole;
+use crate::support::notice::Notices;
 
 /// Writes the results of a target as a build for TestGrid and Prow below `to`, and gives its directory.
 ///

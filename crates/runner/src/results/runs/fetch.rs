@@ -20,10 +20,10 @@ use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
 use super::checksums::{reopen, unseal};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::WriteError;
-use crate::plugins::records::{amend, concluded};
+use crate::addons::plugins::records::{amend, concluded};
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::WriteError;
 
 /// The most bytes of a catalog. Aggregators store no larger one.
 const MAX_CATALOG_BYTES: u64 = 256 << 20;

@@ -16,11 +16,11 @@ use multibeam_results::context::{CONTEXT_JSON, Context, Facts, Skip};
 use tonic::{Code, Status, Streaming};
 
 use super::fetch::summary;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{MAX_TEXT, read, unwritten, write_json};
-use crate::notice::Notices;
 use crate::run::request::Request;
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{MAX_TEXT, read, unwritten, write_json};
+use crate::support::notice::Notices;
 
 /// Adds the files that the coordinator has to the directory of a run. Results are complete without them, so a failure
 /// is a warning.

@@ -9,12 +9,12 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::uds;
 
-use crate::error::{Error, ErrorKind};
-use crate::files::unwritten;
-use crate::location::Location;
-use crate::notice::Notices;
 use crate::services::directory::{Claim, claim, is_unfinished};
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::unwritten;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// How often to try to claim a run, and the pause between the tries.
 const CLAIM_TRIES: u32 = 4;
@@ -93,7 +93,7 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
             Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
                 .hint("the output of its specs is in its e2e.log, and that of failed ones in its index.html"))
         }
-        Err(_) if crate::plugins::plan::path(directory).exists() => {
+        Err(_) if crate::addons::plugins::plan::path(directory).exists() => {
             Err(Error::input(format!("{path} has no ledger, because only plugins ran"))
                 .hint(written))
         }

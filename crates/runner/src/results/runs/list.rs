@@ -13,10 +13,10 @@ use multibeam_rt::uds;
 use serde::{Serialize, Serializer};
 
 use super::find::summary;
-use crate::error::Error;
-use crate::location::Location;
-use crate::notice::Notices;
 use crate::services::connect;
+use crate::support::error::Error;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// A run in the list, as `--json` has it.
 #[derive(Debug, Serialize)]
@@ -93,7 +93,7 @@ async fn here(directory: &RunDirectory) -> Row {
     let state = match &summary {
         Some(summary) if summary.ended.is_some() => "ended",
         _ if uds::connect(&directory.socket()).await.is_ok() => "running",
-        _ if crate::plugins::are_running(directory).await => "running",
+        _ if crate::addons::plugins::are_running(directory).await => "running",
         _ => "left",
     };
     Row {

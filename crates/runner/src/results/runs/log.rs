@@ -14,9 +14,9 @@ use multibeam_results::layout::REPORT;
 use serde_json::value::RawValue;
 
 use super::read::read;
-use crate::clock::now;
-use crate::error::Error;
-use crate::notice::Notices;
+use crate::support::clock::now;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// What a spec printed is indented, after a line with its target, state, and name.
 pub const INDENT: &str = "  ";

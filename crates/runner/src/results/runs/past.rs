@@ -16,9 +16,9 @@ pub(crate) use shown::notes_text;
 pub use shown::{check, link, notes, warn_of_unused};
 
 use super::read::warn_of;
-use crate::clock::now;
-use crate::error::Error;
-use crate::notice::Notices;
+use crate::support::clock::now;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// Reads everything in these directories. Results that were read before come from the cache directory, unless
 /// their files have changed.

@@ -6,7 +6,7 @@ use multibeam_results::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_text::shell::{with_value, word};
 
-use crate::location::Location;
+use crate::support::location::Location;
 
 /// Where a command finds a run.
 #[derive(Clone, Copy, Debug)]
@@ -110,7 +110,7 @@ pub fn rerun_words<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::location::Tls;
+    use crate::support::location::Tls;
 
     #[test]
     fn the_directory_is_named_where_it_matters() {

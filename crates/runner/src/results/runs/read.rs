@@ -8,9 +8,9 @@ pub use multibeam_reader::checksums::Checksums;
 use multibeam_reader::own::is_foreign;
 use multibeam_reader::{End, Run, Warning};
 
-use crate::clock::now;
-use crate::error::{Error, with_causes};
-use crate::notice::Notices;
+use crate::support::clock::now;
+use crate::support::error::{Error, with_causes};
+use crate::support::notice::Notices;
 
 /// How many warnings are sent. The others are counted.
 const MAX_WARNINGS: usize = 20;

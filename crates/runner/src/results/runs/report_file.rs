@@ -12,8 +12,8 @@ use multibeam_results::layout::REPORT;
 use multibeam_results::run_json::TargetJson;
 use serde_json::value::RawValue;
 
-use crate::error::{Error, ErrorKind};
-use crate::files::unread;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::files::unread;
 
 /// The merged report of a target.
 #[derive(Debug)]

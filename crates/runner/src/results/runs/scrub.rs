@@ -11,10 +11,10 @@ use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory};
 
 use super::checksums::write_listed;
 use super::find::summary;
-use crate::error::Error;
-use crate::files::{read, write_file};
-use crate::notice::Notices;
 use crate::services::directory::make_private;
+use crate::support::error::Error;
+use crate::support::files::{read, write_file};
+use crate::support::notice::Notices;
 
 /// The copies of credentials in the directory of a worker.
 const COPIES: [&str; 4] = ["kubeconfig", "kubeconfig.partial", "token", "token.partial"];

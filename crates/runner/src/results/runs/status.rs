@@ -6,8 +6,8 @@ use multibeam_results::status::status_of;
 use tonic::Code;
 
 use super::fetch::summary;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// Asks the coordinator. It has only the newest runs in memory, so older ones are read from the ledger.
 ///

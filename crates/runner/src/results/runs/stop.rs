@@ -6,12 +6,12 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::find::{Found, find, look};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::location::Location;
-use crate::notice::Notices;
-use crate::plugins;
+use crate::addons::plugins;
 use crate::services::directory::tries;
 use crate::services::limits::Limit;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// Asks the program of a run to stop it, like Ctrl-C in its terminal. Gives the id of the run.
 ///

@@ -25,10 +25,10 @@ use tempfile::TempDir;
 use super::checksums::check_plugins;
 use super::fetch::{self, FetchError, fetch_all, mark_stopped};
 use super::find::{require_ledger, summary};
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::WriteError;
-use crate::plugins::records::concluded;
+use crate::addons::plugins::records::concluded;
 use crate::services::roles;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::WriteError;
 
 /// The ledger of one run, open.
 #[derive(Debug)]

@@ -9,9 +9,9 @@ use multibeam_proto::coordinator::v1::ReadTimelineRequest;
 pub use multibeam_reader::own::timeline as read;
 use multibeam_results::layout::TIMELINE;
 
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::write_whole;
 use crate::services::served::Served;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::write_whole;
 
 /// How long the other files of a run wait for this one.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);

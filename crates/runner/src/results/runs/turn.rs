@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::fetch::summary;
 use super::find::{Found, find, look};
-use crate::error::Error;
-use crate::location::Location;
-use crate::notice::Notices;
+use crate::support::error::Error;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// How long a run waits for its turn. A command that is suspended must not keep it from its end.
 const RUN_WAITS: Duration = Duration::from_secs(60);

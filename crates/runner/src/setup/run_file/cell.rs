@@ -3,8 +3,8 @@
 use multibeam_runfile::{Cluster, Contents, Mentioned, RunFile};
 
 use super::clusters::{Clusters, choose};
-use crate::error::Error;
-use crate::suites::selection::path_of;
+use crate::setup::suites::selection::path_of;
+use crate::support::error::Error;
 
 /// The target that a job runs.
 #[derive(Clone, Debug)]

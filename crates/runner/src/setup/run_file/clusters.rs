@@ -10,7 +10,7 @@ use multibeam_model::run::ClusterSpec;
 use multibeam_runfile::MAX_PLAIN_NAME;
 
 use super::load::Loaded;
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// Clusters by their kubeconfigs and contexts. Without any, it is the current context of the usual kubeconfig.
 #[derive(Clone, Debug, Default)]

@@ -10,8 +10,8 @@ use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::finding;
 use super::paths::absolute;
-use crate::error::Error;
-use crate::files::{MAX_TEXT, read};
+use crate::support::error::Error;
+use crate::support::files::{MAX_TEXT, read};
 
 /// What to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Place, Severity};
 use multibeam_text::clean;
 
-use crate::error::{Error, Findings};
-use crate::notice::{Notice, Notices};
+use crate::support::error::{Error, Findings};
+use crate::support::notice::{Notice, Notices};
 
 /// Gives the content of a file that can be used, and sends its warnings.
 ///

@@ -8,9 +8,9 @@ use multibeam_runfile::Code;
 use multibeam_worker::agent::check_kubeconfig;
 
 use super::origin::Origin;
-use crate::error::Error;
-use crate::notice::Notices;
 use crate::services::limits::Limit;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// Checks the kubeconfigs of an earlier run. No cluster is contacted.
 ///

@@ -15,11 +15,11 @@ use super::disk::{self, Extent};
 use super::findings::usable;
 use super::paths::absolute;
 use super::spec::run_spec;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::read_start;
-use crate::location::Location;
-use crate::notice::Notices;
 use crate::run::options::Options;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::read_start;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// A run file that has been read.
 #[derive(Clone, Debug)]

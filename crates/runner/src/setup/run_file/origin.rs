@@ -5,8 +5,8 @@ use multibeam_runfile::{Code, Diagnostic, Diagnostics, Mentioned, Place, Severit
 
 use super::findings::finding;
 use super::load::Loaded;
-use crate::error::{Error, Findings};
-use crate::notice::{Notice, Notices};
+use crate::support::error::{Error, Findings};
+use crate::support::notice::{Notice, Notices};
 
 /// Where a run comes from.
 #[derive(Clone, Copy, Debug)]

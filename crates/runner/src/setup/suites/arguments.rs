@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::{duration, replace_values, take, take_switch};
 
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// The settings in the arguments of a suite.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

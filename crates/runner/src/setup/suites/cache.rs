@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 
 use nix::unistd::{AccessFlags, Uid, access, getuid};
 
-use crate::notice::Notices;
+use crate::support::notice::Notices;
 
 static FOUND: OnceLock<PathBuf> = OnceLock::new();
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use multibeam_text::clean;
 
 use super::images::needed;
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
 const CONFORMANCE: [&str; 14] = [

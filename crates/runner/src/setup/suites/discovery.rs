@@ -14,10 +14,10 @@ use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
 use super::cache;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::notice::Notices;
-use crate::run_file::origin::Origin;
-use crate::shown_path::shown_path;
+use crate::setup::run_file::origin::Origin;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::notice::Notices;
+use crate::support::shown_path::shown_path;
 
 /// The seed for `list` and `plan` if the user gives none. A run gets a random one.
 pub const SEED: i64 = 1;

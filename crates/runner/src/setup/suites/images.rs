@@ -9,8 +9,8 @@ use multibeam_text::size;
 
 use super::questions::ask;
 use super::{cache, required};
-use crate::error::Error;
-use crate::notice::{Notice, Notices};
+use crate::support::error::Error;
+use crate::support::notice::{Notice, Notices};
 
 /// The registry of Kubernetes' own images.
 const OFFICIAL: &str = "registry.k8s.io";

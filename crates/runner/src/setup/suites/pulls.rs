@@ -9,10 +9,10 @@ use multibeam_kubernetes::PullSecret;
 use super::conformance::conformance_images;
 use super::images::{download, source};
 use super::releases::fetch;
-use crate::error::Error;
-use crate::files::read_text;
-use crate::notice::Notices;
-use crate::run_file::load::Loaded;
+use crate::setup::run_file::load::Loaded;
+use crate::support::error::Error;
+use crate::support::files::read_text;
+use crate::support::notice::Notices;
 
 /// How many images a file may name. All suites of Kubernetes together have about a hundred.
 const MAX_IMAGES: usize = 1000;

@@ -12,7 +12,7 @@ use multibeam_worker::discover::{contains, may_be_asked};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 
-use crate::error::Error;
+use crate::support::error::Error;
 
 /// How long a suite may take to answer a question about itself.
 const ANSWER: Duration = Duration::from_secs(60);

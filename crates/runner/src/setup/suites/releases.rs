@@ -9,9 +9,9 @@ use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 
 use super::images::{download, registry_variable, release, source};
 use super::required;
-use crate::error::Error;
-use crate::notice::Notices;
-use crate::run_file::load::{Loaded, OfRelease};
+use crate::setup::run_file::load::{Loaded, OfRelease};
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// The flag that tells `e2e.test` which `kubectl` to use.
 const KUBECTL: &str = "--kubectl-path";

@@ -9,9 +9,9 @@ use multibeam_model::run::RunSpec;
 use multibeam_text::count;
 
 use super::questions::ask_with;
-use crate::error::Error;
-use crate::files::read_text;
-use crate::notice::Notices;
+use crate::support::error::Error;
+use crate::support::files::read_text;
+use crate::support::notice::Notices;
 
 /// The variable that names the file with the list.
 pub const LIST: &str = "KUBE_TEST_REPO_LIST";

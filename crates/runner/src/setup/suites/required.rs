@@ -10,8 +10,8 @@ use multibeam_kubernetes::{Finding, Severity};
 
 use super::cache;
 use super::questions::ask;
-use crate::files::write_whole;
-use crate::notice::Notices;
+use crate::support::files::write_whole;
+use crate::support::notice::Notices;
 
 /// The lists that are known on this machine.
 pub fn known() -> Lists {

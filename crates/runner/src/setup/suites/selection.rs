@@ -17,14 +17,14 @@ use multibeam_worker::agent::check_binary;
 
 use super::arguments::{Arguments, replace_paths};
 use super::images::release;
-use crate::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::files::{read, write_new};
-use crate::notice::Notices;
 use crate::run::options::Options;
-use crate::run_file::clusters::{Chosen, Clusters, choose};
-use crate::run_file::disk::Extent;
-use crate::run_file::load::{Loaded, Source, load_source};
-use crate::run_file::written::{Described, Known, Settings, Suite};
+use crate::setup::run_file::clusters::{Chosen, Clusters, choose};
+use crate::setup::run_file::disk::Extent;
+use crate::setup::run_file::load::{Loaded, Source, load_source};
+use crate::setup::run_file::written::{Described, Known, Settings, Suite};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{read, write_new};
+use crate::support::notice::Notices;
 
 /// The name of the text in messages about it, if it is not saved.
 const NAME: &str = "flags";

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use super::super::Severity;
 use super::super::node::{CONTROL_PLANE, NodeView};
 use super::{Report, count, some};
-use crate::cleanup::is_test_key;
+use crate::leftovers::cleanup::is_test_key;
 
 /// How many usable nodes conformance needs.
 pub(super) const MIN_NODES: usize = 2;

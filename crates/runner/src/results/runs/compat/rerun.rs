@@ -6,10 +6,10 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::spec_id::{SpecId, SpecList, Writer};
 use multibeam_results::RunJson;
 
-use crate::error::Error;
-use crate::location::Location;
-use crate::notice::Notices;
-use crate::runs::earlier::{focus, submitted};
+use crate::results::runs::earlier::{focus, submitted};
+use crate::support::error::Error;
+use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// The failures of an earlier run as a new run, and the summary of the earlier one. With `only`, these are just
 /// the failed specs with this text in their names.

@@ -8,8 +8,8 @@ use multibeam_reader::{Role, Test, sonobuoy_results};
 use multibeam_results::export::sonobuoy::Item;
 use multibeam_results::plugins::{Driver, PluginJson, PodJson, ResultFormat};
 
-use crate::error::with_causes;
-use crate::files::read;
+use crate::support::error::with_causes;
+use crate::support::files::read;
 
 /// The size of a file in Sonobuoy's own format whose tree is kept.
 const MAX_BYTES: usize = multibeam_reader::limits::MANUAL as usize;

@@ -13,10 +13,10 @@ use multibeam_results::{ExportError, Input, TargetJson};
 use serde_json::json;
 
 use super::plugins::{error_file, items};
-use crate::error::Error;
-use crate::files::write_whole;
-use crate::runs::read::RunResults;
-use crate::snapshot;
+use crate::addons::snapshot;
+use crate::results::runs::read::RunResults;
+use crate::support::error::Error;
+use crate::support::files::write_whole;
 
 /// The plugin with which Sonobuoy collects journals.
 const JOURNALS: &str = "systemd-logs";

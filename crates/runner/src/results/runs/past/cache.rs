@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use multibeam_grid::stored::Stored;
 use sha2::{Digest as _, Sha256};
 
-use crate::files::write_whole;
+use crate::support::files::write_whole;
 
 /// The version of the program. Another one may read files in another way. Development builds all have the same
 /// version, so the number at the end goes up whenever the same files give other columns.

@@ -9,7 +9,7 @@ use multibeam_grid::{Column, Results};
 use multibeam_results::layout::PAGE;
 
 use super::shown::link;
-use crate::page::beside;
+use crate::results::page::beside;
 
 /// The pages of runs that exist, as the page of the grid links to them.
 #[derive(Debug)]

@@ -15,9 +15,9 @@ use super::super::fetch::{self, FetchError};
 use super::super::files::contexts;
 use super::super::read::warn_of;
 use super::cache;
-use crate::error::Error;
-use crate::notice::Notices;
 use crate::services::served::Served;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// Reads all runs of a coordinator. Those that have ended are fetched once, and then come from the cache directory.
 ///

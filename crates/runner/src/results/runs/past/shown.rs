@@ -6,9 +6,9 @@ use multibeam_conformance::text::decode;
 use multibeam_grid::show::html::encoded;
 use multibeam_grid::{Grid, Notes, Results, Wanted};
 
-use crate::clock::now;
-use crate::error::{Error, ErrorKind};
-use crate::notice::Notices;
+use crate::support::clock::now;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::notice::Notices;
 
 /// The most bytes of a file with notes.
 const MAX_NOTES_BYTES: u64 = 1 << 20;

@@ -5,9 +5,9 @@ use std::path::Path;
 use multibeam_model::run::{ClusterSpec, RunSpec};
 
 use super::{Selection, path_of, settled, suite};
-use crate::error::Error;
-use crate::run_file::clusters::choose;
-use crate::run_file::written::Suite;
+use crate::setup::run_file::clusters::choose;
+use crate::setup::run_file::written::Suite;
+use crate::support::error::Error;
 
 impl Selection {
     /// Whether the flags say where to run, or which suite.
