@@ -21,11 +21,11 @@ demo: ## three versions of a real Ginkgo suite over six clusters, half a minute 
 	@tools/need cargo go
 	tools/demo/run
 
-test: ## the tests of all crates, and the end-to-end tests, except the slowest; .ci/run has the rest
+test: ## the tests of all crates, and the end-to-end tests, except the slow ones; .ci/run has the rest
 	@tools/need cargo go
 	tools/test
 
-test-slow: ## what `make test` leaves out: searches, simulations, large inputs, and long outages
+test-slow: ## what `make test` leaves out: searches, simulations, large inputs, long outages, all Ginkgo versions
 	@tools/need cargo go
 	tools/test --slow
 
@@ -39,7 +39,7 @@ lint: ## formatting, lints, and the notices of dependencies
 	@tools/need cargo python3
 	python3 deploy/licenses/notices.py
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --features multibeam-fuzz/libfuzzer --locked -- -D warnings
+	cargo clippy --workspace --all-targets --features multibeam-fuzz/libfuzzer,multibeam-packing/benchmarks --locked -- -D warnings
 
 check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
 	tools/deny
@@ -47,7 +47,7 @@ check: lint ## the same, and licenses and rules of dependencies; needs micromamb
 
 api: ## the public functions and types are still those of the last release
 	@tools/need cargo
-	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} cargo test --locked -p multibeam-api
+	cargo test --locked -p multibeam-api
 
 docs: ## check all links, and build the manual as a book in target/manual; needs Node.js
 	tools/manual/build

@@ -15,8 +15,14 @@ concurrency:
 
 jobs:
   run:
+    name: ${{ matrix.job }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The jobs of .ci/run.
+        job: [check, test, slow, upgrade, kubernetes]
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
     # As root on Debian, .ci/run installs what its tests need. Those that cut networks and fill up disks make
     # namespaces and mounts. --init reaps the processes that tests orphan.
     container:
@@ -34,6 +40,12 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: actions/cache@v6
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/go/pkg/mod
+          key: go-${{ matrix.job }}-${{ hashFiles('tests/suites/**/*.sum', 'deploy/check') }}
       # It installs cargo-deny, and the programs of Kubernetes for tests/real-cluster.
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -44,4 +56,10 @@ jobs:
           rustup component add clippy rustfmt
           apt-get update
           apt-get install --yes --no-install-recommends python3-venv systemd
-      - run: .ci/run
+      # It keeps the builds of third-party crates, and never those of the workspace.
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.job }}
+          # Pull requests use the cache of main.
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: .ci/run ${{ matrix.job }}

@@ -5,6 +5,7 @@ mod architecture_page;
 mod cargo;
 mod conventions;
 mod dependencies;
+mod features;
 mod formats_page;
 mod layers;
 mod limits_page;

@@ -27,7 +27,8 @@ const FORMAT: u64 = 57;
 fn the_crates_keep_their_promises() {
     let folder = tempfile::tempdir().unwrap();
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["test", "--doc", "--workspace", "--locked"]).env("RUSTDOC", rustdoc());
+    cargo.args(["test", "--doc", "--locked"]).env("RUSTDOC", rustdoc());
+    cargo.current_dir(tests().join(".."));
     run(cargo, folder.path());
     let documents = crates::read(folder.path());
 

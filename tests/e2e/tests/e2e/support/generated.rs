@@ -52,11 +52,11 @@ impl Generated {
         }
         number(&mut suite["nodes"], &mut 0);
         let text = suite.to_string();
-        let binary = if text.contains("race\"") { "generated-race.test" } else { "generated.test" };
+        let build = if text.contains("race\"") { "race" } else { suites::KUBERNETES };
         let scratch = Scratch::new();
         scratch.write("suite.json", &text);
         std::os::unix::fs::symlink(
-            suites::built(suites::KUBERNETES, binary),
+            suites::built(build, "generated.test"),
             scratch.path().join("s.test"),
         )
         .unwrap();

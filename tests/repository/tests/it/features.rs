@@ -1,0 +1,32 @@
+//! `cargo test -p NAME` uses the build of `make test`, because it selects the same features of every crate.
+
+use std::collections::BTreeSet;
+
+use crate::cargo::{cargo, members};
+
+/// The crates that the tests of a selection are built from, each with its features.
+fn crates(selection: &str) -> BTreeSet<String> {
+    let tree = cargo(&["tree", selection, "--prefix=none", "--format={p} with [{f}]"]);
+    let lines = tree.lines().filter(|line| !line.is_empty());
+    lines.map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+#[test]
+fn slow_every_crate_is_tested_with_the_features_of_the_workspace() {
+    let workspace = crates("--workspace");
+    for package in members() {
+        if package["targets"].as_array().unwrap().iter().all(|target| target["test"] == false) {
+            continue;
+        }
+        let name = package["name"].as_str().unwrap();
+        let own = crates(&format!("--package={name}"));
+        let Some(found) = own.difference(&workspace).next() else { continue };
+        let (dependency, _) = found.split_once(" with ").unwrap();
+        let expected = Vec::from_iter(workspace.iter().filter(|line| line.starts_with(dependency)));
+        panic!(
+            "`cargo test -p {name}` builds {found}, but the workspace builds {expected:?}\n\
+             (hint: add a third-party crate or its feature to tests/support/features, and a feature of one of ours to \
+             the dev-dependencies of {name})"
+        );
+    }
+}
