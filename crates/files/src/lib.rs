@@ -16,4 +16,4 @@ pub use gzip::{Gzip, skip_padding};
 pub use private::{create_private_dir, create_private_file};
 pub use read::{Counted, read_at_most, read_head};
 pub use waiting::{READER_GONE, Waiting};
-pub use write::AtomicFile;
+pub use write::{AtomicFile, PendingFile};

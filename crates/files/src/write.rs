@@ -4,21 +4,44 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A file that is created or replaced as a whole. If writing fails, the earlier file stays.
 #[derive(Debug)]
 #[must_use]
 pub struct AtomicFile<'a> {
     path: &'a Path,
-    temporary: PathBuf,
+    /// `None` gives each writer a name of its own.
+    temporary: Option<PathBuf>,
     mode: Option<u32>,
     is_synced: bool,
 }
 
+/// The new content of an [`AtomicFile`]. It is removed when this is dropped, unless it was committed.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct PendingFile<'a> {
+    /// The open temporary file.
+    pub file: File,
+    temporary: PathBuf,
+    path: &'a Path,
+    is_synced: bool,
+    is_committed: bool,
+}
+
+// === impl AtomicFile ===
+
 impl<'a> AtomicFile<'a> {
-    /// Prepares to write `path`. `temporary` must be on the same file system, and have no other writer.
+    /// Prepares to write `path`. Each writer has its own hidden `.part` file beside it, so several may write at once.
+    #[doc(hidden)]
+    pub fn unique(path: &'a Path) -> Self {
+        Self { path, temporary: None, mode: None, is_synced: false }
+    }
+
+    /// Prepares to write `path` through a known name, so that what a killed process has left can be found.
+    /// `temporary` must be on the same file system, and have no other writer.
     pub fn new(path: &'a Path, temporary: PathBuf) -> Self {
-        Self { path, temporary, mode: None, is_synced: false }
+        Self { temporary: Some(temporary), ..Self::unique(path) }
     }
 
     /// Creates the file with these permissions, less the umask.
@@ -38,20 +61,67 @@ impl<'a> AtomicFile<'a> {
 
     /// Lets `fill` write the content of the file. After an error, the temporary file is removed.
     pub fn write_with(self, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-        let filled = self.create().and_then(|mut file| {
-            fill(&mut file)?;
-            if self.is_synced { file.sync_all() } else { Ok(()) }
-        });
-        let renamed = filled.and_then(|()| fs::rename(&self.temporary, self.path));
-        renamed.inspect_err(|_| drop(fs::remove_file(&self.temporary)))
+        let mut pending = self.begin()?;
+        fill(&mut pending.file)?;
+        pending.commit()
     }
 
-    fn create(&self) -> io::Result<File> {
-        let Some(mode) = self.mode else { return File::create(&self.temporary) };
-        // A file that a killed process has left may have any mode and owner.
-        match fs::remove_file(&self.temporary) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => File::options().write(true).create_new(true).mode(mode).open(&self.temporary),
+    /// Creates the temporary file, for a writer that is no closure.
+    #[doc(hidden)]
+    pub fn begin(self) -> io::Result<PendingFile<'a>> {
+        let mut options = File::options();
+        options.write(true).create_new(true).mode(self.mode.unwrap_or(0o666));
+        let (file, temporary) = match self.temporary {
+            Some(temporary) => {
+                // A file that a killed process has left may have any mode and owner.
+                match fs::remove_file(&temporary) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    _ => (options.open(&temporary)?, temporary),
+                }
+            }
+            None => loop {
+                // Processes in other containers, and killed ones, can have had the same id.
+                let temporary = self.path.with_file_name(next_name());
+                match options.open(&temporary) {
+                    Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                    file => break (file?, temporary),
+                }
+            },
+        };
+        let Self { path, is_synced, .. } = self;
+        Ok(PendingFile { file, temporary, path, is_synced, is_committed: false })
+    }
+}
+
+fn next_name() -> String {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    format!(".{}-{}.part", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+// === impl PendingFile ===
+
+impl PendingFile<'_> {
+    /// Gives the file its name. After an error, its content is still in [`Self::temporary`].
+    pub fn commit(&mut self) -> io::Result<()> {
+        if self.is_synced {
+            self.file.sync_all()?;
+        }
+        fs::rename(&self.temporary, self.path)?;
+        self.is_committed = true;
+        Ok(())
+    }
+
+    /// The path of the temporary file.
+    #[must_use]
+    pub fn temporary(&self) -> &Path {
+        &self.temporary
+    }
+}
+
+impl Drop for PendingFile<'_> {
+    fn drop(&mut self) {
+        if !self.is_committed {
+            let _ = fs::remove_file(&self.temporary);
         }
     }
 }

@@ -33,7 +33,7 @@ pub struct Addresses {
 /// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
 pub(crate) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
-    let written = AtomicFile::new(file, file.with_extension("part")).write(format!("{address}\n"));
+    let written = AtomicFile::unique(file).write(format!("{address}\n"));
     written.map_err(|error| unwritten(file, error))
 }
 

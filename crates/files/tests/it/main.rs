@@ -52,6 +52,23 @@ fn a_failed_write_leaves_only_the_earlier_file() {
 }
 
 #[test]
+fn writers_of_one_file_do_not_disturb_each_other() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("file");
+    let [mut first, mut second, abandoned] = ["first", "second", "abandoned"].map(|content| {
+        let mut pending = AtomicFile::unique(&path).begin().unwrap();
+        pending.file.write_all(content.as_bytes()).unwrap();
+        pending
+    });
+    drop(abandoned);
+    second.commit().unwrap();
+    assert_eq!(fs::read(&path).unwrap(), b"second");
+    first.commit().unwrap();
+    assert_eq!(fs::read(&path).unwrap(), b"first");
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+}
+
+#[test]
 fn a_stale_temporary_file_does_not_pass_on_its_mode() {
     let directory = tempfile::tempdir().unwrap();
     let [path, stale] = ["file", "file.part"].map(|name| directory.path().join(name));

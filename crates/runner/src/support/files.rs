@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::archive_files;
 use multibeam_conformance::text::decode;
-use multibeam_files::{read_at_most, read_head};
+use multibeam_files::{AtomicFile, read_at_most, read_head};
 use multibeam_results::ExportError;
 
 use crate::support::error::{Error, ErrorKind, with_causes};
@@ -157,16 +157,14 @@ pub(crate) fn write_beside(
         let mut out = BufWriter::new(file);
         write(&mut out).and_then(|()| out.flush())
     };
-    let Some((directory, place)) = replaceable(path) else { return fill(File::create(path)?) };
+    let Some(place) = replaceable(path) else { return fill(File::create(path)?) };
     // A file that may not be written is not replaced either.
     let earlier = match File::options().write(true).open(&place) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         earlier => Some(earlier?),
     };
-    let mut names = tempfile::Builder::new();
-    let made = names.suffix(".part").make_in(directory, |path| File::create_new(path));
-    let (file, unfinished) = match made {
-        Ok(made) => made.into_parts(),
+    let mut pending = match AtomicFile::unique(&place).begin() {
+        Ok(pending) => pending,
         // The directory belongs to somebody else, and only this file is ours.
         Err(error) if earlier.is_some() && error.kind() != io::ErrorKind::StorageFull => {
             return in_place(&place, fill);
@@ -175,13 +173,15 @@ pub(crate) fn write_beside(
     };
     if let Some(earlier) = earlier.and_then(|file| file.metadata().ok()) {
         // Not every user and file system can do this.
-        let _ = fchown(&file, Some(earlier.uid()), Some(earlier.gid()));
-        let _ = file.set_permissions(Permissions::from_mode(earlier.mode() & 0o777));
+        let _ = fchown(&pending.file, Some(earlier.uid()), Some(earlier.gid()));
+        let _ = pending.file.set_permissions(Permissions::from_mode(earlier.mode() & 0o777));
     }
-    fill(file)?;
+    fill(pending.file.try_clone()?)?;
     // A file that is mounted into a container cannot be replaced.
-    unfinished.persist(&place).or_else(|kept| {
-        in_place(&place, |mut file| io::copy(&mut File::open(&kept.path)?, &mut file).map(drop))
+    pending.commit().or_else(|_| {
+        in_place(&place, |mut file| {
+            io::copy(&mut File::open(pending.temporary())?, &mut file).map(drop)
+        })
     })
 }
 
@@ -190,8 +190,8 @@ fn in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Resul
     fill(File::create(path)?).inspect_err(|_| drop(File::create(path)))
 }
 
-/// The directory and the path of the file that a path leads to, unless it is no ordinary file.
-fn replaceable(path: &Path) -> Option<(PathBuf, PathBuf)> {
+/// The file that a path leads to, unless it is no ordinary file.
+fn replaceable(path: &Path) -> Option<PathBuf> {
     let mut path = std::path::absolute(path).ok()?;
     for _ in 0..MAX_LINKS {
         // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
@@ -199,7 +199,7 @@ fn replaceable(path: &Path) -> Option<(PathBuf, PathBuf)> {
             fs::canonicalize(path.parent()?).ok().filter(|dir| !dir.starts_with("/proc"))?;
         match fs::read_link(&path) {
             Ok(target) => path = directory.join(target),
-            Err(_) => return (path.is_file() || !path.exists()).then_some((directory, path)),
+            Err(_) => return (path.is_file() || !path.exists()).then_some(path),
         }
     }
     None

@@ -114,7 +114,7 @@ pub async fn fetch_all(
 pub(crate) fn mark_stopped(summary: &RunJson, directory: &Path) -> Result<RunJson, FetchError> {
     let (stopped, path) =
         (concluded(summary.clone().stopped(), directory), directory.join(RUN_JSON));
-    let (file, mut json) = (AtomicFile::new(&path, path.with_extension("part")), Vec::new());
+    let (file, mut json) = (AtomicFile::unique(&path), Vec::new());
     let written = stopped.write(&mut json).and_then(|()| file.write(json));
     written.map_err(|source| WriteError { path, source })?;
     Ok(stopped)
@@ -228,14 +228,12 @@ async fn fetch(
     let incoming = Incoming::open(results, run, target, file, path).await?;
     let failed = |source| WriteError { path: path.to_owned(), source };
     fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(failed)?;
-    // Written under a temporary name, so that nobody reads an incomplete file.
-    let unfinished = path.with_extension("part");
-    let out = tokio::fs::File::create(&unfinished).await.map_err(failed)?;
+    let mut pending = AtomicFile::unique(path).begin().map_err(failed)?;
+    let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(failed)?);
     let mut out = tokio::io::BufWriter::new(out);
-    let discard = || drop(fs::remove_file(&unfinished));
-    incoming.copy(&mut out).await.inspect_err(|_| discard())?;
-    out.flush().await.map_err(failed).inspect_err(|_| discard())?;
-    Ok(fs::rename(&unfinished, path).map_err(failed)?)
+    incoming.copy(&mut out).await?;
+    out.flush().await.map_err(failed)?;
+    Ok(pending.commit().map_err(failed)?)
 }
 
 /// A file that is being received.
