@@ -1,15 +1,20 @@
 use std::time::Duration;
 
-use hyper_util::client::legacy::connect::HttpConnector;
 use multibeam_conformance::UrlAnswer;
 use multibeam_fixtures::ClosedPort;
+use reqwest::Client;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::client::URL_TIMEOUT;
-use super::newest::newest_over;
-use super::urls::ask_over;
+use super::client::{URL_TIMEOUT, builder};
+use super::newest::newest_with;
+use super::urls::ask_with;
+
+/// The client, whatever proxies this machine has.
+fn client() -> Client {
+    builder().no_proxy().build().unwrap()
+}
 
 /// A server on this machine that answers by path, as often as it is asked; gives its address. It ends
 /// with its tasks.
@@ -81,7 +86,7 @@ async fn asked(paths: &[&str], timeout: Duration) -> Vec<UrlAnswer> {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
     let urls: Vec<String> = paths.iter().map(|path| format!("{server}{path}")).collect();
-    let mut online = ask_over(HttpConnector::new(), urls.iter().cloned().collect(), timeout).await;
+    let mut online = ask_with(&client(), urls.iter().cloned().collect(), timeout).await;
     urls.iter().map(|url| online.answers.remove(url).unwrap()).collect()
 }
 
@@ -136,7 +141,7 @@ async fn what_leads_nowhere_is_told_and_why() {
     }
     let port = ClosedPort::new();
     let nobody = format!("http://{}/", port.address());
-    let online = ask_over(HttpConnector::new(), [nobody.clone()].into(), URL_TIMEOUT).await;
+    let online = ask_with(&client(), [nobody.clone()].into(), URL_TIMEOUT).await;
     assert!(matches!(&online.answers[&nobody], UrlAnswer::Failed(_)), "{online:?}");
 }
 
@@ -153,7 +158,7 @@ async fn the_newest_release_is_what_kubernetes_says() {
     let ask = async |path: &str| {
         let timeout =
             if path == "/release/silent" { Duration::from_millis(50) } else { URL_TIMEOUT };
-        newest_over(HttpConnector::new(), &format!("{server}{path}"), timeout).await
+        newest_with(&client(), &format!("{server}{path}"), timeout).await
     };
     assert_eq!(ask("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
     for (path, expected) in [

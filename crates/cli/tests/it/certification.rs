@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
 
 use multibeam_conformance::catalog::Catalog;
 use multibeam_conformance::{Minor, qualifying_with};
+use multibeam_fixtures::submission::Submission;
 use serde_json::Value;
 
-use crate::common::suite;
+use crate::common::{multibeam, suite};
 
 /// Runs the program in a directory; gives exit status, standard output, and standard error.
 fn run(directory: &Path, args: &[&str]) -> (i32, String, String) {
@@ -279,4 +283,31 @@ fn a_suite_of_another_version_does_not_speak_for_a_release() {
     assert!(!stdout.contains("v1.80"), "{stdout}");
     // The age of the answer is told, whatever day it is.
     assert!(stderr.contains("as of 20") || stderr.contains("made on 20"), "{stderr}");
+}
+
+#[test]
+fn urls_are_asked_through_the_proxy_of_the_environment() {
+    let home = tempfile::tempdir().unwrap();
+    let mut submission = Submission::good();
+    let product = submission.text("PRODUCT.yaml").replace("yoyo.dyne/", "yoyo.invalid/");
+    submission.files.insert("PRODUCT.yaml".to_owned(), product.into_bytes());
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut verify = multibeam(home.path());
+    verify.args(["verify", "--online", "--latest", "v1.36"]).arg(submission.write(home.path()));
+    verify.env("HTTPS_PROXY", format!("http://{}", proxy.local_addr().unwrap()));
+    verify.env_remove("NO_PROXY").env_remove("no_proxy");
+
+    let (requests, received) = mpsc::channel();
+    std::thread::spawn(move || {
+        for connection in proxy.incoming().map(Result::unwrap) {
+            let line = BufReader::new(&connection).lines().next();
+            requests.send(line.unwrap().unwrap()).unwrap();
+        }
+    });
+    let output = verify.output().unwrap();
+    let asked = Vec::from_iter(received.try_iter());
+    assert!(
+        asked.contains(&"CONNECT yoyo.invalid:443 HTTP/1.1".to_owned()),
+        "{asked:?}: {output:?}"
+    );
 }
