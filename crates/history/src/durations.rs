@@ -105,6 +105,7 @@ impl Basis {
 
     /// Whether the estimate comes from earlier runs.
     #[must_use]
+    #[deprecated(note = "compare the basis with `Basis::OtherLabels`")]
     pub fn is_history(self) -> bool {
         self <= Self::OtherLabels
     }

@@ -8,6 +8,7 @@ use crate::{Contents, Examined, read};
 
 /// Does the same as [`examine`](crate::examine), and also returns what the file says about plugins.
 #[must_use]
+#[deprecated(note = "use `examine`")]
 pub fn examine_with_plugins(
     file_name: &str,
     bytes: &[u8],

@@ -31,6 +31,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 
+#[expect(deprecated, reason = "it was released")]
 pub use compat::examine_with_plugins;
 pub use example::{Example, template};
 pub use mention::{Mention, Mentioned};

@@ -10,5 +10,7 @@ mod unpack;
 mod wanted;
 
 pub use plan::check;
-pub use stage::{are_running, last_status, socket};
+#[expect(deprecated, reason = "it was released")]
+pub use stage::last_status;
+pub use stage::{are_running, socket};
 pub use wanted::{PluginVariable, Plugins};

@@ -18,6 +18,7 @@ pub use command::Recorder;
 pub use compat::FAILED_MARK;
 pub use compat::merge;
 #[doc(hidden)]
+#[expect(deprecated, reason = "it was released")]
 pub use compat::merge_with_notes;
 #[doc(hidden)]
 pub use cover::merge_profiles;

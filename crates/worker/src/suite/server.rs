@@ -138,6 +138,7 @@ impl Server {
 
     /// Takes these secrets out of the reports.
     #[must_use]
+    #[deprecated(note = "a worker redacts the secrets of its run itself")]
     pub fn redacting(self, redactor: Redactor) -> Self {
         self.with_secrets(Secrets::new(redactor, None))
     }

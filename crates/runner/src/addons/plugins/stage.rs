@@ -55,6 +55,7 @@ pub async fn are_running(directory: &RunDirectory) -> bool {
 ///
 /// # Errors
 /// When its summary cannot be read.
+#[deprecated(note = "use `Outcome::conclusion`")]
 pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result<RunStatus, Error> {
     if !plan::path(directory).exists() {
         return Ok(watched);

@@ -23,6 +23,7 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
 ///
 /// # Errors
 /// As for [`merge`], and when the notes cannot be read, or a job is certified.
+#[deprecated(note = "use `Merge::perform`")]
 pub fn merge_with_notes(
     merge: &Merge,
     notes: Option<&Path>,
