@@ -96,6 +96,11 @@ impl Surface {
         Self(fs::read_to_string(path(file)).unwrap_or_default().lines().map(fact).collect())
     }
 
+    /// The names of all that it has.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     /// Whether it has something of this name.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {

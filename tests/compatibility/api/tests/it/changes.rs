@@ -6,7 +6,7 @@ use std::process::Command;
 use multibeam_e2e::Surface;
 use serde_json::Value;
 
-use crate::{compare, crates, format_hint, run, rustdoc};
+use crate::{compare, crates, format_hint, new_outside_of, run, rustdoc};
 
 /// The code of a release, that of the next version, and what the check has to say.
 #[rustfmt::skip]
@@ -119,6 +119,17 @@ fn breaks_are_found_and_nothing_else() {
     }
     assert!(wrong.is_empty(), "{}{}", wrong.join("\n"), format_hint(&after));
     assert!(!faults.iter().any(|fault| fault.starts_with("low::")), "{faults:#?}");
+}
+
+#[test]
+fn only_libraries_get_new_items() {
+    let list = |low: &str, high| compare(&Surface::default(), &document(low, [high].into_iter())).0;
+    let released = list("pub struct Old(u8); #[non_exhaustive] pub enum E { A }", "");
+    let low = "#[derive(Clone)] pub struct Old(u8); impl Old { pub fn method() {} } pub use Old as Renamed;
+        #[non_exhaustive] pub enum E { A, B } pub fn f() {} #[doc(hidden)] pub fn hidden() {}";
+    let found = new_outside_of(&["high"], &released, &list(low, "pub fn offered() {}"));
+    let names = Vec::from_iter(found.iter().map(|fault| fault.split(" is new").next().unwrap()));
+    assert_eq!(names, ["low::Old::method", "low::Renamed: same as", "low::f()"]);
 }
 
 /// The JSON of the crate `low`, and of the crate `high`, which has the cases.

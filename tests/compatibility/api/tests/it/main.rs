@@ -1,5 +1,6 @@
 //! The public functions and types of the shipped crates are still those of the last release, in
-//! `tests/compatibility/surface/api.txt`. Additions are allowed, if they can grow later.
+//! `tests/compatibility/surface/api.txt`. Only the library crates get new ones, and those
+//! must be able to grow later.
 //!
 //! cargo-semver-checks would find most breaks too. But CI gets no build of it from conda-forge, and
 //! has no time to compile it and to document a second release. It would also accept a new type that
@@ -23,6 +24,9 @@ use crate::listing::Listing;
 /// The format of rustdoc's JSON in the oldest Rust that builds Multibeam. Later ones are tried all the same.
 const FORMAT: u64 = 57;
 
+/// The crates that docs/library.md offers to users.
+const LIBRARIES: &[&str] = &["conformance", "coverage", "reader", "runner"];
+
 #[test]
 fn the_crates_keep_their_promises() {
     let folder = tempfile::tempdir().unwrap();
@@ -32,7 +36,9 @@ fn the_crates_keep_their_promises() {
     run(cargo, folder.path());
     let documents = crates::read(folder.path());
 
-    let (today, faults) = compare(&Surface::released("api"), &documents);
+    let released = Surface::released("api");
+    let (today, mut faults) = compare(&released, &documents);
+    faults.extend(new_outside_of(LIBRARIES, &released, &today));
     assert!(
         faults.is_empty(),
         "{}\n(hint: CONTRIBUTING.md, \"Public items\", says what to do){}",
@@ -49,6 +55,16 @@ fn compare(released: &Surface, documents: &[Value]) -> (Surface, Vec<String>) {
     let new = open.into_iter().filter(|name| !released.has(name));
     faults.extend(new.map(|name| format!("{name} is new, and should be non_exhaustive or hidden")));
     (surface, faults)
+}
+
+/// Names the new public items that are in none of these crates. Released types may implement more traits, and
+/// get more fields or variants if they can grow.
+fn new_outside_of(libraries: &[&str], released: &Surface, today: &Surface) -> Vec<String> {
+    let items = today.names().filter(|name| !name.contains(": ") || name.ends_with(": same as"));
+    let is_offered =
+        |name: &str| name.split("::").next().is_some_and(|home| libraries.contains(&home));
+    let new = items.filter(|name| !released.has(name) && !is_offered(name));
+    new.map(|name| format!("{name} is new, and should be private or hidden")).collect()
 }
 
 /// Says that a failure may be the fault of this check, if rustdoc is newer than it.

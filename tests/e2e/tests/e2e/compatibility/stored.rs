@@ -1,6 +1,7 @@
 //! Data that users of earlier releases have on disk can be read completely, and interrupted runs can be
 //! resumed.
 
+mod options;
 mod triage;
 
 use std::collections::BTreeSet;

@@ -63,6 +63,14 @@ impl Stored {
         stored
     }
 
+    /// A copy of one further archive of a release, without its other data.
+    pub(crate) fn from_archive(release: &str, name: &str) -> Self {
+        let stored =
+            Self { scratch: Scratch::new(), folder: folder().join(release), expected: Value::Null };
+        stored.unpack(name);
+        stored
+    }
+
     /// Unpacks an archive of the release into the copy.
     pub(crate) fn unpack(&self, name: &str) {
         let archive = zstd::Decoder::new(File::open(self.file(name)).unwrap()).unwrap();

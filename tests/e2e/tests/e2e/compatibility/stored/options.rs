@@ -1,0 +1,226 @@
+//! What was new in the data of 0.5.0: the options and conclusions of runs, attachments in a ledger, the runs of a
+//! matrix, and the directory of a site.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
+
+use multibeam_e2e::{Program, Results, suites};
+use serde_json::{Value, json};
+
+use crate::support::stored::{Stored, stop};
+
+/// Runs a command with its working directory mounted at the path where the data was made.
+const MOUNTED: &str = "mount -t tmpfs tmpfs /srv && mkdir /srv/multibeam && mount --bind . /srv/multibeam && exec \"$@\"";
+
+/// A copy of the data, and what must come out of it.
+fn open() -> (Stored, Value) {
+    let stored = Stored::from_archive("0.5.0", "options.tar.zst");
+    let suite = stored.scratch.path().join("suites/frozen.test");
+    symlink(suites::built("frozen", "frozen.test"), suite).unwrap();
+    let expected = read_json(&stored.file("options-expected.json"));
+    (stored, expected)
+}
+
+fn read_json(path: &Path) -> Value {
+    fs::read_to_string(path).unwrap().parse().unwrap()
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[track_caller]
+fn run(stored: &Stored, line: &str, status: i32) {
+    let _ = stored.run(&words(line)).expect(status);
+}
+
+/// Starts a command that needs the suite at its original path. Skips the test if that cannot be mounted.
+fn start_mounted(stored: &Stored, line: &str) -> Option<Program> {
+    let start = |command: &[&str]| {
+        let args = [&["--map-root-user", "--mount", "sh", "-c", MOUNTED, "-"], command].concat();
+        Program::start(stored.scratch.multibeam_at(Path::new("unshare"), args))
+    };
+    let tried = start(&["true"]).wait();
+    if tried.code() != 0 {
+        multibeam_fixtures::skip(tried.stderr.trim(), "MULTIBEAM_DISK_TESTS");
+        return None;
+    }
+    let program = multibeam_e2e::program_path();
+    Some(start(&[&[program.to_str().unwrap()], &words(line)[..]].concat()))
+}
+
+/// Checks that all that is expected is there. Objects may have more keys.
+#[track_caller]
+fn assert_within(expected: &Value, found: &Value) {
+    assert!(!expected.is_null(), "nothing is expected of {found:#}");
+    assert!(is_within(expected, found), "expected {expected:#}, got {found:#}");
+}
+
+fn is_within(expected: &Value, found: &Value) -> bool {
+    match (expected, found) {
+        (Value::Object(keys), _) => keys.iter().all(|(key, value)| is_within(value, &found[key])),
+        (Value::Array(ours), Value::Array(theirs)) => {
+            ours.len() == theirs.len() && ours.iter().zip(theirs).all(|(a, b)| is_within(a, b))
+        }
+        _ => expected == found,
+    }
+}
+
+/// Checks the verdicts, the specs that ran, the attached files, and the triage of the runs in a folder.
+fn assert_runs(stored: &Stored, folder: &str, expected: &Value) {
+    for (id, expected) in expected.as_object().unwrap() {
+        let results = Results::at(stored.scratch.path().join(folder).join(id));
+        let mut found = results.summary();
+        found["targets"] = json!({});
+        for name in expected["targets"].as_object().unwrap().keys() {
+            let (mut target, files) = (results.target(name), results.target_dir(name));
+            let mut specs = Vec::from_iter(
+                results.report(name).specs().map(|spec| (spec.text(), spec.state.clone())),
+            );
+            specs.sort();
+            for (text, state) in specs {
+                let texts = &mut target["ran"][state];
+                *texts =
+                    texts.as_array().into_iter().flatten().cloned().chain([text.into()]).collect();
+            }
+            let read = |file: &str| fs::read_to_string(files.join(file)).ok();
+            target["context.json"] =
+                read("context.json").map_or(Value::Null, |text| text.parse().unwrap());
+            target["files/own.txt"] = read("files/own.txt").into();
+            found["targets"][name] = target;
+        }
+        if expected.get("triage").is_some() {
+            found["triage"] = read_json(&results.path().join("triage.json"));
+        }
+        assert_within(expected, &found);
+    }
+}
+
+fn conclusion(stored: &Stored, run_and_place: &str) -> Value {
+    stored.json(&words(&format!("status --json {run_and_place}")))["conclusion"].clone()
+}
+
+/// Checks that the job passes with this many known failures, of which one has failed three retries.
+#[track_caller]
+fn assert_options_applied(conclusion: &Value, known: usize) {
+    assert_eq!(conclusion["passed"], true, "{conclusion:#}");
+    assert_eq!(conclusion["notes"]["known"].as_array().unwrap().len(), known);
+    let retried = conclusion["alone"].as_array().unwrap().iter();
+    let failures = retried.map(|spec| spec["failures"].as_array().unwrap().len());
+    assert_eq!(Vec::from_iter(failures.filter(|count| *count > 0)), [3]);
+}
+
+fn id<'a>(expected: &'a Value, name: &str) -> &'a str {
+    expected["results"].as_object().unwrap().iter().find(|(_, run)| run["name"] == name).unwrap().0
+}
+
+#[test]
+fn conclusions_stay_without_the_file_of_known_failures() {
+    let (stored, expected) = open();
+    for id in expected["results"].as_object().unwrap().keys() {
+        for command in ["results", "logs", "report -o report.html"] {
+            run(&stored, &format!("{command} {id}"), 0);
+        }
+    }
+    assert_runs(&stored, "results", &expected["results"]);
+    for (name, status) in [("known", 0), ("unknown", 1)] {
+        let id = id(&expected, name);
+        assert_within(&expected["conclusions"][id], &conclusion(&stored, id));
+        run(&stored, &format!("attach {id}"), status);
+        run(&stored, &format!("status --watch {id}"), status);
+    }
+}
+
+#[test]
+fn slow_a_stopped_run_resumes_with_its_options() {
+    let (stored, expected) = open();
+    let id = id(&expected, "stopped");
+    let Some(resumed) = start_mounted(&stored, &format!("run --resume {id}")) else { return };
+    let _ = resumed.wait().expect(0);
+    assert_options_applied(&conclusion(&stored, id), 2);
+    let results = Results::at(stored.scratch.path().join("results").join(id));
+    assert_eq!(
+        results.target("v1.34")["specs"]["states"],
+        json!({"failed": 1, "panicked": 1, "passed": 4})
+    );
+    let copy = fs::read_to_string(stored.scratch.path().join("reports/junit_nightly01.xml"));
+    assert_eq!(copy.unwrap(), results.read("v1.34/junit_01.xml"));
+}
+
+#[test]
+fn slow_a_ledger_and_its_backup_keep_attachments_and_options() {
+    let (stored, expected) = open();
+    run(&stored, "aggregator restore restored --from ledger.backup", 0);
+    let served = expected["served"].as_object().unwrap().keys().next().unwrap();
+    let waiting = expected["waiting"].as_str().unwrap();
+    for ledger in ["ledger", "restored"] {
+        run(&stored, &format!("aggregator check {ledger}"), 0);
+        let (aggregator, at) = stored.serve("aggregator", &["aggregator", "--data", ledger]);
+        let line = format!("coordinator --name coordinator-2 --take-over --aggregator {at}");
+        let (coordinator, endpoint) = stored.serve("coordinator", &words(&line));
+        let there = format!("--endpoint {endpoint} --plaintext");
+        let folder = format!("from-{ledger}");
+        run(&stored, &format!("results {served} --to {folder}/{served} {there}"), 0);
+        assert_runs(&stored, &folder, &expected["served"]);
+        let timeline = stored.scratch.path().join(folder).join(served).join("timeline.json");
+        assert_within(&expected["timeline"], &read_json(&timeline));
+        assert_within(
+            &expected["conclusions"][served],
+            &conclusion(&stored, &format!("{served} {there}")),
+        );
+
+        let services = format!("--coordinator {endpoint} --aggregator {at} --plaintext");
+        let line =
+            format!("worker --cluster east --processes 1 --data worker-of-{ledger} {services}");
+        let Some(worker) = start_mounted(&stored, &line) else { return };
+        run(&stored, &format!("attach {waiting} {there}"), 0);
+        assert_options_applied(&conclusion(&stored, &format!("{waiting} {there}")), 1);
+        [worker, coordinator, aggregator].into_iter().for_each(stop);
+    }
+}
+
+#[test]
+fn a_matrix_tells_what_has_stopped_running_and_merges_again() {
+    let (stored, expected) = open();
+    assert_runs(&stored, "nights", &expected["nights"]);
+    assert_within(&expected["notRun"], &stored.json(&words("grid nights --json")));
+    assert_within(&expected["matrix"], &stored.json(&words("list -f files/matrix.yaml --matrix")));
+    run(&stored, "grid nights --gate", 0);
+    run(&stored, "grid nights --gate --strict", 1);
+    run(&stored, "merge cells -f files/matrix.yaml --results again", 0);
+    run(&stored, "merge cells/ipvs -f files/matrix.yaml --results half", 2);
+}
+
+#[test]
+fn run_files_and_a_site_stay_usable() {
+    let (stored, _) = open();
+    let at = |path: &str| stored.scratch.path().join(path);
+    for name in
+        ["known", "matrix", "run-all-keys", "served", "site", "stopped", "unknown", "waiting"]
+    {
+        run(&stored, &format!("check --file-only -f files/{name}.yaml"), 0);
+    }
+
+    let owned_by_user = || {
+        ["site/endpoint.yaml", "site/kustomization.yaml"].map(|file| fs::read(at(file)).unwrap())
+    };
+    let before = owned_by_user();
+    let deploy = words(
+        "deploy -f files/site.yaml --image registry.invalid/multibeam:1 --to site --schedule",
+    );
+    let _ = stored.run(&[&deploy[..], &["0 2 * * *"]].concat()).expect(0);
+    assert_eq!(owned_by_user(), before);
+    for line in fs::read_to_string(at("site-files.txt")).unwrap().lines() {
+        let (mode, file) = line.split_once(' ').unwrap();
+        let found = fs::metadata(at("site").join(file)).expect(file).permissions().mode() & 0o777;
+        // The mode of the other files depends on the umask.
+        assert!(mode != "600" || found == 0o600, "{file} has mode {found:o}");
+    }
+
+    // `--endpoint` reads the directory, and gets as far as the kubeconfig.
+    let mut runs = stored.command(&words("runs --endpoint site"));
+    runs.env("KUBECONFIG", "no-kubeconfig");
+    let refused = Program::start(runs).wait().expect(3);
+    assert!(refused.stderr.contains("no-kubeconfig"), "{refused:?}");
+}
