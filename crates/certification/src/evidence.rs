@@ -103,5 +103,5 @@ pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evi
 /// When the system's certificates cannot be read.
 pub fn ask(evidence: &[Evidence]) -> Result<Online, Error> {
     let all: BTreeSet<String> = evidence.iter().flat_map(urls).map(str::to_owned).collect();
-    block_on(online::ask(all)).flatten().or_fail(ErrorKind::Environment)
+    block_on(online::ask(all)).or_fail(ErrorKind::Environment)?.or_fail(ErrorKind::Environment)
 }

@@ -8,10 +8,10 @@ use multibeam_fixtures::submission::Run;
 use multibeam_results::RunJson;
 use serde_json::Value;
 
-use crate::plan::{self, Submission};
+use crate::plan::{Submission, plan};
 use crate::product_file::{ProductFile, parse};
 use crate::product_yaml;
-use crate::readme::{self, Reproduction};
+use crate::readme::{Reproduction, readme};
 
 /// The product file of the example, with a target that is different.
 pub(crate) fn product_file() -> ProductFile {

@@ -7,7 +7,7 @@ use multibeam_results::{Input, RunJson};
 use serde_json::{Value, json};
 
 use crate::archive::{self, Checksums};
-use crate::plan::{self, PlanError, of_the_example, unused};
+use crate::plan::{PlanError, of_the_example, plan, unused};
 use crate::product_file::{EXAMPLE, parse};
 use crate::pull_request;
 use crate::tests::support::{Bundle, product_file};

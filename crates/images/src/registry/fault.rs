@@ -205,9 +205,9 @@ mod tests {
         assert!(pauses(Kind::Throttled(None)).iter().sum::<Duration>() > Duration::from_secs(60));
         let asking = |seconds| pauses(Kind::Throttled(Some(Duration::from_secs(seconds))));
         assert_eq!(asking(90), [Duration::from_secs(90); 2]);
-        assert_eq!(asking(u64::MAX), []);
+        assert!(asking(u64::MAX).is_empty());
         for kind in [Kind::Gone, Kind::Refused, Kind::Blocked, Kind::Untrusted, Kind::NoTls] {
-            assert_eq!(pauses(kind), []);
+            assert!(pauses(kind).is_empty());
         }
     }
 

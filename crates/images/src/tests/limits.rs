@@ -8,7 +8,7 @@ use tar::{EntryType, Header};
 use tempfile::tempdir;
 
 use crate::fuzzing::read_as_anything;
-use crate::mirror::{self, MirrorTarget, Mirroring};
+use crate::mirror::{MirrorTarget, Mirroring, mirror};
 use crate::source::SuiteSource;
 use crate::tests::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::tests::server::{Fault, Server};

@@ -12,7 +12,7 @@ use crate::cache::SuiteFiles;
 use crate::error::ImageError;
 use crate::extract::Progress;
 use crate::source::SuiteSource;
-use crate::suite::{self, suite_with};
+use crate::suite::{suite, suite_with};
 use crate::tests::build::{Image, Packing, architectures, archive, digest, pack};
 use crate::tests::server::{Fault, Server, without_pauses};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::board::Board;
-use crate::diagnose::{self, doubts};
+use crate::diagnose::{diagnose, doubts};
 use crate::fault::Kind;
 use crate::observation::{Check, Path};
 use crate::site::{Node, Role, Service, Site};

@@ -1,7 +1,7 @@
 //! What probes have seen in real clusters of two nodes, each with one fault. The API server and DNS ran on east-1.
 //! Checks that passed are left out, unless they help to explain others.
 
-use crate::diagnose::{self, doubts};
+use crate::diagnose::{diagnose, doubts};
 use crate::fault::{Fault, Kind};
 
 /// The only thing that is said of a cluster.

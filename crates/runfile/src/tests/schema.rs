@@ -7,7 +7,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value, json};
 
 use crate::example::Example;
-use crate::schema::{self, schema_text};
+use crate::schema::{schema, schema_text};
 use crate::{Code, Severity, parse_bytes, template};
 
 fn dir() -> PathBuf {

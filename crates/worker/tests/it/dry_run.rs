@@ -1,7 +1,7 @@
 //! Compares what a discovery finds without running anything with Ginkgo's own dry runs.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use bytes::Bytes;
@@ -215,7 +215,7 @@ async fn slow_the_selection_is_that_of_a_dry_run() {
             args: file[(a + b + c) % 3].clone(),
             ..SuiteOptions::default()
         };
-        let version = newest.clone();
+        let version = NEWEST;
         async move {
             let (found, case) = look_into(version, "reporting.test", 1, settings).await;
             let expected = dry_run(&case.options, 0);
@@ -254,7 +254,7 @@ async fn slow_suites_that_configure_themselves_are_discovered_correctly() {
     ];
     let cases = codes.into_iter().flat_map(|code| [(code, false), (code, true)]);
     let cases = cases.map(|(code, randomize_all)| {
-        let version = newest.clone();
+        let version = NEWEST;
         async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
             let (found, case) = look_into_set(version, "reporting.test", 1, settings, code).await;

@@ -1,0 +1,14 @@
+apiVersion: multibeam.dev/v1
+kind: Run
+name: interrupted
+seed: 7
+suite:
+  binary: /tmp/multibeam-stored/suite
+  env: {FROZEN_MS: "500", FROZEN_ONCE: once}
+  focus: ['Steps']
+limits: {lease: 10s, heartbeat: 1s, grace: 2s}
+targets:
+  - name: v1.34
+    labels: {cni: cilium}
+    processes: 2
+    clusters: [{name: east}]
