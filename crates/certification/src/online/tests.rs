@@ -58,7 +58,7 @@ fn answer(path: &str) -> Option<String> {
         "/docs/en/up" => to("../en/./page"),
         "/docs/en/page?v=1" => to("?v=2"),
         "/fragment" => to("/page#top"),
-        "/bad" => to("ht tp://"),
+        "/bad" => to("http://no host/"),
         "/nowhere" => head("302 Found", ""),
         "/loop" => to("/loop"),
         "/gone" => head("404 Not Found", "Content-Type: text/html\r\n"),
@@ -130,7 +130,7 @@ async fn redirects_of_every_kind_are_followed() {
 async fn what_leads_nowhere_is_told_and_why() {
     let expected = [
         ("/loop", "gave up after 10 redirects"),
-        ("/bad", "invalid redirect to \"ht tp://\": "),
+        ("/bad", "invalid redirect to \"http://no host/\": "),
         ("/large", "too large"),
         ("/rubbish", "invalid"),
     ];
