@@ -62,4 +62,9 @@ jobs:
           key: ${{ matrix.job }}
           # Pull requests use the cache of main.
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      - if: matrix.job == 'upgrade'
+        uses: actions/cache@v6
+        with:
+          path: target/upgrade
+          key: release-${{ hashFiles('tests/compatibility/upgrade') }}
       - run: .ci/run ${{ matrix.job }}

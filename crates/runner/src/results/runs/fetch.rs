@@ -228,7 +228,8 @@ async fn fetch(
     let incoming = Incoming::open(results, run, target, file, path).await?;
     let failed = |source| WriteError { path: path.to_owned(), source };
     fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(failed)?;
-    let mut pending = AtomicFile::unique(path).begin().map_err(failed)?;
+    // Programs take turns, and the next one replaces what a killed one has left.
+    let mut pending = AtomicFile::new(path, path.with_extension("part")).begin().map_err(failed)?;
     let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(failed)?);
     let mut out = tokio::io::BufWriter::new(out);
     incoming.copy(&mut out).await?;

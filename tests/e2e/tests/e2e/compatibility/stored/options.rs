@@ -37,8 +37,9 @@ fn run(stored: &Stored, line: &str, status: i32) {
 
 /// Starts a command that needs the suite at its original path. Skips the test if that cannot be mounted.
 fn start_mounted(stored: &Stored, line: &str) -> Option<Program> {
+    let user: &[&str] = if nix::unistd::geteuid().is_root() { &[] } else { &["--map-root-user"] };
     let start = |command: &[&str]| {
-        let args = [&["--map-root-user", "--mount", "sh", "-c", MOUNTED, "-"], command].concat();
+        let args = [user, &["--mount", "sh", "-c", MOUNTED, "-"], command].concat();
         Program::start(stored.scratch.multibeam_at(Path::new("unshare"), args))
     };
     let tried = start(&["true"]).wait();
