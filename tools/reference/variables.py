@@ -13,7 +13,8 @@ DESCRIPTIONS = Path(__file__).with_name("variables.toml")
 
 def check_names(known: set[str], crates: Path) -> None:
     """Fails if the sources have a variable that is not known, or the other way round."""
-    files = (path for path in crates.glob("*/src/**/*.rs") if "tests" not in (path.stem, *path.relative_to(crates).parts))
+    sources = crates.glob("*/src/**/*.rs")
+    files = (path for path in sources if "tests" not in (path.stem, *path.relative_to(crates).parts))
     source = "".join(path.read_text("utf-8").partition("#[cfg(test)]\nmod tests {")[0] for path in files)
     used = {*re.findall(r'"(MULTIBEAM_\w+)"', source), *re.findall(r'env::var(?:_os)?\("(\w+)"', source)}
     mistakes = [f"add {name}" for name in sorted(used - known)]
