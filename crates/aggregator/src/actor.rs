@@ -92,8 +92,8 @@ pub(crate) enum Message {
         /// Returns the bytes to the queue's budget when the proposal is answered.
         budget: OwnedSemaphorePermit,
     },
-    /// An encoded attachment to commit.
-    Attach { bytes: Bytes, answer: oneshot::Sender<Answer>, budget: OwnedSemaphorePermit },
+    /// Encoded entries to commit that are no commands.
+    Entries { entries: Vec<Bytes>, answer: oneshot::Sender<Answer>, budget: OwnedSemaphorePermit },
     /// A question that is not a proposal.
     Ask { question: Question, answer: oneshot::Sender<Answer> },
     /// Accept nothing more, finish what is waiting, and stop.

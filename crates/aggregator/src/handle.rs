@@ -13,6 +13,7 @@ use multibeam_ledger::node::members::MemberChange;
 use multibeam_model::attachment::{Attachment, Share};
 use multibeam_model::command::{Change, Command, Decision, Reply};
 use multibeam_model::record::{PayloadRef, RunLine, RunRecord};
+use multibeam_model::reopen::Reopen;
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
@@ -99,12 +100,23 @@ impl Handle {
         // The decisions of a run wait for its records.
         let is_large = attachment.subject.share() != Share::Records;
         let bytes = Bytes::from(attachment.encode());
-        self.commit(bytes.len(), is_large, |answer, budget| Message::Attach {
-            bytes,
+        self.commit(bytes.len(), is_large, |answer, budget| Message::Entries {
+            entries: vec![bytes],
             answer,
             budget,
         })
         .await
+    }
+
+    /// Proposes encoded entries that reopen attempts, like commands.
+    pub(crate) async fn reopen(&self, encoded: &[Bytes]) -> Result<Vec<Reply>, LedgerError> {
+        // An entry that cannot be read would stop every node.
+        let checked = encoded.iter().map(|bytes| Ok(Bytes::from(Reopen::decode(bytes)?.encode())));
+        let entries: Vec<Bytes> =
+            checked.collect::<Result<_, _>>().map_err(LedgerError::Command)?;
+        let bytes = entries.iter().map(Bytes::len).sum();
+        self.commit(bytes, false, |answer, budget| Message::Entries { entries, answer, budget })
+            .await
     }
 
     async fn commit(

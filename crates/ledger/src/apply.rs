@@ -10,6 +10,7 @@ use multibeam_model::record::{
     Cancelled, CatalogRecord, Cleaned, NodeRecord, PayloadRef, ProcessRecord, RunRecord,
     SessionRecord, TargetEnd,
 };
+use multibeam_model::reopen::Reopen;
 use multibeam_model::{Epoch, ProcessId, RunId, SessionId, TargetId, Timestamp};
 
 use crate::{Claim, Ledger, attempt, parts};
@@ -42,6 +43,19 @@ impl Ledger {
                     None => Reply::Refused(Refusal::NoSuchRun),
                 }
             }
+        }
+    }
+
+    /// Applies the entry at `index` in the log, like a decision.
+    #[doc(hidden)]
+    pub fn reopen(&mut self, index: u64, Reopen { run, epoch, attempt }: &Reopen) -> Reply {
+        self.advance(index);
+        let newest = self.epoch();
+        self.digests.forget(run);
+        match self.runs.get_mut(run) {
+            None => Reply::Refused(Refusal::NoSuchRun),
+            Some(_) if *epoch != newest => Reply::Refused(Refusal::OldEpoch { newest }),
+            Some(run) => attempt::reopen(Arc::make_mut(run), *attempt),
         }
     }
 

@@ -100,6 +100,8 @@ pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> 
         len: report.payload.len() as u64,
     };
     let sealed = match &attempt.state {
+        // Its worker sends the last report again, and still has to hear of the seal.
+        AttemptState::Returned if attempt.is_reopened() => true,
         AttemptState::Lost(_) | AttemptState::Returned => {
             let known = [&attempt.received, &attempt.late];
             if !known.iter().any(|reports| reports.contains(report.ordinal)) {
@@ -147,6 +149,25 @@ pub(crate) fn lose(run: &mut RunRecord, id: AttemptId, cause: &LossCause) -> Rep
 
 pub(crate) fn give_back(run: &mut RunRecord, id: AttemptId) -> Reply {
     end(run, id, AttemptState::Returned)
+}
+
+/// Withdraws a result in which specs skipped themselves and nothing failed.
+pub(crate) fn reopen(run: &mut RunRecord, id: AttemptId) -> Reply {
+    if run.targets.get(&id.target).is_some_and(|target| target.end.is_some()) {
+        return Reply::Refused(Refusal::RunOver);
+    }
+    let attempt = group_mut(run, id.target, id.group).and_then(|g| attempt_mut(g, id.number));
+    let Some(attempt) = attempt else {
+        return Reply::Refused(Refusal::Unknown);
+    };
+    if attempt.is_reopened() {
+        return Reply::Duplicate;
+    }
+    if attempt.state != AttemptState::Sealed || attempt.has_failed() || attempt.own_skips() == 0 {
+        return Reply::Refused(Refusal::Conflict);
+    }
+    attempt.state = AttemptState::Returned;
+    Reply::Done
 }
 
 /// Ends a live attempt without a seal. An attempt that is already over stays as it is.

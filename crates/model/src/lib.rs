@@ -28,6 +28,8 @@ mod process;
 pub mod record;
 pub mod relay;
 pub mod remark;
+#[doc(hidden)]
+pub mod reopen;
 pub mod run;
 pub mod same_tests;
 pub mod secrets;

@@ -158,8 +158,8 @@ pub enum AttemptState {
     Sealed,
     /// The attempt was lost.
     Lost(LossCause),
-    /// The attempt never started, or its specs were reported as not run. It does not count as one of the group's
-    /// attempts.
+    /// The attempt never started, its specs were reported as not run, or they skipped themselves and were offered to
+    /// another cluster. It does not count as one of the group's attempts.
     Returned,
 }
 
@@ -311,6 +311,25 @@ impl AttemptRecord {
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.received.values().any(|report| report.state.is_failure())
+    }
+
+    /// How many of its specs skipped themselves.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_skips(&self) -> usize {
+        let reports = self.received.values();
+        reports.filter(|report| report.state == SpecState::Skipped && report.explained).count()
+    }
+
+    /// Whether it was sealed and then [reopened](crate::reopen). No other returned attempt has all its reports,
+    /// unless its cluster was lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_reopened(&self) -> bool {
+        self.state == AttemptState::Returned
+            && self.received.len() as u64 == u64::from(self.reports)
+            && self.own_skips() > 0
+            && !self.received.values().any(|report| report.cluster_lost)
     }
 }
 

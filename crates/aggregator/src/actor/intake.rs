@@ -15,9 +15,9 @@ impl<D: Disk> Owner<D> {
                 let ticket = self.ticket(answer, Some(budget));
                 Input::Propose { ticket, commands }
             }
-            Message::Attach { bytes, answer, budget } => {
+            Message::Entries { entries, answer, budget } => {
                 let ticket = self.ticket(answer, Some(budget));
-                self.shared.write_node().propose_attachment(ticket, bytes);
+                self.shared.write_node().propose_entries(ticket, entries);
                 return None;
             }
             Message::Ask { question, answer } => {

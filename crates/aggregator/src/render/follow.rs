@@ -8,8 +8,9 @@ use multibeam_ginkgo::report::{SpecReport, SpecSummary};
 use multibeam_model::record::{AttemptRecord, PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::spec_id::SpecId;
-use multibeam_model::{RunId, TargetId};
+use multibeam_model::{ClusterId, RunId, TargetId};
 
+use super::incidents::cluster_name;
 use super::{FileError, PayloadError, catalog, payload, run_spec};
 use crate::handle::Handle;
 
@@ -71,9 +72,12 @@ impl Follower {
             return Ok(true);
         };
         let spec = run_spec(&record)?;
-        for (at, target) in self.news(&record) {
+        for (at, (target, failed_on)) in self.news(&record, &spec) {
             self.sent.insert(at);
-            let lines = self.lines(&record, &spec, at, target)?;
+            let mut lines = self.lines(&record, &spec, at, target)?;
+            if let Some(cluster) = failed_on.filter(|_| !lines.is_empty()) {
+                lines.insert(1, format!("  on cluster {}", cluster_name(&spec, cluster)));
+            }
             if !lines.is_empty() && !tell(lines) {
                 return Ok(true);
             }
@@ -84,17 +88,34 @@ impl Follower {
         Ok(record.ended.is_some() || self.targets.iter().all(over))
     }
 
-    /// Reports that count and were not shown yet, in the order in which they came.
-    fn news(&self, record: &RunRecord) -> BTreeMap<PayloadRef, TargetId> {
+    /// Reports that count and were not shown yet, in the order in which they came. In a target with several clusters,
+    /// a failure comes with its cluster.
+    fn news(
+        &self,
+        record: &RunRecord,
+        spec: &RunSpec,
+    ) -> BTreeMap<PayloadRef, (TargetId, Option<ClusterId>)> {
         let mut news = BTreeMap::new();
         for target in &self.targets {
             let Some(known) = record.targets.get(target) else { continue };
+            let is_shared =
+                spec.targets.get(target.0 as usize).is_some_and(|of| of.clusters.len() > 1);
+            // Until the end, another cluster may run what one has skipped.
+            let is_final = |attempt: &&AttemptRecord| {
+                !is_shared
+                    || known.end.is_some()
+                    || attempt.has_failed()
+                    || attempt.own_skips() == 0
+            };
             for group in known.groups.values() {
                 let counts: Option<&AttemptRecord> = group
                     .sealed()
                     .or_else(|| group.last_begun().filter(|_| group.given_up.is_some()));
-                for report in counts.iter().flat_map(|attempt| attempt.received.values()) {
-                    news.insert(report.payload, *target);
+                let Some(attempt) = counts.filter(is_final) else { continue };
+                let cluster = record.sessions.get(&attempt.process.session).map(|of| of.cluster);
+                for report in attempt.received.values() {
+                    let failed_on = cluster.filter(|_| is_shared && report.state.is_failure());
+                    news.insert(report.payload, (*target, failed_on));
                 }
             }
         }

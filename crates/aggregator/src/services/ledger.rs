@@ -7,6 +7,7 @@ use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Change, Command, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::record::RunRecord;
+use multibeam_model::reopen::Reopen;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
@@ -135,6 +136,9 @@ impl Ledger for LedgerService {
             let replies = match &message.commands[..] {
                 [only] if Attachment::is_in(only) => {
                     encoded(self.ledger.attach(only.clone()).await?)
+                }
+                all @ [first, ..] if Reopen::is_in(first) => {
+                    encoded(self.ledger.reopen(all).await?)
                 }
                 _ => self.commit(message.commands, may_be_proposed).await?,
             };

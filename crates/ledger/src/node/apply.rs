@@ -2,6 +2,7 @@
 
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Command, Reply};
+use multibeam_model::reopen::Reopen;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::disk::{NodeId, ReadLog};
@@ -18,6 +19,7 @@ impl<L: ReadLog> Node<L> {
                     self.ledger.apply_members(index, None);
                 }
                 EntryType::EntryNormal if Attachment::is_in(&entry.data) => self.attach(&entry)?,
+                EntryType::EntryNormal if Reopen::is_in(&entry.data) => self.reopen(&entry)?,
                 EntryType::EntryNormal => self.apply_command(&entry)?,
                 EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => {
                     self.apply_members(&entry)?;
@@ -65,6 +67,15 @@ impl<L: ReadLog> Node<L> {
             Attachment::decode(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
         let (reply, replaced) = self.ledger.attach(index, &attachment);
         self.forget.extend(replaced);
+        self.proposals.applied(index, entry.term, reply, &mut self.answers);
+        Ok(())
+    }
+
+    fn reopen(&mut self, entry: &Entry) -> Outcome<()> {
+        let index = entry.index;
+        let reopen =
+            Reopen::decode(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
+        let reply = self.ledger.reopen(index, &reopen);
         self.proposals.applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }

@@ -5,7 +5,6 @@
 
 use bytes::Bytes;
 use multibeam_model::Timestamp;
-use multibeam_model::attachment::ATTACHMENT_FORMAT;
 use multibeam_model::command::{Command, Reply};
 use raft::eraftpb::{Entry, Message, MessageType};
 
@@ -42,17 +41,17 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// Proposes an encoded attachment, which has no input of its own. It is answered like a
-    /// command. Must not be called between [`Node::work`] and [`Node::written`].
+    /// Proposes encoded entries that are no commands, and have no input of their own. They are answered like
+    /// commands. Must not be called between [`Node::work`] and [`Node::written`].
     #[doc(hidden)]
-    pub fn propose_attachment(&mut self, ticket: Ticket, data: Bytes) {
+    pub fn propose_entries(&mut self, ticket: Ticket, entries: Vec<Bytes>) {
         let newest = self.ledger.format();
         if !self.leads() {
             self.answers.push((ticket, Answer::NotLeader(self.leader())));
-        } else if newest < ATTACHMENT_FORMAT {
+        } else if entries.iter().any(|data| data.first().is_some_and(|format| *format > newest)) {
             self.answers.push((ticket, Answer::Format { newest }));
         } else {
-            self.gather(ticket, data.len(), std::iter::once(data));
+            self.gather(ticket, entries.iter().map(Bytes::len).sum(), entries.into_iter());
         }
     }
 

@@ -1,5 +1,7 @@
 //! Hand-outs, reports, seals, losses.
 
+use multibeam_model::reopen::Reopen;
+
 use super::*;
 
 #[test]
@@ -196,4 +198,32 @@ fn a_process_goes_on_after_a_group_that_was_lost_to_the_cluster() {
     let lost = Report { cluster_lost: true, ..report(0, 1, 0, SpecState::Failed) };
     assert_eq!(bench.change(Change::Report(lost)), Reply::Done);
     assert_eq!(queued(&bench), Vec::<u32>::new());
+}
+
+#[test]
+fn only_a_result_with_a_skip_and_without_a_failure_is_reopened() {
+    use SpecState::{Failed, Passed, Skipped};
+    let mut bench = Bench::new();
+    let reopen = |bench: &mut Bench, group, epoch| {
+        bench.index += 1;
+        let entry = Reopen { run: run(), epoch: Epoch(epoch), attempt: attempt(group, 1) };
+        bench.ledger.reopen(bench.index, &Reopen::decode(&entry.encode()).unwrap())
+    };
+    let send = |bench: &mut Bench, group, ordinal, state| {
+        bench.change(Change::Report(Report { explained: true, ..report(group, 1, ordinal, state) }))
+    };
+    for (group, states) in (0..).zip([[Passed, Passed], [Skipped, Failed], [Passed, Skipped]]) {
+        bench.hand_out(group, 1, 2);
+        send(&mut bench, group, 0, states[0]);
+        assert_eq!(reopen(&mut bench, group, 1), refused(Refusal::Conflict), "it is live");
+        assert_eq!(send(&mut bench, group, 1, states[1]), Reply::Sealed);
+    }
+    assert_eq!(reopen(&mut bench, 0, 1), refused(Refusal::Conflict));
+    assert_eq!(reopen(&mut bench, 1, 1), refused(Refusal::Conflict));
+    assert_eq!(reopen(&mut bench, 2, 0), refused(Refusal::OldEpoch { newest: Epoch(1) }));
+    assert_eq!(reopen(&mut bench, 2, 1), Reply::Done);
+    assert_eq!(send(&mut bench, 2, 1, Skipped), Reply::Sealed, "its worker has not heard that yet");
+    assert!(bench.record().group(TARGET, GroupId(2)).unwrap().sealed().is_none());
+    assert_eq!(bench.hand_out(2, 2, 2), Reply::Done);
+    assert_eq!(reopen(&mut bench, 2, 1), Reply::Duplicate);
 }

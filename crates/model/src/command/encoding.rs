@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::{Command, Reply};
 
 /// The newest format of commands that this build reads. It writes each command in the oldest format that has
-/// it, so that a group can still read it if not all of its members are upgraded. Format 4 is that
-/// of attachments.
+/// it, so that a group can still read it if not all of its members are upgraded. Formats 4 and 5 are
+/// those of attachments and of reopened attempts.
 pub const COMMAND_FORMAT: u8 = 3;
 
 /// The format of the first version. Replies still have it.

@@ -211,6 +211,7 @@ impl RunStatus {
                 }
             }
             What::SpecStarted { attempt, process, spec, .. } => {
+                self.supersede(*attempt);
                 if let Some(session) = self.sessions.get_mut(&process.session) {
                     session.running.retain(|running| running.process != *process);
                     session.running.push(RunningSpec {
@@ -234,7 +235,8 @@ impl RunStatus {
             } => {
                 let mut serial = false;
                 if let Some(session) = self.sessions.get_mut(&process.session) {
-                    session.running.retain(|running| running.process != *process);
+                    // A skip is shown when it counts, and by then the process may run another group.
+                    session.running.retain(|running| running.attempt != *attempt);
                     // Only serial specs run in that phase.
                     serial = session.phase == Phase::Serial;
                     if let Some(left) = session.serial_left.as_mut().filter(|_| *selected) {
@@ -321,6 +323,23 @@ impl RunStatus {
             }
             What::RunEnded { verdict } => self.verdict = Some(*verdict),
             What::SuiteNodeDone { .. } | What::CleanedUp { .. } => {}
+        }
+    }
+
+    /// Removes what is left of the earlier attempts of a group. No event says that they were returned.
+    fn supersede(&mut self, by: AttemptId) {
+        if by.number == 1 {
+            return;
+        }
+        let is_earlier = |id: &AttemptId| AttemptId { number: by.number, ..*id } == by && *id != by;
+        for session in self.sessions.values_mut() {
+            session.running.retain(|running| !is_earlier(&running.attempt));
+        }
+        if let Some(target) = self.open_target_mut(by.target) {
+            let open = target.unsealed.iter().map(|unsealed| unsealed.attempt);
+            for attempt in open.filter(is_earlier).collect::<Vec<_>>() {
+                target.lose(attempt, false);
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use multibeam_ledger::Ledger;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::Command;
+use multibeam_model::reopen::Reopen;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut ledger = Ledger::default();
@@ -21,6 +22,10 @@ pub(crate) fn apply(ledger: &mut Ledger, entry: &[u8]) -> bool {
     let index = ledger.applied() + 1;
     if let Ok((attachment, _)) = Attachment::decode(entry) {
         let _ = ledger.attach(index, &attachment);
+        return true;
+    }
+    if let Ok(reopen) = Reopen::decode(entry) {
+        let _ = ledger.reopen(index, &reopen);
         return true;
     }
     let Ok(command) = Command::decode(entry) else { return false };
