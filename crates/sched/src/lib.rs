@@ -14,6 +14,7 @@
 //! session   starting ──▶ parallel ──▶ draining ──▶ serial ──▶ closed        (one per cluster)
 //! process   parallel ──▶ released ──▶ serial (process 1 only) ──▶ ended
 //! group     waiting ──▶ live ──▶ sealed │ given up;    live ──▶ waiting (lost, returned)
+//!           sealed ──▶ waiting (it skipped itself, and another cluster may run it)
 //! ```
 //!
 //! # Where is which rule?
@@ -33,6 +34,7 @@
 //! | With `processes: auto`, processes start when they are needed, and end when they are not. | `policy::demand` |
 //! | Serial groups are divided when a process 1 starts: evenly, unless long parallel groups need the time. | `policy::division` |
 //! | If clusters run out of work while one has much of its serial share left, that is divided again. | `policy::recall` |
+//! | A cluster that skips, fails, loses, or hangs does not decide the verdict. | `policy::health` |
 //! | Targets that share a cluster take turns, so that serial groups have the whole cluster to themselves. | `steps::openings` |
 //! | Process 1 begins its serial share when all others of its session have ended. | `steps::sessions` |
 //! | A process is released when nothing in the pool is for it. | `steps::assign` |
@@ -54,9 +56,11 @@ use std::time::Duration;
 use multibeam_model::load::Load;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::Limits;
-use multibeam_model::{ClusterId, GroupId, Moment, TargetId, WorkerId};
+use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, TargetId, WorkerId};
 
 pub use hints::Hints;
+#[doc(hidden)]
+pub use messages::Notice;
 pub use messages::{Input, Order, Output};
 pub use policy::limit::Bounds;
 pub use state::pace::Paces;
@@ -128,6 +132,54 @@ impl Scheduler {
         for (id, target) in &mut self.run.targets {
             target.unfinished = state::unfinished::Unfinished::from_record(record, *id);
         }
+    }
+
+    /// Watches the health of the clusters of each target that has several, going on from the record of a recovered
+    /// run. The caller must then call [`Scheduler::note_skip`], and act on [`Scheduler::take_notices`] after each input.
+    #[doc(hidden)]
+    pub fn watch_health(&mut self, past: Option<&RunRecord>, now: Moment) {
+        for (id, target) in &mut self.run.targets {
+            target.health = state::health::Health::watch(*id, &target.clusters, past, now);
+        }
+    }
+
+    /// Says that a selected spec of an attempt was reported as skipped. Returns whether the attempt may be reopened
+    /// because of that.
+    #[doc(hidden)]
+    pub fn note_skip(&mut self, attempt: AttemptId) -> bool {
+        self.run.targets.get_mut(&attempt.target).is_some_and(|target| {
+            target.health.note_skip(attempt);
+            target.health.is_watched
+        })
+    }
+
+    /// What was found out since the last call.
+    #[doc(hidden)]
+    pub fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.run.notices)
+    }
+
+    /// Takes the ledger's answer to [`Notice::Reopen`]. The next input acts on it.
+    #[doc(hidden)]
+    pub fn reopened(&mut self, attempt: AttemptId, is_reopened: bool) {
+        self.run.reopened(attempt, is_reopened);
+    }
+
+    /// Says that a worker cannot prepare a target, so that skipped groups do not wait for that.
+    #[doc(hidden)]
+    pub fn note_refusal(&mut self, target: TargetId, worker: WorkerId) {
+        if let Some(target) = self.run.targets.get_mut(&target) {
+            target.health.refused.insert(worker);
+        }
+    }
+
+    /// Whether a worker is removing what a process has left in a cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_cleaning(&self, cluster: ClusterId) -> bool {
+        let mut jobs =
+            self.run.clusters.get(&cluster).into_iter().flat_map(|c| c.cleaning.values());
+        !self.run.over && jobs.any(|job| job.by.is_some())
     }
 
     /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].

@@ -187,3 +187,40 @@ pub struct Order {
     /// What to do.
     pub order: ProcessOrder,
 }
+
+/// What the scheduler has found out about the health of clusters. [`Output`] cannot get another variant.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// Have the ledger withdraw a result with skips, after all outputs so far.
+    /// [`Scheduler::reopened`](crate::Scheduler::reopened) takes its answer.
+    Reopen {
+        /// The sealed attempt.
+        attempt: AttemptId,
+    },
+    /// Another cluster has run specs that a reopened attempt had skipped.
+    RanElsewhere {
+        /// The reopened attempt.
+        attempt: AttemptId,
+        /// Its cluster.
+        cluster: ClusterId,
+    },
+    /// A skip counts although a cluster could not try the spec.
+    NotOffered {
+        /// The target.
+        target: TargetId,
+        /// That cluster.
+        cluster: ClusterId,
+    },
+    /// A cluster or a worker gets no further work that others can do.
+    SetAside {
+        /// The target.
+        target: TargetId,
+        /// The cluster.
+        cluster: ClusterId,
+        /// The worker; `None` for the whole cluster.
+        worker: Option<WorkerId>,
+        /// Why, for people.
+        reason: String,
+    },
+}

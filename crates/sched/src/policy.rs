@@ -8,6 +8,7 @@ pub(crate) mod concurrency;
 pub(crate) mod demand;
 pub(crate) mod division;
 pub(crate) mod estimates;
+pub(crate) mod health;
 pub(crate) mod horizon;
 pub(crate) mod limit;
 pub(crate) mod recall;

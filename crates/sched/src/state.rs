@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod group;
 pub(crate) mod guesses;
+pub(crate) mod health;
 pub(crate) mod horizon;
 pub(crate) mod pace;
 pub(crate) mod passes;

@@ -5,7 +5,7 @@
 //!
 //! 1. the next serial attempt begins where one has ended (`sessions`);
 //! 2. time: limits and deadlines that have passed (`timers`), and clean-ups that nobody does (`ends`);
-//! 3. processes of targets and clusters that are over are stopped (`stops`);
+//! 3. what is sick is set aside (`health`), and processes of targets and clusters that are over are stopped (`stops`);
 //! 4. sessions go on: process 1 goes serial or starts again, empty sessions close (`sessions`);
 //! 5. free clusters get a session, and open sessions get more processes (`openings`);
 //! 6. a serial share is recalled for free clusters (`policy::recall`);
@@ -15,6 +15,7 @@
 mod assign;
 mod attempts;
 mod ends;
+mod health;
 mod inputs;
 mod loads;
 mod news;
@@ -23,7 +24,7 @@ pub(crate) mod passes;
 mod sessions;
 mod stops;
 mod takeover;
-mod targets;
+pub(crate) mod targets;
 mod timers;
 
 use multibeam_model::SessionId;
@@ -43,6 +44,7 @@ impl Run {
             self.begin_serial_attempts();
             self.expire();
             self.order_clean_ups();
+            self.judge_health();
             self.stop_what_is_over();
             for id in self.session_ids() {
                 self.advance(id);

@@ -176,8 +176,9 @@ impl Scheduler {
         self.run.fixed_concurrency = true;
     }
 
-    /// Assumes that the ledger confirms everything that it has not answered yet.
+    /// Assumes that the ledger confirms everything that it has not answered yet, and that all results are final.
     pub fn assume_confirmed(&mut self) {
         self.run.unconfirmed.confirm_all();
+        self.run.targets.values_mut().for_each(|target| target.health.freeze());
     }
 }

@@ -34,7 +34,9 @@ impl Run {
     /// Whether it is the turn of the disruptive groups in a session.
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
         let Some(target) = self.target(session.target) else { return false };
-        let mut waiting = target.pool.iter().filter_map(|(_, id)| target.groups.get(id));
+        let waiting =
+            target.pool.iter().filter(|(_, id)| target.health.admits(*id, session.cluster));
+        let mut waiting = waiting.filter_map(|(_, id)| target.groups.get(id));
         // Groups that process 1 cannot run may be waiting for its slot.
         session.only_first()
             && waiting.all(|group| group.plan.takes_cluster() || group.plan.avoid_first)

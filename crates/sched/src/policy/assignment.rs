@@ -105,6 +105,7 @@ impl Run {
             && !session.left_pool
             && !worker.is_exclusive()
             && !self.is_too_many(session, process)
+            && !self.is_held(session)
             && self.serves(session.target, session.cluster);
         is_open.then(|| self.usage(session)).filter(|usage| usage.admits_to(process))
     }
@@ -135,11 +136,12 @@ impl Run {
         process: &Process,
         group: GroupId,
     ) -> bool {
-        let group = self.group(session.target, group);
+        let Some(target) = self.target(session.target) else { return false };
         let is_first = process.id.number.is_first();
-        group.is_some_and(|group| {
+        target.groups.get(&group).is_some_and(|group| {
             if is_first { !group.plan.avoid_first } else { !group.plan.takes_cluster() }
-        })
+        }) && target.health.admits(group, session.cluster)
+            && target.health.admits_worker(&process.worker)
     }
 
     /// Whether a process is to be told that there are no more groups as soon as none can come its way.
@@ -172,6 +174,7 @@ impl Run {
         self.target(target).filter(|state| state.is_open()).is_some_and(|state| {
             state.pool.iter().any(|(_, group)| may_come(*group))
                 || self.may_get_back(session, process)
+                || state.health.is_deciding()
         })
     }
 

@@ -97,7 +97,11 @@ impl Run {
         let free = |(id, worker): (&WorkerId, &Worker)| {
             let taken = taken.get(id).copied().unwrap_or_default();
             let free = worker.slots.saturating_sub(taken).min(most);
-            let can = worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0;
+            // One that is set aside may still run the end of the suite.
+            let is_fit =
+                self.target(target).is_some_and(|of| of.is_done() || of.health.admits_worker(id));
+            let can =
+                worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0 && is_fit;
             can.then(|| (free, id.clone()))
         };
         workers().filter_map(free).collect()
@@ -148,11 +152,17 @@ impl Run {
         if state.pool.is_empty() || self.session_on(id).is_some_and(has_left) {
             return 0;
         }
+        // Otherwise two clusters could each leave such a group to a process 1 of the other, for ever.
+        let mut waiting = state.pool.iter().filter_map(|(_, group)| state.groups.get(group));
+        let avoids_first = waiting.all(|group| group.plan.avoid_first);
         let claims = |session: &Session, process: &Process| {
             process.serves()
+                && !(avoids_first && process.id.number.is_first() && session.cluster != id)
                 && process.is_empty()
                 && !session.is_lost()
                 && self.serves(target, session.cluster)
+                && (self.takes_any(session, process)
+                    || session.cluster == id && state.health.admits_worker(&process.worker))
         };
         let claims =
             self.processes_of(target).filter(|(session, process)| claims(session, process)).count();
@@ -168,6 +178,7 @@ impl Run {
             .pool
             .iter()
             .filter(|(_, group)| !cluster.blocks(target, *group) && !reserved.contains(group))
+            .filter(|(_, group)| state.health.admits(*group, id))
             .filter(|(_, group)| state.groups.get(group).is_some_and(|group| counts(&group.plan)))
             .take(claims + slots)
             .count();

@@ -40,7 +40,9 @@ impl Run {
             return Some(0);
         }
         let (mut usage, mut admitted) = (self.usage(session), 0);
-        for (_, group) in &target.pool {
+        for (_, group) in
+            target.pool.iter().filter(|(_, id)| target.health.admits(*id, session.cluster))
+        {
             if usage.is_full() || admitted == free + most {
                 break;
             }

@@ -42,7 +42,7 @@ impl Run {
 
     /// How many clusters could open a session for a target at once and have no work for one. None while a
     /// recall is under way or results are unconfirmed: what comes of those has to be known first.
-    fn free_clusters(&self, target: TargetId) -> u32 {
+    pub(crate) fn free_clusters(&self, target: TargetId) -> u32 {
         let mut sessions = self.sessions.values().filter(|session| session.target == target);
         let recalled = sessions.any(|session| session.first().is_some_and(Process::is_recalled));
         if recalled || self.unconfirmed.concerns(target) {
@@ -54,6 +54,7 @@ impl Run {
         let is_free = |id: &&ClusterId| {
             self.clusters.get(id).is_some_and(|cluster| cluster.session.is_none())
                 && self.serves(target, **id)
+                && !state.health.is_set_aside(**id)
                 && self.worker_with_room(target, **id).is_some()
         };
         u32::try_from(state.clusters.iter().filter(is_free).count()).unwrap_or(u32::MAX)
@@ -63,8 +64,10 @@ impl Run {
     /// many more clusters. `None` if that is not worth it.
     fn saving(&self, session: &Session, more: u32) -> Option<Duration> {
         let first = session.first().filter(|first| can_be_recalled(session, first))?;
+        let target = self.target(session.target)?;
         let waiting: Vec<&GroupPlan> = first
             .waiting_serial()
+            .filter(|attempt| !target.health.groups.contains_key(&attempt.group))
             .filter_map(|attempt| self.group(attempt.target, attempt.group))
             .map(|group| &group.plan)
             .collect();
@@ -73,6 +76,18 @@ impl Run {
         let saved = all.saturating_sub(longest_share(waiting.into_iter(), more + 1));
         let saved = saved.mul_f64(session.pace.of_serial(start_up));
         (saved > start_up * WORTH + NOTICE).then_some(saved)
+    }
+
+    /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.
+    pub(crate) fn is_late_for_share(&self, session: &Session) -> bool {
+        self.may_lose_share(session) && {
+            let running = session.processes.values().flat_map(Process::running);
+            let overdue = running.filter(|running| self.is_overdue(running));
+            let wait = overdue.map(|running| self.remaining(running)).max().unwrap_or_default();
+            let saved = wait.min(self.serial_load(session)).mul_f64(self.pace(session.target));
+            saved > session.start_up.unwrap_or(ASSUMED_START_UP) * WORTH + NOTICE
+                || session.has_stalled && session.starting_since().is_some()
+        }
     }
 }
 

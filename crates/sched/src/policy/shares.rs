@@ -28,14 +28,23 @@ impl Run {
         // Twins run together, so one that is not free holds the others back.
         let held = BTreeSet::from_iter(held.iter().filter_map(|group| group.plan.twin));
         let plans = free.into_iter().map(|group| &group.plan);
-        let waiting: Vec<&GroupPlan> =
-            plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin))).collect();
+        let plans = plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin)));
+        let plans: Vec<_> = plans.filter(|plan| target.admits_serial(plan.id, cluster)).collect();
+        // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
+        let was_tried = |plan: &GroupPlan| target.health.groups.contains_key(&plan.id);
+        let tried =
+            BTreeSet::from_iter(plans.iter().filter(|p| was_tried(p)).filter_map(|p| p.twin));
+        let (own, waiting): (Vec<_>, Vec<_>) = plans.into_iter().partition(|plan| {
+            was_tried(plan) || plan.twin.is_some_and(|twin| tried.contains(&twin))
+        });
+        let mut share: BTreeSet<GroupId> = own.iter().map(|plan| plan.id).collect();
         if waiting.is_empty() {
-            return BTreeSet::new();
+            return share;
         }
         let clusters = self.cluster_loads(id, target, cluster);
         let pool: Vec<Duration> = target.pool.iter().map(|(time, _)| time.0).collect();
-        first_share(waiting.into_iter(), &clusters, &pool)
+        share.extend(first_share(waiting.into_iter(), &clusters, &pool));
+        share
     }
 
     /// The clusters that the serial groups of a target are divided over, `cluster` first.
@@ -58,7 +67,8 @@ impl Run {
             ClusterLoad::idle(processes)
         };
         let mut loads = vec![idle(cluster)];
-        for other in target.clusters.iter().filter(|other| **other != cluster) {
+        let others = target.clusters.iter().filter(|other| **other != cluster);
+        for other in others.filter(|other| !target.health.is_set_aside(**other)) {
             let session = self.session_on(*other).filter(|session| session.target == id);
             if let Some(session) = session.filter(|_| self.serves(id, *other)) {
                 loads.push(self.session_load(session));
@@ -96,8 +106,8 @@ impl Run {
         self.serves(id, other) && (is_first_round || works || can)
     }
 
-    /// Whether the process 1 of a session was started with a group that is done by now: it would run that
-    /// again. A coordinator of another version may have started it so.
+    /// Whether the process 1 of a session was started with a group that is done by now, or was taken from it: it
+    /// would run that too.
     pub(crate) fn would_repeat(&self, session: &Session) -> bool {
         self.serial_groups_left(session).len() < session.share.len()
     }

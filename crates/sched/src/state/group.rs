@@ -3,7 +3,8 @@
 //! - A group gets `limits.attempts` attempts at most, and only two when its process died both times.
 //! - The last attempt that it can get runs alone on its worker.
 //! - The second loss to an unreachable API server counts as a failure of the group.
-//! - A group that hung is not tried again: it would cost its whole time limit once more.
+//! - A group that hung is tried once more if its target has another cluster. Otherwise it is not: it would cost its
+//!   whole time limit again.
 //! - An attempt that never began costs nothing. But one that comes back although its session got nothing
 //!   done meanwhile is counted, so that a group cannot go back and forth for ever.
 
@@ -57,10 +58,15 @@ pub(crate) struct Group {
     pub(crate) session: Option<SessionId>,
     losses: Vec<LossCause>,
     idle_returns: u32,
+    has_other_cluster: bool,
 }
 
 impl Group {
-    pub(crate) fn new(plan: GroupPlan, past: Option<&RecoveredGroup>) -> Self {
+    pub(crate) fn new(
+        plan: GroupPlan,
+        past: Option<&RecoveredGroup>,
+        has_other_cluster: bool,
+    ) -> Self {
         let past = past.cloned().unwrap_or_default();
         let state = match (past.sealed, &past.given_up) {
             (Some(failed), _) => GroupState::Sealed { failed },
@@ -77,6 +83,7 @@ impl Group {
             session: None,
             losses: past.losses,
             idle_returns: 0,
+            has_other_cluster,
         }
     }
 
@@ -137,7 +144,9 @@ impl Group {
         let by_itself = |end| end != ProcessEnd::Signal(SIGKILL);
         let deaths = count(&|l| matches!(l, LossCause::ProcessDied { end, .. } if by_itself(*end)));
         let cluster = count(&|l| matches!(l, LossCause::ClusterLost { .. }));
-        let hung = self.losses.last().is_some_and(|l| matches!(l, LossCause::Hung { .. }));
+        let is_hung = |l: &LossCause| matches!(l, LossCause::Hung { .. });
+        let hung = self.losses.last().is_some_and(is_hung)
+            && count(&is_hung) > usize::from(self.has_other_cluster);
         hung
             || self.losses.len() >= attempts.max(1) as usize
             || cluster >= 2

@@ -32,6 +32,8 @@ pub(crate) struct Process {
     pub(crate) idle_since: Moment,
     /// Whether the last news of its groups is that one has failed.
     pub(crate) has_failed_last: bool,
+    /// Whether an earlier coordinator has started it.
+    pub(crate) is_inherited: bool,
     stage: Stage,
     mode: Mode,
     progress: Progress,
@@ -145,6 +147,7 @@ impl Process {
             since,
             idle_since: since,
             has_failed_last: false,
+            is_inherited: false,
             stage,
             mode,
             progress,
@@ -155,7 +158,7 @@ impl Process {
     /// A process that an earlier coordinator has started.
     pub(crate) fn inherited(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
         let stage = Stage::AwaitingInventory { assigned: Vec::new() };
-        Self { stage, ..Self::new(id, worker, since) }
+        Self { stage, is_inherited: true, ..Self::new(id, worker, since) }
     }
 
     /// The ledger says that it was assigned this attempt. `false` if it cannot have it, because its

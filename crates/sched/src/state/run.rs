@@ -19,7 +19,7 @@ use super::session::Session;
 use super::target::{Halt, Target};
 use super::unconfirmed::Unconfirmed;
 use crate::RunShape;
-use crate::messages::{Input, Order, Output};
+use crate::messages::{Input, Notice, Order, Output};
 use crate::state::passes::Passes;
 
 /// The state of a run.
@@ -57,6 +57,7 @@ pub(crate) struct Run {
     pub(crate) passes: Passes,
     /// The outputs of the current input.
     pub(crate) out: Vec<Output>,
+    pub(crate) notices: Vec<Notice>,
 }
 
 /// What matters of a takeover until its run is over.
@@ -152,10 +153,12 @@ impl Run {
         processes.find(|(_, p)| p.attempts().contains(&attempt)).map(|(_, process)| process.id)
     }
 
-    /// The serial groups of a session that are not done.
+    /// The serial groups of a session that are not done, and were not taken from it.
     pub(crate) fn serial_groups_left(&self, session: &Session) -> BTreeSet<GroupId> {
-        let is_open =
-            |id: &&GroupId| self.group(session.target, **id).is_some_and(|group| !group.is_done());
+        let is_open = |id: &&GroupId| {
+            let group = self.group(session.target, **id);
+            group.is_some_and(|group| !group.is_done() && group.session == Some(session.id))
+        };
         session.share.iter().filter(is_open).copied().collect()
     }
 

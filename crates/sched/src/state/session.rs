@@ -57,6 +57,8 @@ pub(crate) struct Session {
     pub(crate) pace: Pace,
     /// Since when process 1 has been the only one, if it is.
     pub(crate) alone_since: Option<Moment>,
+    /// Whether the user was warned that its before-suite takes too long.
+    pub(crate) has_stalled: bool,
 }
 
 /// What is known of the before-suite that process 1 runs for its session.
@@ -107,6 +109,7 @@ impl Session {
             start_up: None,
             pace: Pace::default(),
             alone_since: None,
+            has_stalled: false,
         }
     }
 
@@ -143,6 +146,18 @@ impl Session {
     pub(crate) fn serving(&self) -> u32 {
         let serving = self.processes.values().filter(|process| process.serves()).count();
         u32::try_from(serving).unwrap_or(u32::MAX)
+    }
+
+    /// The processes that are in their before-suite, or on the way there.
+    pub(crate) fn starting(&self) -> impl Iterator<Item = &Process> {
+        let processes = self.processes.values();
+        processes.filter(|process| {
+            process.serves() && !process.has_asked() && !process.awaits_inventory()
+        })
+    }
+
+    pub(crate) fn starting_since(&self) -> Option<Moment> {
+        self.starting().map(|process| process.since).min()
     }
 
     /// Whether process 1 is starting again. Its before-suite may tidy up what others use, so nothing

@@ -11,6 +11,7 @@ use multibeam_model::{Cause, ClusterId, GroupId, Moment, SessionId};
 
 use super::group::{Group, GroupState};
 use super::guesses::Guesses;
+use super::health::Health;
 use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
 use super::turns::Turns;
@@ -94,6 +95,7 @@ pub(crate) struct Target {
     /// Since when no worker could run it, if none can.
     pub(crate) no_worker_since: Option<Moment>,
     pub(crate) unfinished: Unfinished,
+    pub(crate) health: Health,
     pub(crate) ended: Option<Verdict>,
     past: RecoveredTarget,
 }
@@ -127,6 +129,7 @@ impl Target {
             avoids_first: false,
             no_worker_since: None,
             unfinished: Unfinished::default(),
+            health: Health::default(),
             ended: past.ended,
             past,
         }
@@ -140,7 +143,7 @@ impl Target {
             let past = self.past.groups.get(&id);
             self.avoids_first |= plan.avoid_first;
             self.serial.extend(plan.serial.then_some(id));
-            let group = Group::new(plan, past);
+            let group = Group::new(plan, past, self.health.is_watched);
             if !group.is_done() {
                 self.open_groups += 1;
             }
@@ -245,9 +248,9 @@ impl Target {
         self.prepared && self.goes_on()
     }
 
-    /// Whether all the target's groups are sealed or given up.
+    /// Whether all the target's groups are sealed or given up, and stay so.
     pub(crate) fn is_done(&self) -> bool {
-        self.prepared && self.open_groups == 0
+        self.prepared && self.open_groups == 0 && !self.health.is_deciding()
     }
 
     /// Whether the target is done, and its suite has come to its end. That says nothing new if a group was given up.

@@ -15,6 +15,7 @@ use crate::policy::limit::State;
 use crate::state::group::{Group, GroupState};
 use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
+use crate::state::session::Session;
 use crate::state::target::Halt;
 
 impl Run {
@@ -26,12 +27,13 @@ impl Run {
         group: GroupId,
     ) -> Option<(AttemptId, Decision)> {
         let worker = self.process(id)?.worker.clone();
-        let progress = self.sessions.get(&id.session)?.progress;
+        let Session { progress, cluster, .. } = *self.sessions.get(&id.session)?;
         let state = self.targets.get_mut(&target)?;
         state.dequeue(group);
         let group = state.groups.get_mut(&group)?;
         let attempt = group.assign(target, id, progress);
         let reports = group.plan.reports;
+        state.health.assign(attempt, cluster, worker.clone());
         Some((attempt, Decision::HandOut { attempt, process: id, worker, reports }))
     }
 
@@ -52,6 +54,9 @@ impl Run {
     /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
     pub(super) fn seal(&mut self, attempt: AttemptId, failed: bool) {
         self.passes.needs_full |= self.unconfirmed.confirm(attempt);
+        if self.target(attempt.target).is_some_and(|t| t.health.reopened.contains(&attempt)) {
+            return;
+        }
         let process = self.live_on(attempt);
         let took = process.and_then(|process| self.detach(attempt, process, true));
         let fail_fast = self.fail_fast;
@@ -80,6 +85,10 @@ impl Run {
             target.stop(Halt::Drain, Cause::FailFast);
             self.passes.needs_full = true;
         }
+        let was_alert = target.health.is_alert();
+        let wrong_skips = target.health.seal(attempt, failed, self.now);
+        self.passes.needs_full |= was_alert || target.health.is_alert();
+        self.note_wrong_skips(wrong_skips);
     }
 
     /// Marks an attempt as lost, if it is live.
@@ -97,6 +106,7 @@ impl Run {
         let Some(group) = target.groups.get_mut(&attempt.group) else {
             return;
         };
+        target.health.lose(attempt, &cause);
         let mut decisions = vec![Decision::Lose { attempt, cause: cause.clone() }];
         // A target that stops leaves the group as it is, so that a resumed run can try it again.
         let given_up = group.lose(cause.clone(), attempts) && !stops;
@@ -137,6 +147,7 @@ impl Run {
             return;
         };
         let stops = target.halt().is_some();
+        target.health.lose_sight_of(attempt);
         // An earlier attempt may have sealed it after all.
         let group = target.groups.get_mut(&attempt.group).filter(|group| !group.is_done());
         let Some(group) = group else {
@@ -194,6 +205,9 @@ impl Run {
             let holder = self.live_on(attempt).or_else(|| self.holder(attempt));
             match (&refusal, holder) {
                 (Refusal::GroupDone, _) => {
+                    if let Some(target) = self.targets.get_mut(&attempt.target) {
+                        target.health.forget(attempt);
+                    }
                     self.seal(attempt, false);
                     if let Some(process) = holder {
                         self.detach(attempt, process, false);

@@ -35,10 +35,17 @@ impl Run {
             }
             ProcessNews::Fact(fact) => self.learn(id.session, fact),
             ProcessNews::WantsGroup => {
-                if !process.has_asked() {
+                let start_up = (!process.has_asked()).then(|| now.since(process.since));
+                if start_up.is_some() {
                     process.idle_since = now;
                 }
                 process.ask();
+                if !process.is_inherited
+                    && let Some(session) = self.sessions.get(&id.session)
+                    && let Some(target) = self.targets.get_mut(&session.target)
+                {
+                    target.health.start_up = target.health.start_up.max(start_up);
+                }
                 if id.number.is_first() {
                     self.before_suite_done(id.session);
                 }

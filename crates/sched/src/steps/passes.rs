@@ -69,10 +69,10 @@ impl Run {
         loop {
             let before = self.out.len();
             self.passes.changed = false;
-            self.begin_next_serial(id);
             // When the others end, process 1 goes on, or is not to.
             let first = self.sessions.get(&id.session).and_then(Session::first);
             for process in [Some(id), first.map(|first| first.id)].into_iter().flatten() {
+                self.begin_next_serial(process);
                 self.stop_if_over(process);
             }
             self.advance(id.session);

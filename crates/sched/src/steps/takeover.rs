@@ -114,7 +114,15 @@ impl Run {
         };
         for session in self.sessions.values().filter(|session| session.target == id) {
             for group in &session.share {
-                if let Some(group) = target.groups.get_mut(group) {
+                // The share still has what the session has skipped, and what a later one has taken from it.
+                let has_skipped = target
+                    .health
+                    .skips_of(*group)
+                    .iter()
+                    .any(|skip| skip.cluster == session.cluster);
+                if let Some(group) = target.groups.get_mut(group)
+                    && group.live(id).map_or(!has_skipped, |(_, on)| on.session == session.id)
+                {
                     group.session = Some(session.id);
                 }
             }

@@ -11,7 +11,7 @@ use crate::state::target::{Exclusion, Halt, Target};
 
 /// How long a worker that has joined may take to prepare a target and still counts as one that can run it:
 /// twice what discovery may take.
-pub(super) const PREPARE_LIMIT: Duration = Duration::from_secs(600);
+pub(crate) const PREPARE_LIMIT: Duration = Duration::from_secs(600);
 
 impl Run {
     /// Ends the targets that are done or stopped and have no session any more.
@@ -25,6 +25,7 @@ impl Run {
                 && is_over
                 && !busy.contains(&id)
                 && !self.unconfirmed.concerns(id)
+                && !(target.prepared && target.health.is_deciding())
             {
                 let (verdict, cause) = target.conclude(self.certified);
                 target.ended = Some(verdict);

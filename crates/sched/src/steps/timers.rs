@@ -9,6 +9,7 @@
 //! | preparation | a worker has not prepared a target | it does not count as one of its workers |
 //! | takeover | a worker that should have processes has not come back | its processes are lost |
 //! | waiting for another cluster | a process waits although there are groups | that is reconsidered |
+//! | health | a cluster is held back or has no worker, or a before-suite runs | see `policy::health` |
 //! | clean-up | a worker cleans up | it is no longer waited for |
 
 use std::time::Duration;
@@ -58,6 +59,7 @@ impl Run {
             .chain(clusters)
             .chain(targets)
             .chain(unprepared)
+            .chain(self.health_due())
             .min()
     }
 

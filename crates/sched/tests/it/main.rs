@@ -6,6 +6,7 @@ mod concurrency;
 mod deferred_passes;
 mod giving_up;
 mod guesses;
+mod health;
 mod life_cycle;
 mod losses;
 mod priorities;

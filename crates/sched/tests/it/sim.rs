@@ -7,5 +7,6 @@ mod outputs;
 pub(crate) mod plan;
 pub(crate) mod process;
 mod rules;
+pub(crate) mod sickness;
 mod takeover;
 pub(crate) mod world;

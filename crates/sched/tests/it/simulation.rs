@@ -10,8 +10,15 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
+pub(crate) fn seeds() -> std::ops::Range<u64> {
+    number("SIM_SEED").map_or(0..number("SIM_SEEDS").unwrap_or(1000), |seed| seed..seed + 1)
+}
+
 fn run(seed: u64) -> World {
-    let mut world = World::new(seed);
+    finish(World::new(seed), seed)
+}
+
+pub(crate) fn finish(mut world: World, seed: u64) -> World {
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| world.run())) {
         let tail = world.trace.len().saturating_sub(60);
         for line in &world.trace[tail..] {
@@ -30,7 +37,7 @@ fn rules_hold_under_faults() {
         return;
     }
     let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
-    for seed in 0..number("SIM_SEEDS").unwrap_or(1000) {
+    for seed in seeds() {
         for (what, count) in run(seed).seen {
             *seen.entry(what).or_default() += count;
         }

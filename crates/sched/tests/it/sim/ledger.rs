@@ -46,6 +46,8 @@ pub(crate) struct Ledger {
     /// Attempts with a report, and attempts after which their process goes on without a seal.
     pub(crate) reported: BTreeSet<AttemptId>,
     pub(crate) let_go: BTreeSet<AttemptId>,
+    /// Attempts that were sealed with a skip. One that is returned now was reopened.
+    pub(crate) skipped: BTreeSet<AttemptId>,
 }
 
 impl Ledger {
@@ -275,7 +277,9 @@ impl Ledger {
             payload: PayloadRef { index: 1 },
             len: 1,
         };
+        let skip = ReportRecord { state: SpecState::Skipped, explained: true, ..report(false) };
         let received = match state {
+            _ if self.skipped.contains(&id) => Reports::from_iter([(0, report(false)), (1, skip)]),
             State::Sealed { failed } => Reports::from_iter([(0, report(*failed))]),
             _ if self.reported.contains(&id) || self.let_go.contains(&id) => {
                 Reports::from_iter([(0, report(false))])

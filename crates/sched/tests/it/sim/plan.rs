@@ -15,8 +15,12 @@ use multibeam_sched::{RunShape, TargetShape};
 pub(crate) enum Nature {
     Pass,
     Fail,
+    /// `Skip()`.
+    Skip,
     /// Kills its process each time.
     Poison,
+    /// Its process is killed from outside.
+    Killed,
     /// Never ends; an interrupt ends it.
     Hang,
     /// Never ends; only a kill ends it.
@@ -70,9 +74,14 @@ pub(crate) struct Setting {
 
 impl Setting {
     pub(crate) fn random(rng: &mut Rng) -> Self {
+        Self::drawn(rng, 70)
+    }
+
+    /// So many percent of these settings have faults.
+    pub(crate) fn drawn(rng: &mut Rng, wild: u64) -> Self {
         let clusters = rng.range(1, 3) as u32;
         let targets = rng.range(1, 3) as u32;
-        let wild = rng.chance(70);
+        let wild = rng.chance(wild);
         let mut shape = RunShape {
             targets: Vec::new(),
             clusters: (0..clusters).map(|c| format!("c{c}")).collect(),

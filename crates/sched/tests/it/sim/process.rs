@@ -10,7 +10,8 @@ use multibeam_model::{
 };
 
 use super::ledger::State;
-use super::plan::Nature;
+use super::plan::{Nature, SimGroup};
+use super::sickness::{STALL, Symptom};
 use super::world::{Event, World};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -32,6 +33,8 @@ pub(crate) struct SimProcess {
     stage: Stage,
     generation: u64,
     orders: Orders,
+    /// The group that it runs, or ran last.
+    group: Option<SimGroup>,
 }
 
 impl SimProcess {
@@ -44,6 +47,7 @@ impl SimProcess {
             stage: Stage::Booting,
             generation: 0,
             orders: Orders::default(),
+            group: None,
         }
     }
 
@@ -145,7 +149,7 @@ impl World {
         }
         match self.p(id).stage {
             Stage::Running { attempt, .. } => {
-                let nature = self.nature(attempt);
+                let nature = self.group(id).nature;
                 if nature != Nature::HardHang {
                     let time = Duration::from_millis(self.rng.range(1, 9_000));
                     self.wait(id, Stage::Running { attempt, left: 0 }, time);
@@ -162,8 +166,8 @@ impl World {
         }
     }
 
-    fn nature(&self, attempt: AttemptId) -> Nature {
-        self.setting.groups[&attempt.target][&attempt.group].nature
+    fn group(&self, id: ProcessId) -> SimGroup {
+        self.processes[&id].group.clone().expect("it has begun one")
     }
 
     pub(crate) fn poke_session(&mut self, session: SessionId) {
@@ -227,7 +231,8 @@ impl World {
 
     fn begin(&mut self, id: ProcessId, attempt: AttemptId) {
         self.began(id, attempt);
-        let group = self.setting.groups[&attempt.target][&attempt.group].clone();
+        let group = self.behaviour(id, attempt);
+        self.p(id).group = Some(group.clone());
         let reports = group.plan.reports;
         let stage = Stage::Running { attempt, left: reports };
         if matches!(group.nature, Nature::Hang | Nature::HardHang) {
@@ -248,7 +253,8 @@ impl World {
             Stage::Booting => {
                 self.send_news(id, ProcessNews::Up);
                 if id.number.is_first() {
-                    let time = self.startup();
+                    let stalls = self.symptom(id, None) == Symptom::Stalls;
+                    let time = if stalls { STALL } else { self.startup() };
                     self.wait(id, Stage::BeforeSuite, time);
                 } else {
                     self.p(id).stage = Stage::WaitFact;
@@ -286,12 +292,15 @@ impl World {
     }
 
     fn spec_ends(&mut self, id: ProcessId, attempt: AttemptId, left: u32) {
-        let group = self.setting.groups[&attempt.target][&attempt.group].clone();
+        let group = self.group(id);
         let orders = &self.p(id).orders;
         let stopped = orders.stop.filter(|_| orders.is_interrupted());
         if group.nature == Nature::HardHang || group.nature == Nature::Poison && stopped.is_none() {
             let end = if stopped.is_some() { ProcessEnd::Signal(9) } else { ProcessEnd::Exit(1) };
             return self.die(id, end, false);
+        }
+        if group.nature == Nature::Killed {
+            return self.die(id, ProcessEnd::Signal(9), false);
         }
         if stopped.is_none() && self.rng.chance(self.setting.faults.spec_death) {
             return self.die(id, ProcessEnd::Signal(11), false);
@@ -337,7 +346,13 @@ impl World {
             self.ledger.let_go.insert(attempt);
             self.send_news(id, ProcessNews::Lost { attempt, cause });
         } else {
-            let failed = group.nature != Nature::Pass || stopped.is_some();
+            let failed = !matches!(group.nature, Nature::Pass | Nature::Skip) || stopped.is_some();
+            if group.nature == Nature::Skip && !failed {
+                self.ledger.skipped.insert(attempt);
+                let (spec, state, message) = (SpecIndex(0), SpecState::Skipped, String::new());
+                let done = ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message };
+                self.send_news(id, done);
+            }
             let state = self.ledger.state(attempt).expect("handed out");
             assert_eq!(*state, State::Live, "{attempt} runs although it is over");
             *state = State::Sealed { failed };

@@ -33,6 +33,7 @@ impl World {
             assert!(!self.begun.contains(&attempt), "{attempt} had begun and is taken as queued");
         }
         let recovered = self.ledger.recover(&ended);
+        self.record = Some(self.ledger.record(&ended));
         self.begin_scheduler(Some(recovered));
         for target in self.setting.groups.keys().copied().collect::<Vec<_>>() {
             self.at(
@@ -123,6 +124,7 @@ impl World {
         let record = self.ledger.record(&ended);
         let patience = self.setting.shape.limits.patience();
         let recovered = Recovered::take_over(&record, patience);
+        self.record = Some(record);
         // Meanwhile the workers go on.
         let after = Duration::from_millis(self.rng.range(0, 2_000));
         self.at(after, Event::Serve(epoch, Box::new(recovered)));

@@ -7,7 +7,8 @@ use multibeam_fixtures::Rng;
 use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::link::{ProcessNews, ProcessOrder};
 use multibeam_model::load::Load;
-use multibeam_model::outcome::Verdict;
+use multibeam_model::outcome::{SpecState, Verdict};
+use multibeam_model::record::RunRecord;
 use multibeam_model::{
     AttemptId, Cause, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, WorkerId,
 };
@@ -16,6 +17,7 @@ use multibeam_sched::{Input, Order, Recovered, Scheduler};
 use super::ledger::Ledger;
 use super::plan::Setting;
 use super::process::SimProcess;
+use super::sickness::Sickness;
 
 /// Something that will happen.
 #[derive(Clone, Debug)]
@@ -38,6 +40,8 @@ pub(crate) enum Event {
     Unready(ClusterId, bool),
     Cancel(bool),
     Restart,
+    /// The ledger tells the coordinator of an epoch whether it has reopened an attempt.
+    Reopened(u64, AttemptId, bool),
     /// The coordinator dies; another one takes over after this time.
     Die(Duration),
     /// A coordinator becomes the active one and reads the ledger.
@@ -100,6 +104,10 @@ pub(crate) struct World {
     pub(crate) leftovers: BTreeMap<ProcessId, AttemptId>,
     pub(crate) cancelled: bool,
     pub(crate) sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
+    /// If this is set, the scheduler watches the health of clusters.
+    pub(crate) sickness: Option<Sickness>,
+    /// What the last coordinator has read from the ledger.
+    pub(crate) record: Option<RunRecord>,
 }
 
 impl World {
@@ -115,8 +123,11 @@ impl World {
     }
 
     /// A new scheduler, of this run.
-    pub(super) fn begin_scheduler(&mut self, past: Option<Recovered>) {
+    pub(crate) fn begin_scheduler(&mut self, past: Option<Recovered>) {
         self.sched = Scheduler::new(self.setting.shape.clone(), past);
+        if self.sickness.is_some() {
+            self.sched.watch_health(self.record.as_ref(), self.now);
+        }
         if let Some(news) = self.deferred_news {
             self.sched.defer_full_passes(news, Duration::from_millis(400) * news as u32);
         }
@@ -150,6 +161,8 @@ impl World {
             running: BTreeMap::new(),
             cancelled: false,
             sessions: BTreeMap::new(),
+            sickness: None,
+            record: None,
             setting,
         };
         world.schedule();
@@ -280,6 +293,12 @@ impl World {
                 let after = self.latency();
                 self.at(after, Event::Tell(input));
             }
+            Event::Reopened(epoch, attempt, is_reopened) => {
+                if epoch == self.epoch {
+                    self.sched.reopened(attempt, is_reopened);
+                    self.tell(Input::Tick);
+                }
+            }
             Event::Restart => self.restart(),
             Event::Die(gap) => self.doom(gap),
             Event::BecomeActive(epoch) => self.become_active(epoch),
@@ -371,6 +390,11 @@ impl World {
         if let Input::CleanedUp { process } = &input {
             self.leftovers.remove(process);
         }
+        if let Input::Process { news: ProcessNews::SpecDone { attempt, state, .. }, .. } = &input
+            && *state == SpecState::Skipped
+        {
+            self.sched.note_skip(*attempt);
+        }
         self.adopting = matches!(input, Input::Adopt { .. });
         let mut out = Vec::new();
         let reading = self.reading();
@@ -388,6 +412,7 @@ impl World {
             self.trace.push(format!("{} {output:?}", self.now.0));
             self.perform(output);
         }
+        self.act_on_notices();
     }
 
     /// Now and then, a reading of some worker.

@@ -1,0 +1,139 @@
+//! Random runs with a sick cluster. `SIM_SEED=n` runs one seed, and `SIM_SEEDS=n` sets how many are run.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use multibeam_fixtures::Rng;
+use multibeam_model::outcome::Verdict;
+use multibeam_model::plan::GroupPlan;
+use multibeam_model::{AttemptId, ClusterId, GroupId, Moment};
+
+use crate::sim::ledger::State;
+use crate::sim::plan::{Nature, Setting, SimGroup};
+use crate::sim::sickness::{STALL, Sickness, Symptom};
+use crate::sim::world::World;
+use crate::simulation::{finish, seeds};
+
+/// Makes a cluster sick, and lets some groups skip themselves everywhere.
+fn infect(mut world: World, seed: u64) -> World {
+    let mut rng = Rng::new(!seed);
+    for group in world.setting.groups.values_mut().flat_map(|groups| groups.values_mut()) {
+        if group.nature == Nature::Pass && rng.chance(10) {
+            group.nature = Nature::Skip;
+        }
+    }
+    world.sickness = Some(Sickness::random(&mut rng, world.setting.shape.clusters.len()));
+    world.begin_scheduler(None);
+    world
+}
+
+/// Several clusters that serve every target, and no fault but a takeover.
+fn calm(seed: u64) -> World {
+    let mut rng = Rng::new(seed);
+    let mut settings = std::iter::repeat_with(|| Setting::drawn(&mut rng, 0));
+    let mut setting =
+        settings.find(|setting| setting.shape.clusters.len() > 1).expect("it never ends");
+    let clusters = Vec::from_iter((0..setting.shape.clusters.len() as u32).map(ClusterId));
+    setting.shape.targets.iter_mut().for_each(|target| target.clusters = clusters.clone());
+    setting.shape.fail_fast = false;
+    // A before-suite that takes twenty times as long as another is not healthy.
+    setting.startup = (4_000, 16_000);
+    setting.workers.iter_mut().for_each(|(.., late)| *late /= 10);
+    for group in setting.groups.values_mut().flat_map(|groups| groups.values_mut()) {
+        group.takes = group.takes.min(Duration::from_secs(30));
+    }
+    if rng.chance(40) {
+        let at = Duration::from_millis(rng.range(0, 150_000));
+        setting.takeovers.push((at, Duration::from_secs(1)));
+    }
+    let mut world = World::with(setting, rng);
+    world.deferred_news = (seed % 2 == 1).then_some(seed as usize / 2 % 12);
+    world
+}
+
+#[test]
+fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
+    let mut seen = BTreeSet::new();
+    for seed in seeds() {
+        let world = finish(infect(calm(seed), seed), seed);
+        let symptom = world.sickness.unwrap().symptom;
+        let has = |what| world.seen.contains_key(what);
+        if has("takeover: a worker never came") || has("takeover: a worker lost its lease") {
+            // The healthy cluster may be gone.
+            continue;
+        }
+        for (&target, groups) in &world.setting.groups {
+            for (&group, sim) in groups {
+                let states = &world.ledger.groups[&(target, group)];
+                let last = AttemptId { target, group, number: states.len() as u32 };
+                let result = match states.last().unwrap() {
+                    _ if world.ledger.given_up.contains_key(&(target, group)) => None,
+                    State::Sealed { failed: true } => Some(Nature::Fail),
+                    State::Sealed { .. } if world.ledger.skipped.contains(&last) => {
+                        Some(Nature::Skip)
+                    }
+                    State::Sealed { .. } => Some(Nature::Pass),
+                    other => panic!("seed {seed}: {last} ends as {other:?}"),
+                };
+                let is_excused = match symptom {
+                    Symptom::Fails => result == Some(Nature::Fail),
+                    // Nobody can tell whether the cluster that skipped it is the sick one.
+                    Symptom::Loses | Symptom::Hangs => {
+                        sim.nature == Nature::Skip && result.is_none()
+                    }
+                    _ => false,
+                };
+                assert!(
+                    result == Some(sim.nature) || is_excused,
+                    "seed {seed}: {last} is {result:?} instead of {:?}, with {:?}\n{}",
+                    sim.nature,
+                    world.sickness,
+                    world.trace.join("\n")
+                );
+                assert!(sim.nature != Nature::Fail || world.ended[&target].0 >= Verdict::Failed);
+            }
+        }
+        assert!(
+            symptom != Symptom::Stalls || world.now < Moment(0) + STALL,
+            "seed {seed}: it waits"
+        );
+        let is_set_aside = has("a cluster set aside") || has("a worker set aside");
+        let is_healthy = matches!(symptom, Symptom::None | Symptom::Crawls) && !has("takeover");
+        assert!(
+            !(is_healthy && is_set_aside),
+            "seed {seed}: set aside\n{}",
+            world.trace.join("\n")
+        );
+        seen.extend(is_set_aside.then(|| format!("{symptom:?}")));
+    }
+    let all = ["Fails", "Hangs", "Loses", "Skips", "Stalls"];
+    assert!(seeds().count() == 1 || all.iter().all(|symptom| seen.contains(*symptom)), "{seen:?}");
+}
+
+#[test]
+fn rules_hold_with_a_sick_cluster_among_other_faults() {
+    for seed in seeds() {
+        finish(infect(World::new(seed), seed), seed);
+    }
+}
+
+#[test]
+fn a_cluster_that_fails_every_second_group_is_set_aside() {
+    for seed in 0..20 {
+        let mut setting = calm(seed).setting;
+        setting.takeovers.clear();
+        setting.groups.values_mut().for_each(|groups| {
+            let mut model = groups.values().next().unwrap().clone();
+            (model.nature, model.plan.serial, model.plan.avoid_first) =
+                (Nature::Pass, false, false);
+            model.plan.tag_limits.clear();
+            let numbered = |id| SimGroup { plan: GroupPlan { id, ..model.plan.clone() }, ..model };
+            *groups = (0..400).map(|n| GroupId(2 * n)).map(|id| (id, numbered(id))).collect();
+        });
+        let mut world = World::with(setting, Rng::new(seed));
+        let (cluster, symptom) = (ClusterId(0), Symptom::Fails);
+        world.sickness = Some(Sickness { cluster, symptom, from: Moment(0), one_in: 2 });
+        world.begin_scheduler(None);
+        assert!(finish(world, seed).seen.contains_key("a cluster set aside"), "seed {seed}");
+    }
+}

@@ -1,0 +1,102 @@
+//! A cluster that answers, but does something else with its groups than the others.
+
+use std::time::Duration;
+
+use multibeam_fixtures::Rng;
+use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, ProcessId};
+use multibeam_sched::Notice;
+
+use super::ledger::State;
+use super::plan::{Nature, SimGroup};
+use super::world::{Event, World};
+
+pub(crate) const STALL: Duration = Duration::from_secs(3 * 3600);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Symptom {
+    Skips,
+    Fails,
+    Loses,
+    Hangs,
+    /// Its before-suite takes [`STALL`].
+    Stalls,
+    Crawls,
+    None,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sickness {
+    pub(crate) cluster: ClusterId,
+    pub(crate) symptom: Symptom,
+    pub(crate) from: Moment,
+    /// One in so many groups is affected.
+    pub(crate) one_in: u32,
+}
+
+impl Sickness {
+    pub(crate) fn random(rng: &mut Rng, clusters: usize) -> Self {
+        use Symptom::{Crawls, Fails, Hangs, Loses, None, Skips, Stalls};
+        let symptoms = [Skips, Skips, Fails, Loses, Hangs, Stalls, Crawls, None];
+        Self {
+            cluster: ClusterId(rng.range(0, clusters as u64 - 1) as u32),
+            symptom: symptoms[rng.range(0, 7) as usize],
+            from: Moment(if rng.chance(60) { 0 } else { rng.range(0, 200_000_000) }),
+            one_in: if rng.chance(60) { 1 } else { rng.range(2, 4) as u32 },
+        }
+    }
+}
+
+impl World {
+    /// What is wrong on the cluster of a process now: for a group, or at all.
+    pub(crate) fn symptom(&self, process: ProcessId, group: Option<GroupId>) -> Symptom {
+        let sickness = self.sickness.filter(|sick| {
+            sick.cluster == self.place(process.session).1
+                && sick.from <= self.now
+                && group.is_none_or(|group| (group.0 / 2).is_multiple_of(sick.one_in))
+        });
+        sickness.map_or(Symptom::None, |sick| sick.symptom)
+    }
+
+    /// What a group does if it begins in a process now.
+    pub(crate) fn behaviour(&self, process: ProcessId, attempt: AttemptId) -> SimGroup {
+        let group = self.setting.groups[&attempt.target][&attempt.group].clone();
+        let at_once = Duration::from_millis(3);
+        let (nature, takes) = match self.symptom(process, Some(attempt.group)) {
+            Symptom::Skips => (Nature::Skip, at_once),
+            Symptom::Fails => (Nature::Fail, at_once),
+            Symptom::Loses => (Nature::Killed, at_once),
+            Symptom::Hangs if group.plan.limit.is_some() => (Nature::HardHang, group.takes),
+            Symptom::Crawls => (group.nature, group.takes * 6),
+            Symptom::Hangs | Symptom::Stalls | Symptom::None => return group,
+        };
+        SimGroup { nature, takes, ..group }
+    }
+
+    pub(crate) fn act_on_notices(&mut self) {
+        for notice in self.sched.take_notices() {
+            if self.dies_now() {
+                return;
+            }
+            self.trace.push(format!("{} {notice:?}", self.now.0));
+            match notice {
+                Notice::Reopen { attempt } => self.reopen(attempt),
+                Notice::RanElsewhere { .. } => self.saw("a skipped group ran elsewhere"),
+                Notice::NotOffered { .. } => self.saw("a skip was not offered"),
+                Notice::SetAside { worker: Some(_), .. } => self.saw("a worker set aside"),
+                Notice::SetAside { .. } => self.saw("a cluster set aside"),
+            }
+        }
+    }
+
+    fn reopen(&mut self, attempt: AttemptId) {
+        let is_skipped = self.ledger.skipped.contains(&attempt);
+        let state = self.ledger.state(attempt).expect("it was sealed");
+        assert_eq!(*state, State::Sealed { failed: false }, "{attempt} must not be reopened");
+        if is_skipped {
+            *state = State::Returned;
+        }
+        // After all earlier answers of the ledger.
+        let after = Duration::from_micros(self.setting.latency.1);
+        self.at(after, Event::Reopened(self.epoch, attempt, is_skipped));
+    }
+}
