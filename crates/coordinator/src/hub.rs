@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::event::What;
 use multibeam_model::link::CoordinatorMessage;
-use multibeam_model::{Epoch, Moment, RunId};
+use multibeam_model::{Epoch, Moment, RunId, WorkerId};
 use multibeam_rt::background::in_background;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
@@ -129,6 +129,7 @@ impl Task {
                 _ = lease_check.tick() => {
                     self.expire_workers();
                     self.notice_silence();
+                    self.release_clusters();
                     self.update_forecasts();
                     self.runs.values_mut().for_each(ActiveRun::store_timeline);
                 }
@@ -235,7 +236,7 @@ impl Task {
         let mut begin = Vec::new();
         let under_way = |run: &ActiveRun| !run.is_queued() && !run.has_shown_end();
         for (id, run) in self.runs.iter().filter(|(_, run)| under_way(run)) {
-            taken.extend(run.cluster_names().map(|name| (name.to_owned(), id.clone())));
+            taken.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
         }
         for (id, run) in self.runs.iter_mut().filter(|(_, run)| run.is_queued()) {
             let clusters: Vec<String> = run.cluster_names().map(str::to_owned).collect();
@@ -282,7 +283,7 @@ impl Task {
             let contexts = self.runs.get(run).map(|run| run.contexts(&message));
             self.workers.send(&worker, message, contexts.unwrap_or_default());
         }
-        let Performed { events, answers, ended, record, .. } = performed;
+        let Performed { events, answers, reopened, ended, record, .. } = performed;
         if events.iter().any(|event| matches!(event, What::RunEnded { .. })) {
             // Nobody may listen.
             let _ = self.ends.send(run.clone());
@@ -290,6 +291,7 @@ impl Task {
         self.with_run(run, |run| {
             run.trace_ended(&ended);
             run.performed(events, answers, record.as_deref(), now);
+            run.reopened(reopened, now);
         });
         if self.runs.get(run).is_some_and(ActiveRun::has_shown_end) {
             self.forget(run);
@@ -297,9 +299,18 @@ impl Task {
         }
     }
 
+    /// Frees the clusters that runs are done with.
+    fn release_clusters(&mut self) {
+        let now = self.clock.now();
+        for run in self.runs.keys().cloned().collect::<Vec<_>>() {
+            self.release_workers(&run, |run| run.take_spare_workers(now));
+        }
+        self.activate_runs(now);
+    }
+
     /// Drops a run that has not ended. It can be resumed.
     fn abandon(&mut self, run: &RunId, now: Moment) {
-        self.release_workers(run);
+        self.release_workers(run, ActiveRun::take_workers);
         if let Some(run) = self.runs.remove(run) {
             // None of its remaining decisions may reach the ledger after a resume.
             run.stop_committing();
@@ -309,7 +320,7 @@ impl Task {
 
     /// Releases the workers of a run that has ended. The run can still be watched for a while.
     fn forget(&mut self, id: &RunId) {
-        self.release_workers(id);
+        self.release_workers(id, ActiveRun::take_workers);
         let ended = self.runs.iter().filter(|(_, run)| run.has_shown_end());
         let ended: Vec<RunId> = ended.map(|(id, _)| id.clone()).collect();
         for old in ended.iter().take(ended.len().saturating_sub(ENDED_RUNS)) {
@@ -317,8 +328,8 @@ impl Task {
         }
     }
 
-    fn release_workers(&mut self, id: &RunId) {
-        let workers = self.runs.get_mut(id).map(ActiveRun::take_workers).unwrap_or_default();
+    fn release_workers(&mut self, id: &RunId, take: impl FnOnce(&mut ActiveRun) -> Vec<WorkerId>) {
+        let workers = self.runs.get_mut(id).map(take).unwrap_or_default();
         for worker in workers {
             let forget = CoordinatorMessage::Forget { run: id.clone() };
             self.workers.send(&worker, forget, Vec::new());

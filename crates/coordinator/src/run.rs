@@ -4,6 +4,7 @@
 mod counted;
 mod events;
 mod forecast;
+mod health;
 mod incidents;
 mod measurements;
 mod perform;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use forecast::Forecasts;
+use health::Skips;
 use measurements::Measurements;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
@@ -122,6 +124,7 @@ pub(crate) struct ActiveRun {
     past: Option<Arc<RunRecord>>,
     admitted: BTreeMap<TargetId, SentCatalog>,
     unconfirmed: Unconfirmed,
+    skips: Skips,
     /// Whether the run waits for its turn because another run uses one of its clusters.
     queued: bool,
     /// When the run was last resumed, if it was.
@@ -147,11 +150,13 @@ struct Target {
     mismatched: BTreeSet<WorkerId>,
     /// Workers that cannot prepare the target, and why.
     unable: BTreeMap<WorkerId, String>,
+    /// The clusters, or single workers of them, that were set aside.
+    set_aside: BTreeSet<(ClusterId, Option<WorkerId>)>,
     /// Clusters that cannot serve the target.
     out: BTreeSet<ClusterId>,
     /// The catalog that was in the ledger before a resume or a takeover.
     admitted: Option<CatalogRecord>,
-    /// The first of the target's clusters whose version became known, and that version.
+    /// The first worker that said the version of its cluster, and that version.
     git_version: Option<(String, String)>,
     /// Whether the target cannot run.
     refused: bool,
@@ -243,6 +248,7 @@ impl ActiveRun {
             past,
             admitted,
             unconfirmed: Unconfirmed::default(),
+            skips: Skips::default(),
             queued: true,
             resumed,
             silent: SilentWorkers::default(),
@@ -357,7 +363,16 @@ impl ActiveRun {
     pub(crate) fn news(&mut self, process: ProcessId, news: ProcessNews, now: Moment) {
         self.show_news(process, &news);
         self.trace(&news);
-        self.schedule(Input::Process { process, news }, now);
+        // If the attempt was lost before, the ledger is about to say whether the seal or the loss counts.
+        let sealed = match news {
+            ProcessNews::Sealed { attempt, .. } if !self.unconfirmed.has(attempt) => Some(attempt),
+            _ => None,
+        };
+        let mut out = Vec::new();
+        self.scheduler.handle(now, Input::Process { process, news }, &mut out);
+        self.act_on_notices();
+        sealed.into_iter().for_each(|attempt| self.show_seal(attempt));
+        self.perform_all(out);
     }
 
     fn schedule(&mut self, input: Input, now: Moment) {
@@ -366,9 +381,7 @@ impl ActiveRun {
         }
         let mut out = Vec::new();
         self.scheduler.handle(now, input, &mut out);
-        for output in out {
-            self.perform(output);
-        }
+        self.perform_all(out);
     }
 
     fn cluster_named(&self, name: &str) -> Option<ClusterId> {
@@ -378,6 +391,10 @@ impl ActiveRun {
 
     fn cluster_name(&self, cluster: ClusterId) -> &str {
         self.spec.clusters.get(cluster.0 as usize).map_or("?", |cluster| &cluster.name)
+    }
+
+    fn target_name(&self, target: TargetId) -> &str {
+        self.spec.targets.get(target.0 as usize).map_or("?", |target| &target.name)
     }
 
     fn effect(&self, mut effect: Effect) {

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use serde::Deserialize;
 
+use crate::scratch::Scratch;
+
 /// A line of a trace. See tests/suites/README.md.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Line {
@@ -81,6 +83,27 @@ pub fn executions(lines: &[Line]) -> Vec<Execution> {
         }
     }
     found
+}
+
+/// The executions of the zoo on the clusters of one target, with only one of each that ran on all of them because of
+/// a skip. Panics unless every cluster has run those once, and its Serial specs alone.
+#[must_use]
+pub fn of_target(scratch: &Scratch, clusters: &[&str]) -> Vec<Execution> {
+    let is_offered = |execution: &Execution| {
+        execution.start.text.contains("skipping in the middle")
+            || execution.end.as_ref().is_some_and(|end| end.state == "skipped")
+    };
+    let (mut all, mut first) = (Vec::new(), None);
+    for cluster in clusters {
+        let here = executions(&scratch.trace(cluster));
+        assert_serial_alone(cluster, &here);
+        let (offered, own): (Vec<_>, Vec<_>) = here.into_iter().partition(is_offered);
+        all.extend(own);
+        let times = times_run(&offered);
+        assert_eq!(times_run(first.get_or_insert(offered)), times, "what {cluster} was offered");
+    }
+    all.extend(first.unwrap_or_default());
+    all
 }
 
 /// How often each spec ran to its end, by text and location. Several specs may have the same of both.

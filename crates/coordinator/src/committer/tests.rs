@@ -227,3 +227,23 @@ async fn a_timeline_is_stored_after_an_outage_of_minutes() {
     bench.performed().await;
     assert_eq!(bench.ledger.attachments(), 1);
 }
+
+#[tokio::test]
+async fn a_skip_counts_if_the_ledger_is_too_old_to_reopen_it() {
+    let mut bench = Bench::new();
+    let attempts = [0, 1, 2].map(|group| attempt(group, 1));
+    for (attempt, explained) in attempts.into_iter().zip([true, false, true]) {
+        bench.decide(hand_out(attempt));
+        let Change::Report(skip) = report(attempt, SpecState::Skipped) else { unreachable!() };
+        assert_eq!(bench.change(Change::Report(Report { explained, ..skip })), Reply::Sealed);
+    }
+    let [first, second, third] = attempts;
+    bench.effects.send(Effect { reopens: vec![first, second], ..Effect::default() });
+    assert_eq!(bench.performed().await.reopened, [(first, Reopened::Yes), (second, Reopened::No)]);
+
+    bench.ledger.be_old();
+    bench.effects.send(Effect { reopens: vec![third], ..Effect::default() });
+    let performed = bench.performed().await;
+    assert_eq!(performed.reopened, [(third, Reopened::NotSupported)]);
+    assert!(performed.refused_for_good.is_none(), "the run goes on");
+}

@@ -6,7 +6,7 @@ use multibeam_ginkgo::catalog::SpecIndex;
 use multibeam_history::is_worth_learning;
 use multibeam_model::event::What;
 use multibeam_model::link::ProcessNews;
-use multibeam_model::{AttemptId, ClusterId, ProcessId};
+use multibeam_model::{AttemptId, ClusterId, ProcessId, SpecState};
 
 use super::ActiveRun;
 use crate::plan::specs_of;
@@ -51,7 +51,11 @@ impl ActiveRun {
                     message: message.clone(),
                     selected,
                 };
-                self.show(done);
+                if selected && *state == SpecState::Skipped && self.scheduler.note_skip(*attempt) {
+                    self.skips.hold(*attempt, done);
+                } else {
+                    self.show(done);
+                }
                 // After an unselected spec of an Ordered container, the next one has already been shown.
                 if selected {
                     self.spec_started(process, cluster, *attempt, next);
@@ -64,12 +68,6 @@ impl ActiveRun {
                     state: *state,
                     message: message.clone(),
                 });
-            }
-            // This attempt was lost before. The ledger is about to say whether the seal or the loss counts.
-            ProcessNews::Sealed { attempt, .. } if self.unconfirmed.has(*attempt) => {}
-            ProcessNews::Sealed { attempt, .. } => {
-                self.show(What::AttemptSealed { attempt: *attempt });
-                self.measurements.sealed(*attempt);
             }
             ProcessNews::OutputCut(cut) => self.output_cut(process, target, cluster, cut),
             _ => {}

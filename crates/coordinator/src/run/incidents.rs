@@ -26,15 +26,10 @@ impl ActiveRun {
             "" => format!("it is longer than {} bytes (limits.spoolLimit)", self.spec.limits.spool),
             error => error.to_owned(),
         };
-        let target =
-            self.spec.targets.get(target.0 as usize).map_or("?", |target| target.name.as_str());
-        let cluster = self.cluster_name(cluster);
-        let message = format!(
+        let (target, cluster) = (self.target_name(target), self.cluster_name(cluster));
+        self.warn_once(format!(
             "output of process {process} of target {target} on cluster {cluster} is cut off: {why}"
-        );
-        if !self.status.warnings.contains(&message) {
-            self.show(What::Warning { message });
-        }
+        ));
     }
 
     /// Says why a spec is about to be interrupted. Its report does not: the suite only knows that it was

@@ -12,8 +12,14 @@ use crate::clock::wall;
 use crate::effects::Effect;
 
 impl ActiveRun {
+    /// Performs what the scheduler has made of an input.
+    pub(super) fn perform_all(&mut self, outputs: Vec<Output>) {
+        outputs.into_iter().for_each(|output| self.perform(output));
+        self.act_on_notices();
+    }
+
     /// Performs one output. Everything whose order matters goes through the committer.
-    pub(super) fn perform(&mut self, output: Output) {
+    fn perform(&mut self, output: Output) {
         match output {
             Output::Commit { decisions, then } => {
                 let clusters = &self.spec.clusters;

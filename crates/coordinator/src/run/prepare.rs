@@ -31,7 +31,7 @@ enum WrongCluster {
     )]
     Duplicate { first: String, name: String, uid: String },
     #[error(
-        "cluster {name} runs {found}, but cluster {first} runs {version} (hint: all clusters of a target must have one version)"
+        "{name} runs {found}, but {first} runs {version} (hint: all clusters of a target must have one version)"
     )]
     MixedVersions { name: String, found: String, first: String, version: String },
     #[error("{0} (hint: a certified run needs the same minor version)")]
@@ -80,7 +80,7 @@ impl ActiveRun {
             }
         };
         // This refuses the whole target, because it is not known which of two clusters is wrong.
-        if let Err(reason) = self.identify(target, cluster, prepared.cluster.as_ref()) {
+        if let Err(reason) = self.identify(target, worker, cluster, prepared.cluster.as_ref()) {
             return self.refuse_target(target, reason.to_string(), now);
         }
         let Some(state) = self.target_mut(target) else { return };
@@ -95,6 +95,7 @@ impl ActiveRun {
     fn identify(
         &mut self,
         target: TargetId,
+        worker: &WorkerId,
         cluster: ClusterId,
         identity: Option<&ClusterIdentity>,
     ) -> Result<(), WrongCluster> {
@@ -106,7 +107,8 @@ impl ActiveRun {
             return Err(WrongCluster::Duplicate { first, name, uid: identity.uid.clone() });
         }
         let Some(state) = self.target_mut(target) else { return Ok(()) };
-        let found = identity.git_version.clone();
+        let (name, found) =
+            (format!("cluster {name} (worker {worker})"), identity.git_version.clone());
         let (first, version) =
             state.git_version.get_or_insert((name.clone(), found.clone())).clone();
         if version == found {
@@ -166,8 +168,7 @@ impl ActiveRun {
     /// Warns of settings in the suite's own code. In a certified run, only arguments should change what it
     /// does.
     fn warn_of_own_settings(&mut self, target: TargetId, catalog: &Catalog) {
-        let name =
-            self.spec.targets.get(target.0 as usize).map_or("?", |target| target.name.as_str());
+        let name = self.target_name(target);
         let warnings = catalog.own_settings.iter().map(|setting| {
             format!("the suite of target {name} {setting}: this is set in its own code, not by an argument")
         });

@@ -1,7 +1,8 @@
-//! Runs that wait for their turn, because another run uses one of their clusters.
+//! Runs take turns on clusters: a run waits until all that it needs are free, and frees each when it is done there.
 
-use multibeam_model::RunId;
 use multibeam_model::event::What;
+use multibeam_model::{ClusterId, Moment, RunId, WorkerId};
+use multibeam_sched::Input;
 
 use super::ActiveRun;
 
@@ -19,6 +20,36 @@ impl ActiveRun {
     pub(crate) fn waits_for(&self) -> Option<RunId> {
         let queue = self.status.queued.as_ref().filter(|_| self.queued)?;
         Some(RunId(queue.behind.clone()))
+    }
+
+    /// Whether a target that has not ended uses a cluster, or it is being cleaned up.
+    pub(super) fn needs(&self, cluster: ClusterId) -> bool {
+        let mut targets = self.status.targets.iter();
+        targets.any(|target| target.verdict.is_none() && target.clusters.contains(&cluster))
+            || self.scheduler.is_cleaning(cluster)
+    }
+
+    /// The names of the clusters that no other run may use.
+    pub(crate) fn needed_clusters(&self) -> impl Iterator<Item = &str> {
+        let clusters = (0..).map(ClusterId).zip(self.cluster_names());
+        // Its workers have to hear that first.
+        let is_taken =
+            move |id: ClusterId| self.needs(id) || self.workers.values().any(|of| *of == id);
+        clusters.filter(move |(id, _)| is_taken(*id)).map(|(_, name)| name)
+    }
+
+    /// Takes the workers of the clusters that the run is done with.
+    pub(crate) fn take_spare_workers(&mut self, now: Moment) -> Vec<WorkerId> {
+        let mut spare = self.workers.clone();
+        spare.retain(|_, cluster| !self.is_over() && !self.needs(*cluster));
+        for (worker, &cluster) in &spare {
+            self.workers.remove(worker);
+            self.unready.remove(worker);
+            self.forget_silence(worker);
+            self.schedule(Input::WorkerStopped { worker: worker.clone() }, now);
+            self.schedule(Input::ClusterReady { cluster, ready: true }, now);
+        }
+        spare.into_keys().collect()
     }
 
     /// Ends the run's wait for its clusters.

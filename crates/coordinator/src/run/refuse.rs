@@ -125,13 +125,14 @@ impl ActiveRun {
     }
 
     /// Shows and records that a worker cannot serve a target.
-    fn note_refusal(
+    pub(super) fn note_refusal(
         &mut self,
         target: TargetId,
         worker: &WorkerId,
         cluster: ClusterId,
         reason: String,
     ) {
+        self.scheduler.note_refusal(target, worker.clone());
         let (who, why) = (worker.0.clone(), reason.clone());
         self.show(What::WorkerRefused { worker: who, cluster, target, reason: why });
         let (worker, reason) = (worker.clone(), Some(reason));
@@ -151,6 +152,12 @@ impl ActiveRun {
         };
         if let Some(state) = self.target_mut(target) {
             state.mismatched.remove(worker);
+            if [None, Some(worker.clone())]
+                .into_iter()
+                .any(|who| state.set_aside.contains(&(cluster, who)))
+            {
+                return;
+            }
         }
         if known {
             self.show(What::WorkerAccepted { worker: worker.0.clone(), target });

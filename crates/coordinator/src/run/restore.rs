@@ -8,6 +8,7 @@ use multibeam_model::event::{Event, What};
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::ProcessNews;
 use multibeam_model::plan::TargetPlan;
+use multibeam_model::record::AttemptRecord;
 use multibeam_model::{AttemptId, Moment, ProcessId, SpecState, TargetId, WorkerId};
 use multibeam_sched::Input;
 
@@ -21,6 +22,7 @@ impl ActiveRun {
         if let Some(past) = &past {
             self.scheduler.recall_unfinished(past);
         }
+        self.scheduler.watch_health(past.as_deref(), now);
         let targets = past.iter().flat_map(|record| &record.targets);
         for (&target, end) in targets.filter_map(|(id, target)| Some((id, target.end.as_ref()?))) {
             if let Some(Ok(catalog)) = self.admitted.remove(&target).map(|sent| sent.catalog) {
@@ -99,6 +101,10 @@ impl ActiveRun {
     }
 
     fn was_sealed(&self, attempt: AttemptId) -> bool {
+        let past = self.past.as_ref().and_then(|record| record.attempt(attempt));
+        if past.is_some_and(AttemptRecord::is_reopened) {
+            return true;
+        }
         let target = self.recovered.as_ref().and_then(|past| past.targets.get(&attempt.target));
         let group = target.and_then(|target| target.groups.get(&attempt.group));
         group.is_some_and(|group| group.sealed.is_some())

@@ -72,6 +72,7 @@ impl ActiveRun {
                     if self.unconfirmed.0.remove(attempt).is_some()
                         && let Some(record) = record
                     {
+                        self.drop_skips(*attempt);
                         self.show_sealed(*attempt, record);
                     }
                     self.measurements.sealed(*attempt);
@@ -87,6 +88,7 @@ impl ActiveRun {
 
     /// Shows a loss that the ledger has confirmed.
     fn confirmed(&mut self, attempt: AttemptId) {
+        self.drop_skips(attempt);
         let Some(Loss { cause, given_up }) = self.unconfirmed.0.remove(&attempt).flatten() else {
             return;
         };

@@ -19,11 +19,10 @@ impl ActiveRun {
         let status = &self.status;
         match remark {
             _ if self.has_shown_end() => {}
-            Remark::Warning { message } => {
-                if status.warnings.len() < MAX_WARNINGS && !status.warnings.contains(&message) {
-                    self.show(What::Warning { message });
-                }
+            Remark::Warning { message } if status.warnings.len() < MAX_WARNINGS => {
+                self.warn_once(message);
             }
+            Remark::Warning { .. } => {}
             Remark::WaitingIfLate(wait) if !self.is_late(&wait) => {}
             Remark::Waiting(wait) | Remark::WaitingIfLate(wait) => {
                 let runs = wait.attempt.target == target
@@ -43,6 +42,13 @@ impl ActiveRun {
                 + std::time::Duration::from_secs(60);
             u128::try_from(wall().0 - running.since.0).is_ok_and(|ran| ran > limit.as_nanos())
         })
+    }
+
+    /// Shows a warning, unless watchers know it.
+    pub(super) fn warn_once(&mut self, message: String) {
+        if !self.status.warnings.contains(&message) {
+            self.show(What::Warning { message });
+        }
     }
 
     /// Shows all watchers something that happens now.

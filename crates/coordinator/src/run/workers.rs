@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use multibeam_model::event::What;
-use multibeam_model::link::Hello;
+use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
 use multibeam_model::status::waiting_for;
 use multibeam_model::{ClusterId, Moment, WorkerId};
@@ -19,6 +19,11 @@ impl ActiveRun {
     pub(crate) fn worker_joined(&mut self, hello: &Hello, unready: Option<&str>, now: Moment) {
         let cluster = self.cluster_named(&hello.cluster);
         let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
+        if !self.needs(cluster) {
+            // An earlier coordinator may have ended before it said so.
+            let forget = CoordinatorMessage::Forget { run: self.id.clone() };
+            return self.sends.push((hello.worker.clone(), forget));
+        }
         self.workers.insert(hello.worker.clone(), cluster);
         self.show(What::WorkerJoined {
             worker: hello.worker.0.clone(),
@@ -40,7 +45,7 @@ impl ActiveRun {
         self.forecasts.measured(cluster, load);
         let mut out = Vec::new();
         self.scheduler.observe(now, worker.clone(), load, &mut out);
-        out.into_iter().for_each(|output| self.perform(output));
+        self.perform_all(out);
     }
 
     /// Warns of clusters without a worker. A run may have to wait for them for a long time.
@@ -49,6 +54,7 @@ impl ActiveRun {
         let absent: Vec<&str> = (0..)
             .zip(self.cluster_names())
             .filter(|(place, _)| !present.contains(&ClusterId(*place)))
+            .filter(|(place, _)| self.needs(ClusterId(*place)))
             .map(|(_, name)| name)
             .collect();
         if !absent.is_empty() {

@@ -182,7 +182,7 @@ impl Driver {
             spec: expected.spec,
             state,
             run_time_us: u64::try_from(header.run_time / 1000).unwrap_or(0),
-            message: if state.is_failure() { first_lines(message) } else { String::new() },
+            message: first_lines(message),
         };
         let report = Report {
             attempt,

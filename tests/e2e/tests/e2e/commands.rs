@@ -321,12 +321,7 @@ fn list_shows_the_specs_that_run() {
     for key in ["total", "selected"] {
         assert_eq!(target["specs"][key], suite[key], "{key}");
     }
-    let mut executions = Vec::new();
-    for cluster in ["a", "b"] {
-        let here = trace::executions(&scratch.trace(cluster));
-        trace::assert_serial_alone(cluster, &here);
-        executions.extend(here);
-    }
+    let executions = trace::of_target(&scratch, &["a", "b"]);
     let serial = executions.iter().filter(|execution| execution.start.serial).count();
     assert_eq!(Value::from(serial), suite["serial"]);
 

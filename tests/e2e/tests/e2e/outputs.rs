@@ -12,12 +12,7 @@ fn small_zoo(version: &str) {
     let scratch = Scratch::new();
     let (ended, results) = scratch.run_to_end(zoo(version).processes(2).target("zoo", &["a", "b"]));
     let _ = ended.expect(1);
-    let mut executions = Vec::new();
-    for cluster in ["a", "b"] {
-        let here = trace::executions(&scratch.trace(cluster));
-        trace::assert_serial_alone(cluster, &here);
-        executions.extend(here);
-    }
+    let executions = trace::of_target(&scratch, &["a", "b"]);
     let report = results.report("zoo");
     assert_plain_zoo(&report, &executions);
     assert_rendered_as_by_ginkgo(version, &results.target_dir("zoo"));

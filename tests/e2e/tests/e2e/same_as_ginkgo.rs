@@ -98,14 +98,14 @@ fn compare(theirs: &Theirs, ours: &Report) {
 fn assert_told_of_all(report: &Report) {
     let nodes = report.spec_reports.iter().filter(|spec| spec.node() == "ReportAfterSuite");
     let output = |node: &multibeam_e2e::SpecLine| node.captured_ginkgo_writer_output.clone();
-    let told = nodes.filter_map(output).map(|output| {
+    let told = nodes.clone().filter_map(output).map(|output| {
         let number = output.split(" reports came in").next().unwrap().trim();
         number.parse::<usize>().unwrap_or_else(|_| panic!("{output:?}"))
     });
     let told: usize = told.sum();
     // Pending and skipped specs need not have been reported by any process, and ReportAfterSuite nodes do not
     // see themselves.
-    let others = report.count("pending") + report.count("skipped") + TARGETS[0].1.len();
+    let others = report.count("pending") + report.count("skipped") + nodes.count();
     let all = report.spec_reports.len() - others;
     assert!(told >= all, "of {all} reports they were told {told}");
 }
@@ -132,17 +132,15 @@ fn compare_junit(theirs: &Theirs, ours: &Junit) {
     assert_same("cases", cases(&theirs.junit, &without_labels), cases(ours, &str::to_owned));
 }
 
-/// Compares only the traces: every spec ran as often as with Ginkgo, which is once, and Serial specs ran
-/// alone on their cluster.
+/// Compares only the traces: every spec ran as often as with Ginkgo, which is once, or once on each cluster after
+/// a skip. Serial specs ran alone on their cluster.
 fn compare_traces(theirs: &Theirs, scratch: &Scratch, clusters: &[&str]) {
     trace::assert_serial_alone("ginkgo", &theirs.executions);
-    let mut all = Vec::new();
+    let all = trace::of_target(scratch, clusters);
     for cluster in clusters {
         let executions = trace::executions(&scratch.trace(cluster));
-        trace::assert_serial_alone(cluster, &executions);
         assert!(!executions.is_empty(), "{cluster} has run nothing");
         assert!(executions.iter().all(|execution| execution.start.process <= 4));
-        all.extend(executions);
     }
     let ends = |executions: &[trace::Execution]| {
         let end = |execution: &trace::Execution| {

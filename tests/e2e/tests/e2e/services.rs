@@ -30,8 +30,7 @@ fn the_same_as_in_one_process() {
     let _ = system.run(&["run", "--plain", "-f", path.to_str().unwrap()]).expect(1);
     // The results are in the directory where the command was called.
     let apart = scratch.results();
-    let executions: Vec<_> =
-        ["a", "b"].iter().flat_map(|c| trace::executions(&scratch.trace(c))).collect();
+    let executions = trace::of_target(&scratch, &["a", "b"]);
     assert_plain_zoo(&apart.report("t"), &executions);
     assert_rendered_as_by_ginkgo(VERSION, &apart.target_dir("t"));
 

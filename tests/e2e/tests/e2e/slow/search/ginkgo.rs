@@ -95,7 +95,10 @@ fn compare(
     }
     // The newest `ginkgo` refuses names that change if it has several processes.
     let processes = if names == Names::Random { 1 } else { options.processes };
-    let (theirs, ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
+    let (theirs, mut ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
+    if options.way == Way::RunOnTwoClusters {
+        ours.drop_offers(&suite.groups());
+    }
     let step = Step { suite, names, options: &options, theirs, calm, ours, remembered };
     step.judge();
     step.counts()

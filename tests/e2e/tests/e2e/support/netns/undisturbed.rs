@@ -74,7 +74,9 @@ impl Suite {
         match self {
             Self::Shaped => assert_eq!(report.count("passed"), quarter::SPECS),
             Self::Serial => assert_eq!(report.count("passed"), 25),
-            Self::Zoo if dead.is_empty() => assert_plain_zoo(&report, &executions),
+            Self::Zoo if dead.is_empty() => {
+                assert_plain_zoo(&report, &trace::of_target(scratch, &CLUSTERS));
+            }
             Self::Zoo => {}
         }
         let again = lost(results, dead);

@@ -36,6 +36,7 @@ pub(super) struct Event {
     pub(super) note: String,
     pub(super) is_serial: bool,
     pub(super) pid: u32,
+    cluster: String,
     is_discovery: bool,
 }
 
@@ -91,6 +92,17 @@ impl Seen {
         let events = text.lines().map(|line| serde_json::from_str::<Event>(line).unwrap());
         let (discovery, trace) = events.partition(|event| event.is_discovery);
         Self { trace, discovery, ..Self::default() }
+    }
+
+    /// Removes from the trace what a second cluster has run because the first one skipped it.
+    pub(super) fn drop_offers(&mut self, groups: &[Vec<String>]) {
+        for group in groups {
+            let skip =
+                self.runs().find(|event| event.does == "skip" && group.contains(&event.spec));
+            if let Some(first) = skip.map(|event| event.cluster.clone()) {
+                self.trace.retain(|event| event.cluster == first || !group.contains(&event.spec));
+            }
+        }
     }
 
     /// The nodes that ran, in their order.
