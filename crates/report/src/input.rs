@@ -9,6 +9,7 @@ use multibeam_model::timeline::Timeline;
 use multibeam_reader::{End, Stated};
 use multibeam_results::RunJson;
 
+use crate::clusters::ByCluster;
 use crate::evidence::Collected;
 use crate::reading::Reported;
 
@@ -120,6 +121,16 @@ impl Run {
             }
         }
         run
+    }
+
+    /// The targets with several clusters.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn by_cluster(&self) -> Vec<ByCluster> {
+        let targets = self.summary.targets.iter().zip(&self.targets);
+        targets
+            .filter_map(|(summary, target)| ByCluster::of(summary, &target.reported.ran))
+            .collect()
     }
 
     /// The outcomes of the run's specs, for comparisons.

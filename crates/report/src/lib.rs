@@ -7,6 +7,8 @@
 //! text.
 
 pub mod causes;
+#[doc(hidden)]
+pub mod clusters;
 mod compat;
 pub mod evidence;
 pub mod foreign;

@@ -2,6 +2,7 @@
 
 mod budget;
 mod certificate;
+mod clusters;
 mod failures;
 mod losses;
 mod omissions;
@@ -61,6 +62,7 @@ pub fn render(
         (none, certificate::aside(run, &links))
     };
     let times = times::section(run, &links);
+    let by_cluster = run.by_cluster();
     let triage = triage::section(conclusion);
     let omissions = omissions::section(run, omissions);
     let others =
@@ -69,7 +71,7 @@ pub fn render(
         .heading(name)
         .style(STYLE)
         .wide()
-        .introduction(html! { (introduction(run, conclusion)) (failures::known(&causes)) })
+        .introduction(html! { (introduction(run, conclusion)) (clusters::findings(&by_cluster)) (failures::known(&causes)) })
         .section("triage", "Flaky, steady, or known?", triage)
         .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
@@ -77,6 +79,7 @@ pub fn render(
         .section("skipped", "What did not run", omissions)
         .section("times", "What ran when", times)
         .section("targets", "Targets", targets::section(run))
+        .section("clusters", "Clusters", clusters::section(&by_cluster))
         .section("plugins", "Plugins", plugins::section(run, plugins))
         .section("certificate", "Certificate", last)
         .render()

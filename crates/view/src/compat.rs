@@ -3,6 +3,7 @@
 use multibeam_model::status::RunStatus;
 use multibeam_results::Conclusion;
 use multibeam_results::triage::Triage;
+use multibeam_runner::page::Written;
 
 use crate::failed::Reported;
 use crate::job::JobView;
@@ -23,7 +24,7 @@ pub fn full_summary(
     results: Option<&str>,
     style: Style,
 ) -> String {
-    text(status, reported, &[], None, results, style)
+    text(status, reported, &Written::default(), None, results, style)
 }
 
 impl JobView<'_> {

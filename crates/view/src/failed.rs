@@ -7,7 +7,7 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
-use multibeam_runner::page::KnownCause;
+use multibeam_runner::page::{ByCluster, KnownCause};
 use multibeam_text::{count, list, without_colours};
 
 use super::failures::{Failing, by_spec, cut_short};
@@ -102,7 +102,12 @@ fn cancelled(status: &RunStatus, lines: &mut Vec<Line>) {
 }
 
 /// The failures by spec, with their reasons.
-pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<Line>) {
+pub(super) fn failures(
+    status: &RunStatus,
+    reported: &Reported,
+    by_cluster: &[ByCluster],
+    lines: &mut Vec<Line>,
+) {
     cancelled(status, lines);
     let failing = by_spec(status);
     if failing.is_empty() {
@@ -113,6 +118,11 @@ pub(super) fn failures(status: &RunStatus, reported: &Reported, lines: &mut Vec<
     for (index, one) in failing.iter().enumerate().take(MAX_FAILURES) {
         lines.push(Line::of(Role::Bad, &format!("  {} ", one.state)).with(Role::Plain, one.spec));
         where_it_fails(status, one, lines);
+        let clusters =
+            Vec::from_iter(by_cluster.iter().flat_map(|target| target.failing(one.spec)));
+        if !clusters.is_empty() {
+            lines.push(Line::of(Role::Accent, &format!("    on cluster {}", clusters.join(", "))));
+        }
         let causes = reported
             .causes
             .iter()

@@ -13,6 +13,7 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod apart;
+mod clusters;
 mod compat;
 pub mod eta;
 pub mod failed;

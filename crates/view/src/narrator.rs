@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::cleanup;
 use multibeam_model::event::{Event, Phase, What};
-use multibeam_model::ids::{ClusterId, SessionId, TargetId};
+use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
 use multibeam_model::time::Timestamp;
@@ -38,6 +38,8 @@ pub struct Narrator {
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     /// Workers that have joined: each joins again when another coordinator takes over.
     joined: BTreeSet<String>,
+    /// How often each group was lost. The numbers of attempts also count those that never began.
+    losses: BTreeMap<(TargetId, GroupId), u32>,
     /// Whether the run is being stopped, so that its workers leave.
     pub stopping: bool,
 }
@@ -47,6 +49,9 @@ impl Narrator {
     pub fn tell(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
         for (id, session) in &status.sessions {
             self.sessions.entry(*id).or_insert((session.target, session.cluster));
+        }
+        if let What::AttemptLost { attempt, .. } = &event.what {
+            *self.losses.entry((attempt.target, attempt.group)).or_default() += 1;
         }
         match &event.what {
             What::WorkerLeft { .. }
@@ -201,7 +206,8 @@ impl Narrator {
                 let again = if status.cancelling { "" } else { ", will be run again" };
                 let (role, next) =
                     if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, again) };
-                let text = format!("lost: {spec} (attempt {}{next})", attempt.number);
+                let number = self.losses.get(&(attempt.target, attempt.group)).unwrap_or(&1);
+                let text = format!("lost: {spec} (attempt {number}{next})");
                 lasting(role, &subject, text).with(&cause.to_string())
             }
             What::ClusterReady { cluster, ready, detail } => {

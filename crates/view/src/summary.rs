@@ -8,8 +8,8 @@ use multibeam_model::plan::Planned;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
-use multibeam_reader::roster::Omissions;
 use multibeam_results::Conclusion;
+use multibeam_runner::page::Written;
 use multibeam_text as text;
 use multibeam_text::{clean, count, fit};
 
@@ -23,23 +23,25 @@ use crate::time::between;
 /// Most columns of a target's name in the table.
 const MAX_NAME: usize = 40;
 
-/// A table of the targets, the failures by spec, the warnings, the conclusion, and where the results are.
+/// Tables of the targets and clusters, the failures by spec, the warnings, the conclusion, and where the results are.
 #[doc(hidden)]
 #[must_use]
 pub fn text(
     status: &RunStatus,
     reported: &Reported,
-    omissions: &[Omissions],
+    written: &Written,
     conclusion: Option<&Conclusion>,
     results: Option<&str>,
     style: Style,
 ) -> String {
-    let mut lines = known_causes(reported);
+    let mut lines = crate::clusters::findings(&written.by_cluster);
+    lines.extend(known_causes(reported));
     lines.extend(table(status));
     planned(status, &mut lines);
+    lines.extend(crate::clusters::table(&written.by_cluster));
     causes(status, &mut lines);
-    lines.extend(crate::omissions::lines(status, omissions));
-    failures(status, reported, &mut lines);
+    lines.extend(crate::omissions::lines(status, &written.omissions));
+    failures(status, reported, &written.by_cluster, &mut lines);
     warnings(status, &mut lines);
     lines.extend(conclusion.into_iter().flat_map(findings));
     lines.push(Line::new());

@@ -71,7 +71,7 @@ pub(crate) fn text(
     summary::text(
         status,
         &reported,
-        &written.omissions,
+        written,
         conclusion.as_ref(),
         Some(&shown_path(&directory.to_string_lossy())),
         style,

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::own::is_foreign;
+#[doc(hidden)]
+pub use multibeam_report::clusters::ByCluster;
 use multibeam_report::page::render;
 use multibeam_results::Conclusion;
 use multibeam_results::layout::{PAGE, RUN_JSON};
@@ -86,13 +88,11 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
     written
 }
 
-/// Adds the causes of failures to `run.json`. The aggregator cannot, because only the run's files show them.
+/// Adds the causes and clusters of failures to `run.json`. They are read from the run's files.
 fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
-    if written.causes.is_empty() {
-        return Ok(());
-    }
     let text = read(summary, SUMMARY as usize).or_fail(ErrorKind::Environment)?;
-    write_file(summary, written.with_causes(&String::from_utf8_lossy(&text)).as_bytes())
+    let whole = written.with_causes(&String::from_utf8_lossy(&text));
+    if whole.as_bytes() == text { Ok(()) } else { write_file(summary, whole.as_bytes()) }
 }
 
 /// Reads the page's path, the causes, and the failures of a run that another program has finished.

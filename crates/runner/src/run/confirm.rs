@@ -1,4 +1,5 @@
-//! `--confirm-failures`: after a run, its failed specs run again, each alone on the cluster where it failed.
+//! `--confirm-failures`: after a run, its failed specs run again, each alone on the cluster where it failed, and
+//! once on each other cluster of its target.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use multibeam_pages::short;
 use multibeam_reader::RunResults;
 use multibeam_results::triage::{FailedRound, NotedSpec, Tally};
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_text::count;
+use multibeam_text::{count, list};
 
 use super::again::{Again, CutShort, focus_on};
 use super::options::Options;
@@ -33,6 +34,17 @@ struct Suspect {
     tally: Tally,
     /// How many of its failed tries have failed only outside of the spec.
     failed_outside: usize,
+    /// The name of the cluster where it failed.
+    cluster: String,
+    elsewhere: Vec<Elsewhere>,
+}
+
+/// The try of a failed spec on another cluster.
+struct Elsewhere {
+    cluster: String,
+    target: TargetSpec,
+    /// `None` without a result.
+    has_passed: Option<bool>,
 }
 
 /// The failed specs of a run, and which of them run again. The same results give the same plan.
@@ -98,9 +110,17 @@ impl Plan {
         self.round.is_empty()
     }
 
-    /// A target for each try: the first one of each spec, then the second one, and so on.
+    /// A target for each try: the first one of each spec, then the second one, and so on. Those on other clusters
+    /// come last.
     pub(super) fn targets(&self) -> Vec<TargetSpec> {
-        [&self.round[..]; TRIES].concat()
+        let mut all = [&self.round[..]; TRIES].concat();
+        all.extend(self.elsewhere().map(|(_, other)| other.target.clone()));
+        all
+    }
+
+    fn elsewhere(&self) -> impl Iterator<Item = (&Suspect, &Elsewhere)> {
+        let tried = self.all.iter().take(self.round.len());
+        tried.flat_map(|one| one.elsewhere.iter().map(move |other| (one, other)))
     }
 
     pub(super) fn announce(&self, notices: &Notices) {
@@ -114,6 +134,11 @@ impl Plan {
 
     /// Says how the try at a position of [`Self::targets`] has ended.
     pub(super) fn say(&self, at: usize, verdict: Verdict, notices: &Notices) {
+        let other =
+            at.checked_sub(self.round.len() * TRIES).and_then(|at| self.elsewhere().nth(at));
+        if let Some((one, Elsewhere { cluster, .. })) = other {
+            return notices.info(format_args!("try on {cluster} {verdict}: {}", one.id.text()));
+        }
         let spec = self.all[at % self.round.len()].id.text();
         let number = at / self.round.len() + 1;
         notices.info(format_args!("try {number} of {TRIES} {verdict}: {spec}"));
@@ -178,23 +203,64 @@ async fn suspects(again: &Again<'_>) -> Result<Vec<Suspect>, Error> {
                 finding: format!("not run again: {why}"),
                 ..Tally::default()
             };
-            all.push(Suspect { id: spec.id.clone(), target: own, tally, failed_outside: 0 });
+            let elsewhere = own.as_ref().map(|own| elsewhere(again, result, target, own));
+            all.push(Suspect {
+                id: spec.id.clone(),
+                target: own,
+                tally,
+                failed_outside: 0,
+                cluster: spec.session.map(|session| session.cluster.clone()).unwrap_or_default(),
+                elsewhere: elsewhere.unwrap_or_default(),
+            });
         }
     }
     Ok(all)
 }
 
-/// Counts the tries, which are the targets of `found`: the first one of each suspect, then the second one, and so on.
+/// The tries on the clusters of a target that are not those of `own`. One that was of no use in the run gets none.
+fn elsewhere(
+    again: &Again<'_>,
+    result: &TargetJson,
+    target: &TargetSpec,
+    own: &TargetSpec,
+) -> Vec<Elsewhere> {
+    let others = target.clusters.iter().filter(|index| !own.clusters.contains(index));
+    let tries = others.map(|&index| Elsewhere {
+        cluster: again.spec.clusters[index as usize].name.clone(),
+        target: TargetSpec { clusters: vec![index], ..own.clone() },
+        has_passed: None,
+    });
+    let is_usable = |Elsewhere { cluster, .. }: &Elsewhere| {
+        result.sessions.iter().any(|of| of.cluster == *cluster && of.lost == Some(false))
+            && result.refused_workers.iter().all(|refused| refused.cluster != *cluster)
+    };
+    tries.filter(is_usable).collect()
+}
+
+/// Whether a try was ended by a cancel, as those on services are. What that has interrupted says nothing.
+fn is_cut_short(found: &RunResults, reported: &Reported<'_>) -> bool {
+    let mut all = reported.nodes.iter().chain(reported.specs.iter().map(|spec| &spec.report));
+    found.summary.cancelled_by.is_some() && all.any(|report| Fate::read(report) == Fate::CutShort)
+}
+
+/// Counts the tries, which are the targets of `found` in the order of [`Plan::targets`].
 fn add_tries(again: &Again<'_>, found: &RunResults, suspects: &mut [Suspect]) -> Result<(), Error> {
-    for (targets, round) in found.summary.targets.chunks(suspects.len()).zip(1..) {
+    let mut rest = found.summary.targets.iter().skip(suspects.len() * TRIES);
+    for suspect in &mut *suspects {
+        for (other, target) in suspect.elsewhere.iter_mut().zip(&mut rest) {
+            let reported = Reported::read(found, target)?;
+            other.has_passed = match trials(&reported).remove(&suspect.id) {
+                _ if is_cut_short(found, &reported) => None,
+                Some(Trial::Failed(_)) => Some(false),
+                Some(Trial::Passed) if target.verdict == Some(Verdict::Passed) => Some(true),
+                _ => None,
+            };
+        }
+    }
+    for (targets, round) in found.summary.targets.chunks(suspects.len()).take(TRIES).zip(1..) {
         for ((target, suspect), number) in targets.iter().zip(&mut *suspects).zip(1..) {
             let reported = Reported::read(found, target)?;
-            // Tries on services end by a cancel. What that has interrupted says nothing.
-            let mut all =
-                reported.nodes.iter().chain(reported.specs.iter().map(|spec| &spec.report));
-            if found.summary.cancelled_by.is_some()
-                && all.any(|report| Fate::read(report) == Fate::CutShort)
-            {
+            if is_cut_short(found, &reported) {
                 continue;
             }
             let message = match (trials(&reported).remove(&suspect.id), failure_outside(&reported))
@@ -229,8 +295,30 @@ impl Suspect {
             _ if failed == self.failed_outside => {
                 format!("its process failed in {failed} of {all} tries")
             }
-            _ if failed == all => format!("fails alone, {all} of {all}"),
+            _ if failed == all => self.steady_finding(all),
             _ => format!("flaky alone, failed {failed} of {all}"),
+        }
+    }
+
+    /// The finding for a spec that has failed all its tries on its own cluster.
+    fn steady_finding(&self, tries: usize) -> String {
+        let with = |has_passed| {
+            let others = self.elsewhere.iter().filter(|other| other.has_passed == Some(has_passed));
+            Vec::from_iter(others.map(|other| &other.cluster))
+        };
+        let (passing, failing, own) = (with(true), with(false), &self.cluster);
+        let tries = format!("{tries} of {tries}");
+        match (list(&passing), list(&failing)) {
+            _ if passing.is_empty() && failing.is_empty() => format!("fails alone, {tries}"),
+            (_, failing) if passing.is_empty() => {
+                format!("fails everywhere: {tries} on {own}, and on {failing}")
+            }
+            (passing, _) if failing.is_empty() => {
+                format!("fails only on {own}, {tries}; passes on {passing}")
+            }
+            (passing, failing) => {
+                format!("fails on {own}, {tries}, and on {failing}; passes on {passing}")
+            }
         }
     }
 }

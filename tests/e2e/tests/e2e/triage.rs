@@ -86,15 +86,20 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
     let (printed, run) = new_run(&scratch, "run -f run.yaml --confirm-failures", 1);
-    assert_eq!(tally(&run, "alone", FAILS)["finding"], "fails alone, 3 of 3");
+    // A small suite may be over before its second cluster begins, which then gets no try.
+    let sessions = run.target("t")["sessions"].as_array().unwrap().clone();
+    let elsewhere =
+        usize::from(sessions.iter().any(|one| one["cluster"] != sessions[0]["cluster"]));
+    let steady = ["fails alone, 3 of 3", "fails everywhere: 3 of 3 on "][elsewhere];
+    assert_has(tally(&run, "alone", FAILS)["finding"].as_str().unwrap(), steady);
     assert_eq!(tally(&run, "alone", FLAKY)["finding"], "passed alone, 3 of 3");
-    for (spec, times) in [(FAILS, 4), (FLAKY, 4), (PASSES, 1)] {
+    for (spec, times) in [(FAILS, [elsewhere, 4]), (FLAKY, [elsewhere, 4]), (PASSES, [0, 1])] {
         let mut counts = ["a", "b"].map(|cluster| {
             let executions = trace::executions(&scratch.trace(cluster));
             executions.iter().filter(|one| one.start.text == spec).count()
         });
         counts.sort_unstable();
-        assert_eq!(counts, [0, times], "{spec}");
+        assert_eq!(counts, times, "{spec}");
     }
     assert_eq!(run.target("t")["specs"]["states"]["passed"], 1);
     assert!(!output(&scratch, "durations export", 0).contains("crashes once"));
@@ -103,7 +108,7 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
     let files = || ["t/e2e.log", "t/junit_01.xml", "run.json"].map(|name| run.read(name));
     let (before, page) = (files(), run.read("index.html"));
     for shown in [printed, page, job_summary(&scratch, &run), output(&scratch, "results", 0)] {
-        assert_has(&shown, "fails alone, 3 of 3");
+        assert_has(&shown, steady);
         assert_has(&shown, "passed alone, 3 of 3");
     }
     assert_eq!(files(), before);

@@ -9,12 +9,14 @@ use multibeam_text::size;
 
 use super::evidence;
 use crate::causes::Member;
+use crate::clusters::cluster_of;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
 use crate::page::budget::Budget;
 use crate::page::words::{clock, list, span};
-use crate::reading::Failure;
+use crate::reading::{Failure, How, Ran};
 use crate::source;
+use multibeam_results::TargetJson;
 
 /// A failure with its details, as far as there is room. `told` is a message that stands above it already.
 pub(super) fn member(
@@ -100,6 +102,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
     let about = facts(&[
         ("Failed at", place(&failure.place, target)),
         ("Described at", place(&failure.source, target)),
+        ("Cluster", html! { (visible(cluster(&run.summary.targets[index], target, failure))) }),
         ("When", lasted),
         ("Stood", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
     ]);
@@ -117,6 +120,17 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
         (events(&failure.events, failure.more_events, share))
         @if !log.is_empty() { (code("Log", &shown(&log, directory))) }
     }
+}
+
+/// Where something failed, if its target has several clusters.
+fn cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failure) -> &'a str {
+    let is_it = |ran: &&Ran| {
+        ran.how == How::Failed
+            && ran.name == failure.name
+            && (ran.from..=ran.to).contains(&failure.at)
+    };
+    let ran = target.reported.ran.iter().find(is_it).filter(|_| summary.clusters.len() > 1);
+    ran.and_then(|ran| cluster_of(summary, ran)).unwrap_or_default()
 }
 
 /// A file and line, with a link if it is in Kubernetes' source.

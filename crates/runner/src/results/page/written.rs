@@ -7,10 +7,12 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::roster::Omissions;
 use multibeam_report::causes::{Known, causes};
+use multibeam_report::clusters::ByCluster;
 use multibeam_report::input::Run;
 use multibeam_report::reading::Failure;
 use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::own::reported;
@@ -29,6 +31,9 @@ pub struct Written {
     /// What did not run, by the index of its target.
     #[doc(hidden)]
     pub omissions: Vec<Omissions>,
+    /// The targets with several clusters.
+    #[doc(hidden)]
+    pub by_cluster: Vec<ByCluster>,
 }
 
 /// A known cause of failures, as in `run.json`.
@@ -47,7 +52,7 @@ pub struct KnownCause {
 }
 
 /// The part of `run.json` that has the causes.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, Deserialize)]
 struct Causes {
     causes: Vec<KnownCause>,
 }
@@ -62,32 +67,34 @@ impl Written {
             let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
             Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
         });
-        let causes = known.collect();
+        let (causes, by_cluster) = (known.collect(), run.by_cluster());
         let failures = run.targets.into_iter().map(|target| target.reported.failures);
-        Self { page: Some(page), causes, failures: failures.collect(), omissions }
+        Self { page: Some(page), causes, failures: failures.collect(), omissions, by_cluster }
     }
 
     /// Reads the reports of the targets. A summary does not fail if one cannot be read.
     pub(super) fn read(found: &RunResults, page: Option<PathBuf>) -> Self {
-        let reports =
-            found.summary.targets.iter().map(|target| reported(found, target).unwrap_or_default());
+        let mut by_cluster = Vec::new();
+        let reports = found.summary.targets.iter().map(|target| {
+            let read = reported(found, target).ok();
+            by_cluster.extend(read.as_ref().and_then(|(read, _)| ByCluster::of(target, &read.ran)));
+            read.unwrap_or_default()
+        });
         let (failures, omissions) =
             reports.map(|(reported, omissions)| (reported.failures, omissions)).unzip();
         let summary = read(&found.directory.join(RUN_JSON), SUMMARY as usize).unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
-        Self { page, causes, failures, omissions }
+        Self { page, causes, failures, omissions, by_cluster }
     }
 
-    /// The text of a `run.json` with the causes as its first key. All else stays as it is.
+    /// The text of a `run.json` with the causes and the clusters of failures as its first keys. All else stays as it is.
     #[must_use]
     pub fn with_causes(&self, summary: &str) -> String {
-        let has_them = self.causes.is_empty() || serde_json::from_str::<Causes>(summary).is_ok();
-        let own = serde_json::to_string_pretty(&Causes { causes: self.causes.clone() })
-            .unwrap_or_default();
-        match own.strip_suffix("\n}").zip(summary.strip_prefix('{')) {
-            Some((causes, rest)) if !has_them => format!("{causes},{rest}"),
-            _ => summary.to_owned(),
-        }
+        let mut rows = self.by_cluster.iter().flat_map(|target| &target.clusters);
+        let has_failures = rows.any(|row| !row.failures.is_empty());
+        let summary =
+            with_key(summary, "byCluster", if has_failures { &self.by_cluster } else { &[] });
+        with_key(&summary, "causes", &self.causes)
     }
 
     /// The message of a failure for a summary. If no cause is known, a last line says where the spec stood.
@@ -115,6 +122,18 @@ impl Written {
         let mut wanted: BTreeMap<String, &str> = wanted.collect();
         let failures = self.failures.get(index).into_iter().flatten();
         failures.filter_map(|test| Some((wanted.remove(&squeeze(&test.name))?, test))).collect()
+    }
+}
+
+/// The text of a JSON object with a list as its first key, unless that is empty or the object has the key.
+fn with_key<T: Serialize>(object: &str, key: &str, list: &[T]) -> String {
+    let keys = || serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object).unwrap_or_default();
+    let own = serde_json::to_string_pretty(&BTreeMap::from([(key, list)])).unwrap_or_default();
+    match own.strip_suffix("\n}").zip(object.strip_prefix('{')) {
+        Some((own, rest)) if !list.is_empty() && !keys().contains_key(key) => {
+            format!("{own},{rest}")
+        }
+        _ => object.to_owned(),
     }
 }
 

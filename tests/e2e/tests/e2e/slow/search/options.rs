@@ -285,7 +285,11 @@ impl Case {
             let triage = std::fs::read(run.path().join("triage.json")).unwrap_or_default();
             let triage: Value = serde_json::from_slice(&triage).unwrap_or_default();
             let finding = &triage["alone"][0]["finding"];
-            self.expect(finding == "fails alone, 3 of 3", &format!("the finding {finding}"));
+            let is_steady = finding == "fails alone, 3 of 3"
+                || finding
+                    .as_str()
+                    .is_some_and(|text| text.starts_with("fails everywhere: 3 of 3"));
+            self.expect(is_steady, &format!("the finding {finding}"));
         }
     }
 

@@ -1,0 +1,44 @@
+//! The section of a run's page with what each cluster has contributed.
+
+use multibeam_pages::{Column, Markup, html, table, visible};
+
+use crate::clusters::ByCluster;
+
+/// The clusters on which failures or skips concentrate.
+pub(super) fn findings(targets: &[ByCluster]) -> Markup {
+    html! {
+        @for target in targets {
+            @for finding in target.findings() {
+                p { strong { (visible(&target.target)) ": " } (visible(&finding)) "." }
+            }
+        }
+    }
+}
+
+pub(super) fn section(targets: &[ByCluster]) -> Markup {
+    if targets.is_empty() {
+        return html! {};
+    }
+    let rows = html! {
+        @for target in targets {
+            @for row in &target.clusters {
+                tr {
+                    th.short scope="row" { (visible(&row.name)) }
+                    td { (visible(&target.target)) }
+                    @for number in [row.passed, row.failed, row.skipped, row.lost] { td.number { (number) } }
+                    td { (visible(&row.state)) }
+                }
+            }
+        }
+    };
+    let columns = [
+        Column::Text("Cluster"),
+        Column::Text("Target"),
+        Column::Number("Passed"),
+        Column::Number("Failed"),
+        Column::Number("Skipped"),
+        Column::Number("Lost"),
+        Column::Text("State"),
+    ];
+    table("Clusters in numbers", &columns, &rows)
+}
