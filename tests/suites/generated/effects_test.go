@@ -180,6 +180,13 @@ func act(ctx SpecContext, does string, id int) {
 		if given[name] == value {
 			act(ctx, "fail", id)
 		}
+	case "on":
+		if cluster, there, _ := strings.Cut(value, ":"); cluster == os.Getenv("MULTIBEAM_CLUSTER") {
+			act(ctx, there, id)
+		}
+	case "kill":
+		must(syscall.Kill(os.Getpid(), syscall.SIGKILL))
+		time.Sleep(time.Hour)
 	case "needs":
 		if _, isThere := hasRun.Load(number(value)); !isThere {
 			act(ctx, "fail", id)

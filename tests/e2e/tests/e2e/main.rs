@@ -41,6 +41,7 @@ mod same_on_services;
 mod secrets;
 mod services;
 mod shards;
+mod sick_clusters;
 mod site;
 mod slow;
 mod snapshot;

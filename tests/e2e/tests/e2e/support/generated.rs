@@ -72,11 +72,15 @@ impl Generated {
         ]
     }
 
+    /// A run file without targets.
+    pub(crate) fn file(&self) -> RunFile {
+        let file = RunFile::new(&self.scratch.path().join("s.test")).processes(1);
+        self.variables().iter().fold(file, |file, (name, value)| file.env(name, value))
+    }
+
     /// Writes `run.yaml`.
     pub(crate) fn run_file(&self, change: impl FnOnce(RunFile) -> RunFile) {
-        let file = RunFile::new(&self.scratch.path().join("s.test")).processes(1);
-        let file = self.variables().iter().fold(file, |file, (name, value)| file.env(name, value));
-        self.scratch.write("run.yaml", &change(file).text());
+        self.scratch.write("run.yaml", &change(self.file()).text());
     }
 
     /// The program with these arguments. Variables may come before them, as in a shell.

@@ -1,0 +1,149 @@
+//! One sick cluster never decides the verdict, with services and without. Cluster `a` is healthy, and `b` is not.
+
+use multibeam_e2e::{Results, RunFile};
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, marked, node, ordered};
+use crate::support::system::System;
+
+/// What a run prints, and its files.
+struct Ran {
+    output: String,
+    results: Results,
+    _suite: Generated,
+}
+
+impl Ran {
+    #[track_caller]
+    fn says(&self, text: &str) {
+        assert!(self.output.contains(text), "expected {text:?} in:\n{}", self.output);
+    }
+
+    fn states(&self) -> Value {
+        self.results.target("t")["specs"]["states"].clone()
+    }
+
+    /// The cells of a cluster's row in the summary, without the names.
+    fn row(&self, cluster: &str) -> Vec<&str> {
+        let mut rows = self.output.lines().map(|line| Vec::from_iter(line.split_whitespace()));
+        rows.find(|row| row.starts_with(&[cluster, "t"])).expect(&self.output).split_off(2)
+    }
+}
+
+fn run(nodes: &[Value], flags: &[&str], status: i32, on_services: bool) -> Ran {
+    let suite = Generated::new(nodes);
+    suite.run_file(|file| file.target("t", &["a", "b"]));
+    let args = [&["run", "-f", "run.yaml"], flags].concat();
+    let output = if on_services {
+        let ended = System::start(&suite.scratch).run(&args).expect(status);
+        ended.stdout + &ended.stderr
+    } else {
+        suite.output(&args.join(" "), status)
+    };
+    Ran { output, results: suite.results(), _suite: suite }
+}
+
+/// Specs that wait until both clusters have one, and then do something on `b`.
+fn specs(count: usize, on_b: &str) -> Vec<Value> {
+    let does = format!("meet=a,b+on=b:{on_b}+slow");
+    (0..count).map(|number| it(&format!("case {number}"), &[&does])).collect()
+}
+
+fn skips_hide_no_failure(on_services: bool) {
+    let mut nodes = specs(24, "skip");
+    nodes.extend([
+        it("has a bug", &["on=b:skip+fail"]),
+        it("skips everywhere", &["skip"]),
+        marked("Serial", it("has a bug alone", &["on=b:skip+fail"])),
+        marked("Serial", it("has another", &["on=b:skip+fail"])),
+        ordered("steps", &[it("one", &["on=b:skip"]), it("two", &["skip"])]),
+    ]);
+    let ran = run(&nodes, &[], 1, on_services);
+    assert_eq!(ran.states(), json!({"passed": 25, "failed": 3, "skipped": 2}));
+    ran.says("the clusters of target t are not interchangeable: b skipped \"");
+    ran.says("which another one ran: node ");
+    assert_eq!(ran.row("a")[..2], ["25", "3"]);
+    assert_eq!(ran.results.report("t").specs().count(), 30, "each spec has one result");
+}
+
+fn a_failing_cluster_is_set_aside(on_services: bool) {
+    let flags = ["--confirm-failures", "--confirm-specs", "1"];
+    let ran = run(&specs(100, "fail"), &flags, 1, on_services);
+    let failed = ran.states()["failed"].as_u64().unwrap();
+    assert!((6..20).contains(&failed), "{}", ran.output);
+    ran.says(&format!("t: all {failed} failures were on cluster b; a passed {}", 100 - failed));
+    ran.says("for target t, cluster b is set aside: ");
+    ran.says("    on cluster b\n");
+    ran.says("fails only on b, 3 of 3; passes on a");
+    assert_eq!(ran.row("b")[..6], ["0", &failed.to_string(), "0", "0", "set", "aside:"]);
+    let row = &ran.results.summary()["byCluster"][0]["clusters"][1];
+    assert_eq!(row["failures"].as_array().unwrap().len() as u64, failed);
+    assert!(ran.results.read("index.html").contains("failures were on cluster b"));
+}
+
+fn lost_specs_go_elsewhere(on_services: bool) {
+    let ran = run(&specs(100, "kill"), &[], 0, on_services);
+    assert_eq!(ran.states(), json!({"passed": 100}));
+    ran.says(" of cluster b is set aside: it lost ");
+    assert!(!ran.output.contains("(attempt 2"), "{}", ran.output);
+}
+
+fn a_hung_before_suite_holds_nothing_up(on_services: bool) {
+    let serial = (0..4).map(|number| marked("Serial", it(&format!("case {number}"), &["pass"])));
+    let nodes = Vec::from_iter(serial.chain([node("BeforeSuite", &["meet=a,b+on=b:hang"])]));
+    let ran = run(&nodes, &[], 0, on_services);
+    assert_eq!(ran.states(), json!({"passed": 4}));
+    ran.says("the before-suite of target t on cluster b has not ended after ");
+    assert_eq!(ran.row("b")[..6], ["0", "0", "0", "0", "set", "aside:"]);
+}
+
+#[test]
+fn a_cluster_that_skips_everything() {
+    skips_hide_no_failure(false);
+}
+
+#[test]
+fn slow_a_cluster_that_fails_everything() {
+    a_failing_cluster_is_set_aside(false);
+}
+
+#[test]
+fn slow_a_cluster_that_kills_its_processes() {
+    lost_specs_go_elsewhere(false);
+}
+
+#[test]
+fn slow_a_cluster_that_hangs() {
+    a_hung_before_suite_holds_nothing_up(false);
+}
+
+#[test]
+fn slow_the_same_on_services() {
+    skips_hide_no_failure(true);
+    a_failing_cluster_is_set_aside(true);
+    lost_specs_go_elsewhere(true);
+    a_hung_before_suite_holds_nothing_up(true);
+}
+
+#[test]
+fn slow_a_bug_that_fails_everywhere_sets_nobody_aside() {
+    let flags = ["--confirm-failures", "--confirm-specs", "1"];
+    let failing = (0..30).map(|number| it(&format!("case {number}"), &["meet=a,b+fail"]));
+    let ran = run(&Vec::from_iter(failing), &flags, 1, false);
+    ran.says("fails everywhere: 3 of 3 on ");
+    assert!(!ran.output.contains("set aside") && !ran.output.contains("were on"), "{}", ran.output);
+}
+
+#[test]
+fn a_run_frees_a_cluster_while_it_waits_for_a_worker_of_another() {
+    let suite = Generated::new(&[it("works", &["pass"])]);
+    let system = System::without_workers(&suite.scratch);
+    let _worker = system.worker("a", "a", "data");
+    let submit = |change: fn(RunFile) -> RunFile| system.submit(change(suite.file()));
+    let first = submit(|file| file.target("one", &["a"]).target("two", &["b"]));
+    system.finish(&submit(|file| file.target("t", &["a"])), 0);
+    assert_eq!(system.status(&first)["verdict"], Value::Null);
+
+    let _late = system.worker("b", "b", "late");
+    system.finish(&first, 0);
+}
