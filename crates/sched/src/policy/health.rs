@@ -23,15 +23,21 @@ use multibeam_model::{ClusterId, GroupId, Moment, TargetId, WorkerId};
 
 use super::RECONSIDER;
 use crate::state::group::GroupState;
-use crate::state::health::{Counts, Fault, Health, SUSPECT_STREAK, Skip, Streak};
+use crate::state::health::{Counts, Fault, Health, Skip, Streak};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Target;
 use crate::steps::targets::PREPARE_LIMIT;
 
-/// How many groups in a row a cluster must fail, or wrongly skip, to be set aside.
-const FAULTY_GROUPS: u32 = 2 * SUSPECT_STREAK;
+/// How many groups a cluster must wrongly skip to be set aside.
+const WRONG_SKIPS: u32 = 6;
+
+/// How many groups in a row a cluster must fail to be set aside.
+const FAILURES_IN_A_ROW: u32 = 8;
+
+/// How unlikely those must be, at the rate at which all other groups have failed.
+const MAX_CHANCE: f64 = 1e-6;
 
 /// How many of the failed ones must have been assigned after the first failure.
 const FRESH_FAILURES: u32 = 2;
@@ -40,8 +46,8 @@ const FRESH_FAILURES: u32 = 2;
 const PASSES_ELSEWHERE: u32 = 3;
 
 /// So many failures need not be in a row, if they are a quarter of a cluster's results. Another cluster must have
-/// passed twice as many groups, and fail a tenth as often.
-const MANY_FAILURES: u32 = 10;
+/// passed as many groups, and fail a tenth as often.
+const MANY_FAILURES: u32 = 20;
 
 /// How long a suspect cluster is held back at most.
 const MAX_HOLD: Duration = Duration::from_secs(60);
@@ -118,14 +124,14 @@ impl Health {
     pub(crate) fn diagnose(&self, id: ClusterId) -> Option<(Fault, String)> {
         let health = self.clusters.get(&id)?;
         self.sound().find(|other| *other != id)?;
-        if health.counts.total() == 0 && health.wrong_skips >= FAULTY_GROUPS {
+        if health.counts.total() == 0 && health.wrong_skips >= WRONG_SKIPS {
             return Some((Fault::Skips, "it skips specs that other clusters run".to_owned()));
         }
         let Counts { passed, failed } = health.counts;
         let rarely_fails = |other: ClusterId| {
             let there = self.clusters[&other].counts;
             let rate = |counts: Counts| f64::from(counts.failed) / f64::from(counts.total());
-            there.passed >= 2 * MANY_FAILURES && 10.0 * rate(there) <= rate(health.counts)
+            there.passed >= MANY_FAILURES && 10.0 * rate(there) <= rate(health.counts)
         };
         if failed >= MANY_FAILURES && passed <= 3 * failed && self.sound().any(rarely_fails) {
             let reason = format!("{failed} of {} specs failed there", passed + failed);
@@ -136,7 +142,14 @@ impl Health {
             let (now, before) = (self.clusters[&other].counts, streak.before[&other]);
             now.passed - before.passed >= PASSES_ELSEWHERE * (now.failed - before.failed).max(1)
         };
-        let fails = streak.length >= FAULTY_GROUPS && streak.fresh >= FRESH_FAILURES;
+        let others = |of: fn(Counts) -> u32| {
+            let all: u32 = self.clusters.values().map(|health| of(health.counts)).sum();
+            f64::from(all - streak.length)
+        };
+        let usual = (others(|counts| counts.failed) + 1.0) / (others(Counts::total) + 2.0);
+        let fails = streak.length >= FAILURES_IN_A_ROW
+            && streak.fresh >= FRESH_FAILURES
+            && usual.powf(f64::from(streak.length)) < MAX_CHANCE;
         (fails && self.sound().any(passes)).then(|| {
             let reason = format!("{} specs in a row failed there", streak.length);
             (Fault::Fails, reason + " while other clusters passed theirs")

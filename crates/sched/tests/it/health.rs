@@ -117,23 +117,39 @@ fn rules_hold_with_a_sick_cluster_among_other_faults() {
     }
 }
 
+/// A calm world whose targets have so many parallel groups.
+fn large(seed: u64, count: u32, mut nature: impl FnMut() -> Nature) -> World {
+    let mut setting = calm(seed).setting;
+    setting.takeovers.clear();
+    for groups in setting.groups.values_mut() {
+        let SimGroup { plan, takes, .. } = groups.pop_first().expect("it has one").1;
+        let plan = GroupPlan { serial: false, avoid_first: false, tag_limits: Vec::new(), ..plan };
+        let mut group =
+            |id| SimGroup { plan: GroupPlan { id, ..plan.clone() }, nature: nature(), takes };
+        *groups = (0..count).map(|n| GroupId(2 * n)).map(|id| (id, group(id))).collect();
+    }
+    World::with(setting, Rng::new(seed))
+}
+
+/// Whether a cluster is set aside if one has a symptom in every second group.
+fn sets_aside(mut world: World, symptom: Symptom, seed: u64) -> bool {
+    world.sickness = Some(Sickness { cluster: ClusterId(0), symptom, from: Moment(0), one_in: 2 });
+    world.begin_scheduler(None);
+    finish(world, seed).seen.contains_key("a cluster set aside")
+}
+
 #[test]
 fn a_cluster_that_fails_every_second_group_is_set_aside() {
     for seed in 0..20 {
-        let mut setting = calm(seed).setting;
-        setting.takeovers.clear();
-        setting.groups.values_mut().for_each(|groups| {
-            let mut model = groups.values().next().unwrap().clone();
-            (model.nature, model.plan.serial, model.plan.avoid_first) =
-                (Nature::Pass, false, false);
-            model.plan.tag_limits.clear();
-            let numbered = |id| SimGroup { plan: GroupPlan { id, ..model.plan.clone() }, ..model };
-            *groups = (0..400).map(|n| GroupId(2 * n)).map(|id| (id, numbered(id))).collect();
-        });
-        let mut world = World::with(setting, Rng::new(seed));
-        let (cluster, symptom) = (ClusterId(0), Symptom::Fails);
-        world.sickness = Some(Sickness { cluster, symptom, from: Moment(0), one_in: 2 });
-        world.begin_scheduler(None);
-        assert!(finish(world, seed).seen.contains_key("a cluster set aside"), "seed {seed}");
+        assert!(sets_aside(large(seed, 400, || Nature::Pass), Symptom::Fails, seed), "seed {seed}");
+    }
+}
+
+#[test]
+fn failures_that_are_common_everywhere_set_nobody_aside() {
+    for seed in 0..200 {
+        let mut rng = Rng::new(seed);
+        let world = large(seed, 120, || if rng.chance(35) { Nature::Fail } else { Nature::Pass });
+        assert!(!sets_aside(world, Symptom::None, seed), "seed {seed}");
     }
 }

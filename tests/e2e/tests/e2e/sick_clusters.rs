@@ -70,7 +70,7 @@ fn a_failing_cluster_is_set_aside(on_services: bool) {
     let flags = ["--confirm-failures", "--confirm-specs", "1"];
     let ran = run(&specs(100, "fail"), &flags, 1, on_services);
     let failed = ran.states()["failed"].as_u64().unwrap();
-    assert!((6..20).contains(&failed), "{}", ran.output);
+    assert!((8..25).contains(&failed), "{}", ran.output);
     ran.says(&format!("t: all {failed} failures were on cluster b; a passed {}", 100 - failed));
     ran.says("for target t, cluster b is set aside: ");
     ran.says("    on cluster b\n");
