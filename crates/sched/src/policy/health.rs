@@ -218,7 +218,7 @@ impl Run {
             !target.health.roster.restricted.contains(&session.cluster)
                 && target.health.admits_worker(&process.worker)
                 && self.held_until(session).is_none()
-                && !(session.has_stalled && !process.has_asked())
+                && (!session.has_stalled || process.has_asked())
         })
     }
 
