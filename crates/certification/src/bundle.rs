@@ -48,6 +48,9 @@ pub fn bundle(
         ));
     }
     note_example(&of_the_example(&submissions), notices);
+    for caveat in submissions.iter().filter_map(|made| made.target.lack_of_precedent()) {
+        notices.note(format_args!("{}", clean(&caveat)));
+    }
     let used: BTreeSet<usize> = submissions.iter().map(|submission| submission.run).collect();
     for run in used.into_iter().map(|index| &runs[index]) {
         for why in &run.not_certifiable {

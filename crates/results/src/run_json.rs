@@ -2,7 +2,7 @@
 //!
 //! Keys that were added after the first release have defaults, so that older files can be read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use multibeam_ginkgo::report::GoTime;
@@ -370,6 +370,19 @@ impl RunJson {
 // === impl TargetJson ===
 
 impl TargetJson {
+    /// Why the CNCF may not accept results that pass all its rules, for people.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lack_of_precedent(&self) -> Option<String> {
+        let used = BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
+        (used > 1).then(|| {
+            format!(
+                "target {} ran on {used} clusters, and no such submission is known to have been accepted by the CNCF (hint: a run on one cluster, without shards, is the safe choice)",
+                self.name
+            )
+        })
+    }
+
     /// When the target ended, else when it started, in seconds since 1970.
     #[must_use]
     pub fn time(&self) -> i64 {

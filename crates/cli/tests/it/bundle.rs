@@ -99,6 +99,7 @@ fn three_releases_become_three_submissions() {
     assert!(!errors.contains("settings for a target"), "{errors}");
     let note = "note: the product file still has values of the example: directory, vendor, name, ";
     assert!(errors.starts_with(note), "{errors}");
+    assert!(errors.contains("note: target v1.36 ran on 2 clusters, and no such"), "{errors}");
     let written = files(&at.join("bundle"));
     let mut expected = vec!["SHA256SUMS".to_owned()];
     for release in ["v1.35", "v1.36", "v1.37"] {

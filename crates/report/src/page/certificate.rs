@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visible};
+use multibeam_results::TargetJson;
 
 use super::Links;
 use super::words::{count, list, prose};
@@ -24,6 +25,8 @@ struct Proof<'a> {
     /// `None` while it has not ended and nothing has failed.
     answer: Option<Answer>,
     problems: Vec<&'a Problem>,
+    /// Why a yes may not be enough.
+    caveat: Option<String>,
 }
 
 /// Whether the reader of the page wants to know first if the run can be certified.
@@ -68,15 +71,15 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     let targets = targets.filter(|(summary, _)| !run.summary.has_only_plugins(summary));
     let targets = targets.map(|(summary, target)| {
         let certificate = target.certificate.as_ref().unwrap_or(&nothing);
-        proof(&summary.name, target, certificate, summary.verdict.is_some())
+        proof(summary, target, certificate)
     });
     let targets: Vec<Proof<'_>> = targets.collect();
     let (answer, words) = whole(run, &targets);
     let rows = html! {
-        @for Proof { name, certificate, answer, .. } in &targets {
+        @for Proof { name, certificate, answer, caveat, .. } in &targets {
             tr {
                 th.short scope="row" { (visible(name)) }
-                td { (self::answer(*answer)) }
+                td { @if caveat.is_some() { (badge(State::Flaky, "no precedent")) } @else { (self::answer(*answer)) } }
                 td { (visible(&certificate.release)) }
                 td.number {
                     @match certificate.passed {
@@ -97,6 +100,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     html! {
         (verdict(answer, &words))
         (table("What each target proves", &columns, &rows))
+        @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (prose(caveat)) } }
         @for Proof { name, problems, .. } in &targets {
             @for (at, problem) in problems.iter().enumerate() {
                 (one((targets.len() > 1).then_some(name), problem, at == 0, links))
@@ -107,12 +111,8 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
 }
 
 /// The files of a target that has not ended have its waiting specs as skipped. Only its failures are final.
-fn proof<'a>(
-    name: &'a str,
-    target: &Target,
-    certificate: &'a Certificate,
-    has_ended: bool,
-) -> Proof<'a> {
+fn proof<'a>(summary: &'a TargetJson, target: &Target, certificate: &'a Certificate) -> Proof<'a> {
+    let has_ended = summary.verdict.is_some();
     let failed: BTreeSet<&String> =
         target.reported.failures.iter().map(|failure| &failure.name).collect();
     let is_final = |problem: &&Problem| {
@@ -120,9 +120,10 @@ fn proof<'a>(
     };
     let answer = (has_ended || !failed.is_empty()).then_some(certificate.answer);
     Proof {
-        name,
+        name: &summary.name,
         certificate,
         answer,
+        caveat: summary.lack_of_precedent().filter(|_| answer == Some(Answer::Yes)),
         problems: certificate.problems.iter().filter(is_final).collect(),
     }
 }
@@ -169,15 +170,16 @@ fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
         [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| of(Some(answer)));
     let open = of(None);
     if yes.len() == targets.len() {
-        return if run.summary.for_certificate().not_certifiable.is_empty() || run.commands.is_none()
-        {
-            (State::Passed, "Yes. All required tests passed.".to_owned())
+        let is_prevented =
+            !run.summary.for_certificate().not_certifiable.is_empty() && run.commands.is_some();
+        let but = if is_prevented {
+            "something else prevents a certificate"
+        } else if targets.iter().any(|target| target.caveat.is_some()) {
+            "the CNCF has no precedent for results from several clusters"
         } else {
-            (
-                State::Flaky,
-                "All required tests passed, but something else prevents a certificate.".to_owned(),
-            )
+            return (State::Passed, "Yes. All required tests passed.".to_owned());
         };
+        return (State::Flaky, format!("All required tests passed, but {but}."));
     }
     if unknown.len() == targets.len() {
         return (State::Missing, NOT_ENOUGH.to_owned());
@@ -188,10 +190,16 @@ fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
     if no.is_empty() && unknown.is_empty() {
         return (State::Running, NOT_YET.to_owned());
     }
+    let has_caveat = |name: &String| targets.iter().any(|t| t.name == name && t.caveat.is_some());
+    let (unusual, yes): (Vec<_>, Vec<_>) = yes.into_iter().partition(has_caveat);
     let mut parts = Vec::new();
-    for (word, names) in
-        [("Yes for", yes), ("No for", no), ("Unknown for", unknown), ("Not yet for", open)]
-    {
+    for (word, names) in [
+        ("Yes for", yes),
+        ("No precedent for", unusual),
+        ("No for", no),
+        ("Unknown for", unknown),
+        ("Not yet for", open),
+    ] {
         if !names.is_empty() {
             parts.push(format!("{word} {}", list(&names)));
         }

@@ -170,6 +170,17 @@ fn a_run_that_passed_says_so() {
     assert!(text.contains("Nothing failed") && text.contains("1 of 1"), "{text}");
 }
 
+#[test]
+fn a_pass_on_several_clusters_is_no_plain_yes() {
+    let mut run = run(vec![Target { certificate: Some(proven()), ..target("t", &[], &["a"], "") }]);
+    let sessions =
+        serde_json::json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
+    run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
+    let text = text(&page(&run));
+    assert!(text.contains("All required tests passed, but the CNCF has no precedent"), "{text}");
+    assert!(text.contains("t no precedent v1.36") && !text.contains("Yes."), "{text}");
+}
+
 /// The page of three targets with 7,500 specs each, of which so many fail.
 fn large(failures: usize) -> String {
     const SPECS: usize = 7_500;
