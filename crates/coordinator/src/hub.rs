@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::event::What;
 use multibeam_model::link::CoordinatorMessage;
+use multibeam_model::remark::Told;
 use multibeam_model::{Epoch, Moment, RunId, WorkerId};
 use multibeam_rt::background::in_background;
 use tokio::sync::{broadcast, mpsc, watch};
@@ -172,9 +173,10 @@ impl Task {
             ToHub::ServedBy { run, target, reply } => {
                 let _ = reply.send(self.runs.get(&run).and_then(|run| run.served_by(target)));
             }
-            ToHub::Remark { run, target, remark } => {
-                self.with_run(&run, |run| run.show_remark(target, remark));
-            }
+            ToHub::Told { run, target, told } => self.with_run(&run, |run| match told {
+                Told::Remark(remark) => run.show_remark(target, remark),
+                Told::Finding { cluster, finding } => run.found(target, &cluster, finding, now),
+            }),
             ToHub::ClusterVersion { run, target, reply } => {
                 let _ = reply.send(self.runs.get(&run).and_then(|run| run.cluster_version(target)));
             }
@@ -235,13 +237,17 @@ impl Task {
         let mut taken: BTreeMap<String, RunId> = BTreeMap::new();
         let mut begin = Vec::new();
         let under_way = |run: &ActiveRun| !run.is_queued() && !run.has_shown_end();
+        let mut absent = BTreeMap::new();
         for (id, run) in self.runs.iter().filter(|(_, run)| under_way(run)) {
+            absent.insert(id.clone(), run.absent_clusters().join(", "));
             taken.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
         }
         for (id, run) in self.runs.iter_mut().filter(|(_, run)| run.is_queued()) {
             let clusters: Vec<String> = run.cluster_names().map(str::to_owned).collect();
             match clusters.iter().find_map(|name| Some((name, taken.get(name)?.clone()))) {
-                Some((cluster, holder)) => run.wait_for(&holder, cluster),
+                Some((cluster, holder)) => {
+                    run.wait_for(&holder, cluster, absent.get(&holder).map_or("", String::as_str));
+                }
                 None => begin.push(id.clone()),
             }
             for cluster in clusters {

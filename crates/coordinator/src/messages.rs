@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_model::Epoch;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::load::Load;
-use multibeam_model::remark::Remark;
+use multibeam_model::remark::Told;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId, WorkerId};
 use tokio::sync::broadcast;
@@ -40,8 +40,8 @@ pub(crate) enum ToHub {
     /// Asks for the names of the clusters that serve a target. `None` if the run is not under way or has no
     /// such target.
     ServedBy { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
-    /// A worker of a target has something for the watchers.
-    Remark { run: RunId, target: TargetId, remark: Remark },
+    /// A worker of a target has something for the watchers or the scheduler.
+    Told { run: RunId, target: TargetId, told: Told },
     /// Asks for the version of a target's clusters.
     ClusterVersion { run: RunId, target: TargetId, reply: oneshot::Sender<Option<String>> },
     /// Effects of a run are in the ledger.

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use multibeam_forecast::Environment;
 use multibeam_forecast::{ClusterScenario, Conditions, Costs, Scenario, TargetScenario};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_history::Durations;
@@ -97,15 +99,16 @@ pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<Group
     spreads.collect()
 }
 
-/// The weights of a target's groups, and which of their durations are guesses.
+/// The weights of a target's groups, and which durations of the parallel ones are guesses.
 #[must_use]
 pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
     let mut hints = Hints::default();
-    for (id, specs) in catalog.groups.iter().enumerate() {
+    for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
         for text in selected(catalog, specs).map(|spec| catalog.full_text(spec)) {
             let weight = hints.weights.entry(group_id(id)).or_default();
             *weight = weight.max(durations.weight(&text));
-            hints.guessed.extend(durations.estimate(&text).basis.is_guess().then(|| group_id(id)));
+            let is_guess = id < catalog.groups.len() && durations.estimate(&text).basis.is_guess();
+            hints.guessed.extend(is_guess.then(|| group_id(id)));
         }
     }
     hints

@@ -28,6 +28,7 @@ use std::time::Duration;
 use forecast::Forecasts;
 use health::Skips;
 use measurements::Measurements;
+use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, What};
@@ -190,8 +191,8 @@ impl ActiveRun {
         } = begin;
         let warning = expected.warning.clone();
         let unknown = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
-        let forecasts =
-            Forecasts::new(scene(&spec, unknown), conditions(&spec), recovered.is_some());
+        let assumed = Environment { loads: conditions(&spec).loads, ..Environment::default() };
+        let forecasts = Forecasts::new(scene(&spec, unknown), assumed, recovered.is_some());
         let shape = RunShape {
             targets: spec
                 .targets

@@ -10,7 +10,7 @@ use crate::bound::limit_on;
 use crate::course::{Bar, Course};
 use crate::draw::Draw;
 use crate::play::Takes;
-use crate::scene::{ClusterScenario, Conditions, Costs, Scenario};
+use crate::scene::{ClusterScenario, Costs, Environment, Scenario};
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
 /// [`GROUPS`] groups are simulated in total, but never fewer than [`FEWEST`].
@@ -25,6 +25,10 @@ const SPREAD: f64 = 0.3;
 /// Bounds for measured values. A spec that took the same time in three runs can still be late, and one that
 /// varied wildly is no reason to expect hours.
 const SPREADS: std::ops::RangeInclusive<f64> = 0.05..=1.0;
+
+/// Where clusters share a host, the time in which a spec works and does not wait is longer by up to this part. How much
+/// depends on the speed of that host, which is not known before the run.
+const MAX_CROWDING: f64 = 1.0;
 
 /// How many more processes per cluster [`TargetForecast::with_processes`] assumes.
 pub const MORE_PROCESSES: u32 = 8;
@@ -110,7 +114,7 @@ impl std::error::Error for ForecastError {}
 /// # Errors
 /// [`ForecastError`] if a target has nothing to run on.
 pub fn forecast(scene: &Scenario) -> Result<Forecast, ForecastError> {
-    Conditions::default().forecast(scene)
+    Environment::default().forecast(scene)
 }
 
 /// The same without the simulations of more clusters and processes.
@@ -118,7 +122,7 @@ pub fn forecast(scene: &Scenario) -> Result<Forecast, ForecastError> {
 /// # Errors
 /// As [`forecast`].
 pub fn planned(scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-    Conditions::default().planned(scene)
+    Environment::default().planned(scene)
 }
 
 /// Only the simulated run in which everything takes as long as expected.
@@ -126,11 +130,11 @@ pub fn planned(scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, Forecast
 /// # Errors
 /// As [`forecast`].
 pub fn planned_course(scene: &Scenario) -> Result<Course, ForecastError> {
-    Conditions::default().planned_course(scene)
+    Environment::default().planned_course(scene)
 }
 
-impl Conditions {
-    /// [`forecast`] under these conditions.
+impl Environment {
+    /// [`forecast`] in this environment.
     ///
     /// # Errors
     /// The same.
@@ -141,7 +145,7 @@ impl Conditions {
         Ok(Forecast { course: courses.course, targets })
     }
 
-    /// [`planned`] under these conditions.
+    /// [`planned`] in this environment.
     ///
     /// # Errors
     /// The same.
@@ -150,7 +154,7 @@ impl Conditions {
         Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
     }
 
-    /// [`planned_course`] under these conditions.
+    /// [`planned_course`] in this environment.
     ///
     /// # Errors
     /// The same.
@@ -185,13 +189,16 @@ struct Courses {
 // === impl Courses ===
 
 impl Courses {
-    fn new(scene: &Scenario, conditions: &Conditions) -> Result<Self, ForecastError> {
-        let course = conditions.planned_course(scene)?;
-        let sample =
-            |seed| conditions.play(scene, &perturbed(scene, seed)).ok_or(ForecastError::Endless);
+    fn new(scene: &Scenario, environment: &Environment) -> Result<Self, ForecastError> {
+        let course = environment.planned_course(scene)?;
+        let sample = |seed| {
+            environment
+                .play(scene, &perturbed(scene, environment, seed))
+                .ok_or(ForecastError::Endless)
+        };
         let samples = (0..samples(scene.groups()) as u64).map(sample).collect::<Result<_, _>>()?;
         let at_once = Scenario { costs: Costs::NOTHING, ..scene.clone() };
-        let at_once = conditions.planned_course(&at_once)?;
+        let at_once = environment.planned_course(&at_once)?;
         Ok(Self { course, at_once, samples })
     }
 
@@ -229,13 +236,13 @@ fn clusters_of(scene: &Scenario, target: TargetId) -> impl Iterator<Item = &Clus
 
 fn of_target(
     scene: &Scenario,
-    conditions: &Conditions,
+    environment: &Environment,
     id: TargetId,
     courses: &Courses,
 ) -> Result<TargetForecast, ForecastError> {
     let Planned { expected, low, high } = courses.planned(id);
-    let again = |(scene, conditions): (Scenario, Conditions)| {
-        let course = conditions.planned_course(&scene)?;
+    let again = |(scene, environment): (Scenario, Environment)| {
+        let course = environment.planned_course(&scene)?;
         Ok::<Duration, ForecastError>(course.ends.get(&id).copied().unwrap_or_default())
     };
     Ok(TargetForecast {
@@ -243,8 +250,8 @@ fn of_target(
         range: (low, high),
         limit: limit_of(scene, id),
         critical: critical(&courses.course, id),
-        with_cluster: again(one_more_cluster(scene, conditions, id))?,
-        with_processes: again(more_processes(scene, conditions, id))?,
+        with_cluster: again(one_more_cluster(scene, environment, id))?,
+        with_processes: again(more_processes(scene, environment, id))?,
     })
 }
 
@@ -256,13 +263,18 @@ fn limit_of(scene: &Scenario, id: TargetId) -> Duration {
 }
 
 /// Random durations around the expected ones.
-fn perturbed(scene: &Scenario, seed: u64) -> Takes {
+fn perturbed(scene: &Scenario, environment: &Environment, seed: u64) -> Takes {
     let mut draw = Draw(seed);
+    let crowding = Draw(!seed).unit() * MAX_CROWDING;
     let groups = scene.targets().flat_map(|(id, target)| {
+        let shares_host = target.clusters.iter().any(|cluster| environment.shares_host(*cluster));
+        let hints = environment.hints.get(&id).filter(|_| shares_host);
         target.plan.groups.iter().map(move |group| {
             let spread = target.spread.get(&group.id).copied().unwrap_or(SPREAD);
             let spread = spread.clamp(*SPREADS.start(), *SPREADS.end());
-            ((id, group.id), group.expected, spread)
+            let works =
+                hints.and_then(|hints| hints.weights.get(&group.id)).map_or(0.0, |w| w.min(1.0));
+            ((id, group.id), group.expected.mul_f64(1.0 + works * crowding), spread)
         })
     });
     groups.map(|(key, time, spread)| (key, time.mul_f64(draw.log_normal(spread)))).collect()
@@ -270,39 +282,44 @@ fn perturbed(scene: &Scenario, seed: u64) -> Takes {
 
 fn one_more_cluster(
     scene: &Scenario,
-    conditions: &Conditions,
+    environment: &Environment,
     id: TargetId,
-) -> (Scenario, Conditions) {
-    let (mut more, mut conditions) = (scene.clone(), conditions.clone());
-    let Some(target) = more.targets.get_mut(id.0 as usize) else { return (more, conditions) };
+) -> (Scenario, Environment) {
+    let (mut more, mut environment) = (scene.clone(), environment.clone());
+    let Some(target) = more.targets.get_mut(id.0 as usize) else { return (more, environment) };
     let own = scene.clusters().filter(|(id, _)| target.clusters.contains(id));
     if let Some((like, largest)) = own.max_by_key(|(_, cluster)| cluster.slots()) {
         let new = ClusterId(u32::try_from(scene.clusters.len()).unwrap_or(u32::MAX));
         target.clusters.push(new);
         more.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
-        if let Some(load) = conditions.loads.get(&like).copied() {
-            conditions.loads.insert(new, load);
+        if let Some(load) = environment.loads.get(&like).copied() {
+            environment.loads.insert(new, load);
+        }
+        if let Some(host) = environment.hosts.get(&like).cloned()
+            && environment.shares_host(like)
+        {
+            environment.hosts.insert(new, host);
         }
     }
-    (more, conditions)
+    (more, environment)
 }
 
 /// With `processes: auto`, this is as if there was memory for more.
 fn more_processes(
     scene: &Scenario,
-    conditions: &Conditions,
+    environment: &Environment,
     id: TargetId,
-) -> (Scenario, Conditions) {
-    let (mut scene, mut conditions) = (scene.clone(), conditions.clone());
+) -> (Scenario, Environment) {
+    let (mut scene, mut environment) = (scene.clone(), environment.clone());
     let ids = scene.targets.get(id.0 as usize).map(|t| t.clusters.clone()).unwrap_or_default();
     for id in ids {
         let cluster = scene.clusters.get_mut(id.0 as usize);
         if let Some(slots) = cluster.and_then(|cluster| cluster.workers.first_mut()) {
             *slots += MORE_PROCESSES;
         }
-        conditions.loads.entry(id).and_modify(|load| load.processes += MORE_PROCESSES);
+        environment.loads.entry(id).and_modify(|load| load.processes += MORE_PROCESSES);
     }
-    (scene, conditions)
+    (scene, environment)
 }
 
 /// See [`TargetForecast::critical`].

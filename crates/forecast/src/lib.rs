@@ -6,6 +6,7 @@
 //! scheduler. It is pure: it reads no clock and does no I/O, and the same scene gives the same course.
 
 mod bound;
+mod compat;
 mod course;
 mod draw;
 mod forecast;
@@ -18,6 +19,7 @@ mod throughput;
 mod workers;
 
 pub use bound::limit;
+pub use compat::Conditions;
 pub use course::{Bar, Course, Life};
 pub use draw::Draw;
 pub use forecast::{
@@ -27,7 +29,7 @@ pub use forecast::{
 pub use orders::{Next, Orders};
 pub use play::{Takes, play, record};
 pub use rest::rest;
-pub use scene::{ClusterScenario, Conditions, Costs, Scenario, TargetScenario};
+pub use scene::{ClusterScenario, Costs, Scenario, TargetScenario};
 
 /// The earlier names of the scenario types.
 pub use scene::{
@@ -35,4 +37,4 @@ pub use scene::{
 };
 
 #[doc(hidden)]
-pub use {rest::rest_at, throughput::Throughput};
+pub use {rest::rest_at, scene::Environment, throughput::Throughput};

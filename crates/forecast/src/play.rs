@@ -13,7 +13,7 @@ use multibeam_sched::{Input, Order, Output, Scheduler};
 
 use crate::course::Course;
 use crate::process::Process;
-use crate::scene::{Conditions, Scenario};
+use crate::scene::{Environment, Scenario};
 
 /// How long each group really takes, by target and group. A missing group takes as long as expected.
 pub type Takes = BTreeMap<(TargetId, GroupId), Duration>;
@@ -42,11 +42,11 @@ pub(crate) enum Event {
 /// Simulates a run. `None` if it would never end, which the scheduler's own limits should make impossible.
 #[must_use]
 pub fn play(scene: &Scenario, takes: &Takes) -> Option<Course> {
-    Conditions::default().play(scene, takes)
+    Environment::default().play(scene, takes)
 }
 
-impl Conditions {
-    /// [`play`] under these conditions.
+impl Environment {
+    /// [`play`] in this environment.
     #[must_use]
     pub fn play(&self, scene: &Scenario, takes: &Takes) -> Option<Course> {
         Play::beginning(scene, self, takes).run()
@@ -70,7 +70,7 @@ impl Conditions {
 /// inputs makes the same decisions.
 #[must_use]
 pub fn record(scene: &Scenario, takes: &Takes) -> Option<Vec<(Moment, Input)>> {
-    let mut play = Play::beginning(scene, &Conditions::default(), takes);
+    let mut play = Play::beginning(scene, &Environment::default(), takes);
     play.recorded = Some(Vec::new());
     play.go()?;
     play.recorded
@@ -100,9 +100,9 @@ pub(crate) struct Play<'a> {
 
 impl<'a> Play<'a> {
     /// A run from its beginning.
-    fn beginning(scene: &'a Scenario, conditions: &Conditions, takes: &'a Takes) -> Self {
+    fn beginning(scene: &'a Scenario, environment: &Environment, takes: &'a Takes) -> Self {
         let mut play = Self::new(scene, takes, Scheduler::new(scene.shape(), None));
-        play.set_up(conditions);
+        play.set_up(environment);
         play
     }
 
@@ -133,15 +133,18 @@ impl<'a> Play<'a> {
     }
 
     /// Adds all workers, and the plans of all targets.
-    fn set_up(&mut self, conditions: &Conditions) {
-        for (target, hints) in &conditions.hints {
+    fn set_up(&mut self, environment: &Environment) {
+        for (target, hints) in &environment.hints {
             self.sched.set_hints(*target, hints.clone());
+        }
+        for (cluster, host) in &environment.hosts {
+            self.sched.set_host(*cluster, host.clone());
         }
         for (cluster, setup) in self.scene.clusters() {
             for (n, &slots) in setup.workers.iter().enumerate() {
                 let worker = WorkerId(format!("{}-{n:04}", setup.name));
                 self.workers.insert(worker.clone(), cluster);
-                if let Some(load) = conditions.loads.get(&cluster) {
+                if let Some(load) = environment.loads.get(&cluster) {
                     // This has no effect before the worker joins.
                     self.sched.observe(self.now, worker.clone(), *load, &mut self.out);
                 }

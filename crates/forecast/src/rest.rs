@@ -175,7 +175,7 @@ mod tests {
     use super::*;
     use crate::draw::Draw;
     use crate::play::play;
-    use crate::scene::{ClusterScenario, Conditions, Costs, TargetScenario};
+    use crate::scene::{ClusterScenario, Costs, Environment, TargetScenario};
 
     const TARGET: TargetId = TargetId(0);
 
@@ -207,7 +207,7 @@ mod tests {
         let moments = (0..20).map(|twentieth| end * twentieth / 20);
         let said = moments.map(|at| {
             let now = Moment::default() + at;
-            let scheduler = Conditions::default().replay(scene, takes, &[now]).remove(0);
+            let scheduler = Environment::default().replay(scene, takes, &[now]).remove(0);
             let left = rest(&scheduler, scene, now).expect("it is under way")[&TARGET];
             (left.as_secs_f64(), (end - at).as_secs_f64())
         });
@@ -254,10 +254,10 @@ mod tests {
                 group.tag_limits = limits.to_vec();
             }
             let loads = BTreeMap::from([(ClusterId(0), Load::ASSUMED)]);
-            let conditions = Conditions { loads, ..Conditions::default() };
+            let environment = Environment { loads, ..Environment::default() };
             let times: Vec<Moment> =
                 (1..=16).map(|n| Moment::default() + Duration::from_secs(5 * n)).collect();
-            let schedulers = conditions.replay(&scene, &Takes::new(), &times);
+            let schedulers = environment.replay(&scene, &Takes::new(), &times);
             let mut throughput = Throughput::default();
             for (scheduler, now) in schedulers.iter().zip(&times) {
                 throughput.measure(scheduler, TARGET, *now);

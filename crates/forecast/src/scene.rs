@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_model::load::Load;
+use multibeam_model::load::{HostId, Load};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{ClusterId, GroupId, TargetId};
@@ -24,10 +24,13 @@ pub struct Scenario {
 }
 
 /// What is known of a run besides its [`Scenario`]. By default nothing is.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-pub struct Conditions {
+pub struct Environment {
     /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
     pub loads: BTreeMap<ClusterId, Load>,
+    /// The host of each cluster whose nodes are all on one.
+    pub hosts: BTreeMap<ClusterId, HostId>,
     /// More about the groups of each target.
     pub hints: BTreeMap<TargetId, Hints>,
 }
@@ -75,6 +78,14 @@ pub struct Costs {
     pub after_suite: Duration,
     /// The time for a message between coordinator and worker, including the commit.
     pub latency: Duration,
+}
+
+impl Environment {
+    /// Whether the nodes of another cluster are on the same host.
+    pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
+        let own = self.hosts.get(&id);
+        self.hosts.iter().any(|(other, host)| *other != id && Some(host) == own)
+    }
 }
 
 impl ClusterScenario {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// Stands for `auto` wherever a number of processes is set.
 pub const AUTO: u32 = 0;
 
@@ -54,3 +56,8 @@ impl Load {
         host_slowdown: 0,
     };
 }
+
+/// Identifies the machine that has all nodes of a cluster, as with kind. Several clusters can share one.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HostId(pub String);

@@ -1,8 +1,9 @@
-//! What a worker tells the watchers of a run. It decides nothing, and is not in the ledger.
+//! What a worker tells the watchers or the scheduler of a run. It is not in the ledger.
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{AttemptId, ProcessId};
+use crate::load::HostId;
 
 /// The most bytes of a remark as JSON.
 pub const MAX_REMARK_BYTES: usize = 16 << 10;
@@ -24,6 +25,30 @@ pub enum Remark {
     Waiting(Waiting),
     /// A spec waits for something that specs also bring about on purpose. It is only shown if the spec is late.
     WaitingIfLate(Waiting),
+}
+
+/// What a worker tells its coordinator. Coordinators before 0.6 know only remarks.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Told {
+    /// For the watchers.
+    Remark(Remark),
+    /// For the scheduler.
+    Finding { cluster: String, finding: Finding },
+}
+
+/// What a worker has found out about its cluster. It says so again to a new coordinator.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Finding {
+    /// All its nodes are on this host.
+    Host(HostId),
+    /// A probe has tried everything, and all of it works.
+    Works,
+    /// A probe has found this fault.
+    Broken(String),
 }
 
 /// What a running spec waits for.

@@ -47,6 +47,7 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod addons;
+mod compat;
 mod results;
 mod run;
 pub mod services;
@@ -61,6 +62,7 @@ pub use results::{history, page, runs};
 pub use setup::{doctor, run_file, suites};
 pub use support::{blocking, clock, error, files, location, notice, shown_path};
 
+pub use compat::look_at_auto;
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};
 pub use multibeam_aggregator::render::{Feed, Piece};
@@ -71,10 +73,11 @@ pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
 pub use report_dir::ReportDir;
 pub use run::{
-    Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, look_at_auto,
-    run_as_guard, watch,
+    Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, run_as_guard, watch,
 };
 #[doc(hidden)]
-pub use run::{DRY_RUN_FLAGS, WorkerSetup, await_tries, confirm_ended_runs, dry_runs};
+pub use run::{
+    DRY_RUN_FLAGS, WorkerSetup, await_tries, confirm_ended_runs, dry_runs, look_at_environment,
+};
 pub use run_file::clusters::Clusters;
 pub use suites::selection::Selection;

@@ -30,7 +30,7 @@ mod triage;
 pub(crate) mod tries;
 mod worker_setup;
 
-pub use auto::look_at_auto;
+pub use auto::look_at_environment;
 pub use control::Control;
 pub use describe::{InCluster, Run};
 pub use dry::{DRY_RUN_FLAGS, dry_runs};

@@ -30,6 +30,7 @@
 //! | All clusters of a target finish at about the same time. | `policy::horizon` |
 //! | A queued group is taken back if another process can begin it earlier. | `policy::take_back` |
 //! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency`, `policy::limit` |
+//! | Clusters on one host have one budget, and some begin with their serial groups. | `policy::hosts` |
 //! | Disruptive groups run last and alone, in process 1. On small nodes, groups that bind pods run alone too. | `policy::alone` |
 //! | With `processes: auto`, processes start when they are needed, and end when they are not. | `policy::demand` |
 //! | Serial groups are divided when a process 1 starts: evenly, unless long parallel groups need the time. | `policy::division` |
@@ -53,8 +54,9 @@ mod view;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_model::load::Load;
+use multibeam_model::load::{HostId, Load};
 use multibeam_model::record::RunRecord;
+use multibeam_model::remark::Finding;
 use multibeam_model::run::Limits;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, TargetId, WorkerId};
 
@@ -171,6 +173,18 @@ impl Scheduler {
         if let Some(target) = self.run.targets.get_mut(&target) {
             target.health.refused.insert(worker);
         }
+    }
+
+    /// Takes what a worker of a target has found out about its cluster. The next input acts on it.
+    #[doc(hidden)]
+    pub fn note_finding(&mut self, target: TargetId, cluster: ClusterId, finding: Finding) {
+        self.run.note_finding(target, cluster, finding);
+    }
+
+    /// Says that all nodes of a cluster are on a host. The next input acts on it.
+    #[doc(hidden)]
+    pub fn set_host(&mut self, cluster: ClusterId, host: HostId) {
+        self.run.set_host(cluster, host);
     }
 
     /// Whether a worker is removing what a process has left in a cluster.

@@ -212,6 +212,13 @@ pub enum Notice {
         /// That cluster.
         cluster: ClusterId,
     },
+    /// A cluster is no longer set aside.
+    Restored {
+        /// The target.
+        target: TargetId,
+        /// The cluster.
+        cluster: ClusterId,
+    },
     /// A cluster or a worker gets no further work that others can do.
     SetAside {
         /// The target.

@@ -10,6 +10,7 @@ pub(crate) mod division;
 pub(crate) mod estimates;
 pub(crate) mod health;
 pub(crate) mod horizon;
+pub(crate) mod hosts;
 pub(crate) mod limit;
 pub(crate) mod recall;
 pub(crate) mod shares;

@@ -141,8 +141,9 @@ impl Scheduler {
     pub fn is_saturated(&self, target: TargetId) -> bool {
         let sessions = self.run.sessions.values().filter(|session| session.target == target);
         sessions
+            .filter(|session| session.serving() > 0)
             .map(|session| self.run.usage(session))
-            .any(|usage| usage.weight() > 0 && !usage.is_light())
+            .any(|usage| usage.weight() > 0.0 && !usage.is_light())
     }
 
     /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.

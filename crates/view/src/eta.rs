@@ -45,7 +45,7 @@ pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp)
             continue;
         }
         let own = remaining(status, target, now)?;
-        let unsure = uncertain_part(&status.targets[target], own);
+        let unsure = uncertain_part(status, target, own);
         let [least, most] = RANGE.map(|factor| own - unsure + unsure.mul_f64(factor));
         let slack = longest_running(status, target, now).mul_f64(SLACK);
         low = low.max(least.saturating_sub(slack));
@@ -98,8 +98,13 @@ fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Durat
 }
 
 /// The part of the time left that depends on how busy the clusters are: that of the parallel specs, unless half of the
-/// specs have ended on time.
-fn uncertain_part(target: &TargetStatus, left: Duration) -> Duration {
+/// specs have ended on time. While serial specs run beside parallel ones, either may be last, and they may share a host.
+fn uncertain_part(status: &RunStatus, index: usize, left: Duration) -> Duration {
+    let has = |phase: Phase| sessions(status, index).any(|own| own.phase == phase);
+    if has(Phase::Serial) && has(Phase::Parallel) {
+        return left;
+    }
+    let target = &status.targets[index];
     let is_on_time = ON_TIME.contains(&target.ran.div_duration_f64(target.ran_expected));
     if target.left.parallel.is_zero() || is_on_time && target.done >= target.selected / 2 {
         return Duration::ZERO;
@@ -209,6 +214,16 @@ mod tests {
         assert_eq!(shown(Phase::Parallel, 100), "1m00s to 2m20s");
         assert_eq!(shown(Phase::Draining, 15), "up to 55s");
         assert_eq!(shown(Phase::Serial, 100), "about 1m40s");
+    }
+
+    #[test]
+    fn all_is_uncertain_while_serial_specs_run_beside_parallel_ones() {
+        let mut story = Story::new(&[("a", &["x", "y"])]);
+        story.prepared(0, 100, 20, 500).session(1, 0, 0, 4).phase(1, Phase::Parallel);
+        story.session(2, 0, 1, 1).phase(2, Phase::Serial).at(100.0).outlook(0, 100);
+        let mut status = story.status();
+        status.targets[0].left.serial = Duration::from_secs(200);
+        assert_eq!(text(&status, 0..1, at(100.0)).unwrap(), "1m08s to 2m10s");
     }
 
     #[test]

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use multibeam_kubernetes::doctor::load::Machines;
 use multibeam_model::load::MAX_PROCESSES;
 use nix::time::{ClockId, clock_gettime};
 
@@ -33,8 +32,6 @@ pub(crate) struct Host {
     memory: MemoryWatch,
     /// How many workers with `processes: auto` share the host.
     pub(crate) workers: AtomicU32,
-    /// The machines of the clusters of those workers.
-    pub(crate) machines: Machines,
     slowdown: Mutex<Option<(Instant, u32)>>,
 }
 
@@ -46,12 +43,7 @@ pub fn processes_on_this_host(workers: u32) -> u32 {
 
 impl Host {
     pub(crate) fn new(memory: MemoryWatch) -> Self {
-        Self {
-            memory,
-            workers: 0.into(),
-            machines: Machines::default(),
-            slowdown: Mutex::default(),
-        }
+        Self { memory, workers: 0.into(), slowdown: Mutex::default() }
     }
 
     /// How many suite processes each worker has memory for, including those that run.

@@ -1039,7 +1039,7 @@ pub mod coordinator_client {
                 );
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Something for the watchers of a run that is not stored: a warning, or what a spec waits for.
+        /// Something that is not stored: a warning, what a spec waits for, or a finding about a cluster.
         /// Caller: worker.
         pub async fn tell(
             &mut self,
@@ -1313,7 +1313,7 @@ pub mod coordinator_server {
             tonic::Response<super::UploadCatalogResponse>,
             tonic::Status,
         >;
-        /// Something for the watchers of a run that is not stored: a warning, or what a spec waits for.
+        /// Something that is not stored: a warning, what a spec waits for, or a finding about a cluster.
         /// Caller: worker.
         async fn tell(
             &self,

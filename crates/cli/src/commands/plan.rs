@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use multibeam_coordinator::plan::{
     is_mostly_guessed, plan_in_run, scene, target_hints, target_spread,
 };
-use multibeam_forecast::{Conditions, Scenario};
+use multibeam_forecast::{Environment, Scenario};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
@@ -14,7 +14,7 @@ use multibeam_model::load::Load;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::files::write_file;
 use multibeam_runner::history::recall;
-use multibeam_runner::look_at_auto;
+use multibeam_runner::look_at_environment;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::origin::Origin;
 use multibeam_runner::shards::{Settings, Shard, Sharding};
@@ -78,17 +78,17 @@ pub(super) fn run(
     };
     let scenario_of = |catalogs: &BTreeMap<usize, &Catalog>| scenario_with(catalogs, &durations);
     let scenario = scenario_of(&catalogs);
-    let loads =
-        block_on(look_at_auto(run, Load::ASSUMED.room, &notices)).or_fail(Exit::ENVIRONMENT)?;
+    let measured = block_on(look_at_environment(run, Load::ASSUMED.room, &notices))
+        .or_fail(Exit::ENVIRONMENT)?;
     let hints = catalogs.iter().map(|(index, catalog)| {
         (TargetId(*index as u32), target_hints(catalog, &durations[index]))
     });
-    let conditions = Conditions { loads, hints: hints.collect() };
-    let forecast = conditions.forecast(&scenario).or_fail(Exit::INPUT)?;
+    let environment = Environment { hints: hints.collect(), ..measured };
+    let forecast = environment.forecast(&scenario).or_fail(Exit::INPUT)?;
     let shortened = scenario_with(&catalogs, &durations_with(true));
-    let without_idle_waits = conditions.planned_course(&shortened).or_fail(Exit::INPUT)?.ends;
+    let without_idle_waits = environment.planned_course(&shortened).or_fail(Exit::INPUT)?.ends;
     let shards =
-        args.shards.map(|count| each_shard(count, &shared, &catalogs, &conditions, scenario_of));
+        args.shards.map(|count| each_shard(count, &shared, &catalogs, &environment, scenario_of));
     let shards = shards.transpose()?.unwrap_or_default();
     let guessed = catalogs.iter().filter(|(index, own)| is_mostly_guessed(own, &durations[index]));
     let planned = PlanView {
@@ -120,7 +120,7 @@ fn each_shard(
     count: u32,
     shared: &Settings,
     catalogs: &BTreeMap<usize, &Catalog>,
-    conditions: &Conditions,
+    environment: &Environment,
     scenario_of: impl Fn(&BTreeMap<usize, &Catalog>) -> Scenario,
 ) -> Result<Vec<PlannedShard>, CliError> {
     let divisions = Vec::from_iter(catalogs.values().map(|whole| shared.divide(whole, count)));
@@ -131,7 +131,7 @@ fn each_shard(
             .map(|(whole, division)| division.catalog(whole, shard));
         let parts = Vec::from_iter(parts);
         let scenario = scenario_of(&catalogs.keys().copied().zip(&parts).collect());
-        let expected = conditions.planned_course(&scenario).or_fail(Exit::INPUT)?.end();
+        let expected = environment.planned_course(&scenario).or_fail(Exit::INPUT)?.end();
         let specs = parts.iter().map(Catalog::selected_specs).sum();
         Ok(PlannedShard::new(shard, specs, &scenario, expected))
     });

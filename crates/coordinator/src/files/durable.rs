@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use multibeam_model::attachment::{Attachment, CLUSTER_JSON, LOST_JSON, LeftOut, Share, Subject};
-use multibeam_model::remark::Remark;
+use multibeam_model::remark::{Remark, Told};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TargetFile;
 use tonic::Status;
@@ -66,8 +66,8 @@ pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &Targe
              gone when the coordinator restarts (hint: `multibeam results` fetches them)",
             share.room() >> 20
         );
-        let remark = Remark::Warning { message };
-        let _ = active.tell(ToHub::Remark { run: run.clone(), target, remark }).await;
+        let told = Told::Remark(Remark::Warning { message });
+        let _ = active.tell(ToHub::Told { run: run.clone(), target, told }).await;
     }
     stored == Stored::Yes
 }

@@ -282,7 +282,7 @@ async fn a_warning_of_workers_is_shown_once_and_no_note_without_its_spec() {
     let warning = Remark::Warning { message: "blind".into() };
     let note = Remark::Waiting(Waiting { process, attempt, note: "a pod".into() });
     for remark in [warning.clone(), note, warning] {
-        hub.handle(ToHub::Remark { run: run.clone(), target, remark });
+        hub.handle(ToHub::Told { run: run.clone(), target, told: Told::Remark(remark) });
     }
     let status = watch(&mut hub, "r").status;
     assert_eq!((status.warnings, status.waiting), (vec!["blind".to_owned()], Vec::new()));

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Conditions, Scenario, Throughput, planned_groups, rest_at};
+use multibeam_forecast::{Bar, Environment, Scenario, Throughput, planned_groups, rest_at};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
-use multibeam_model::load::Load;
+use multibeam_model::load::{HostId, Load};
 use multibeam_model::plan::{Planned, TargetPlan};
 use multibeam_model::timeline::{PlannedSpan, Timeline};
 use multibeam_model::{ClusterId, Moment, TargetId};
@@ -39,9 +39,9 @@ const MANY: usize = 50_000;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// When each group should run. This is one simulation, so that short runs have it too.
-    Course(Arc<Scenario>, Conditions),
+    Course(Arc<Scenario>, Environment),
     /// How long the whole run should take, with a range. This is many simulations.
-    Plan(Arc<Scenario>, Conditions),
+    Plan(Arc<Scenario>, Environment),
     /// For the rest of the run.
     Rest {
         /// Its current state.
@@ -69,7 +69,7 @@ pub(crate) enum Forecast {
 #[derive(Debug)]
 pub(super) struct Forecasts {
     scene: Arc<Scenario>,
-    conditions: Conditions,
+    environment: Environment,
     /// The next of the forecasts that are made once, for the run from its beginning.
     once: Option<Once>,
     /// When each group should run.
@@ -108,11 +108,11 @@ impl Request {
     /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
     pub(crate) fn play(self) -> Forecast {
         match self {
-            Self::Course(scene, conditions) => {
-                Forecast::Course(conditions.planned_course(&scene).unwrap_or_default().bars)
+            Self::Course(scene, environment) => {
+                Forecast::Course(environment.planned_course(&scene).unwrap_or_default().bars)
             }
-            Self::Plan(scene, conditions) => {
-                Forecast::Plan(conditions.planned(&scene).unwrap_or_default())
+            Self::Plan(scene, environment) => {
+                Forecast::Plan(environment.planned(&scene).unwrap_or_default())
             }
             Self::Rest { scheduler, scene, throughput, now } => {
                 Forecast::Rest(rest_at(&throughput, &scheduler, &scene, now).unwrap_or_default())
@@ -126,12 +126,12 @@ impl Request {
 impl Forecasts {
     /// For a run whose targets have no plan yet. If an earlier coordinator began the run, there is no first forecast:
     /// only a part of the run is left.
-    pub(super) fn new(scene: Scenario, conditions: Conditions, recovered: bool) -> Self {
+    pub(super) fn new(scene: Scenario, environment: Environment, recovered: bool) -> Self {
         let (scene, next) = (Arc::new(scene), Moment::default());
         let once = (!recovered).then_some(Once::Course);
         Self {
             scene,
-            conditions,
+            environment,
             once,
             bars: Vec::new(),
             guessed: BTreeSet::new(),
@@ -148,16 +148,21 @@ impl Forecasts {
         Some(match self.once.take()? {
             Once::Course => {
                 self.once = Some(Once::Plan);
-                Request::Course(scene, self.conditions.clone())
+                Request::Course(scene, self.environment.clone())
             }
-            Once::Plan => Request::Plan(scene, self.conditions.clone()),
+            Once::Plan => Request::Plan(scene, self.environment.clone()),
         })
     }
 
     /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
     pub(super) fn measured(&mut self, cluster: ClusterId, load: Load) {
         let Load { processes, room, .. } = load;
-        self.conditions.loads.insert(cluster, Load { processes, room, ..Load::default() });
+        self.environment.loads.insert(cluster, Load { processes, room, ..Load::default() });
+    }
+
+    /// Notes on which host the nodes of a cluster are.
+    pub(super) fn set_host(&mut self, cluster: ClusterId, host: HostId) {
+        self.environment.hosts.insert(cluster, host);
     }
 
     /// Adds the plan of a target.
@@ -186,7 +191,7 @@ impl ActiveRun {
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
         self.scheduler.set_containers(plan.target, containers(catalog, plan));
-        self.forecasts.conditions.hints.insert(plan.target, hints);
+        self.forecasts.environment.hints.insert(plan.target, hints);
     }
 
     /// The first forecast, and when things went wrong.
@@ -299,7 +304,7 @@ mod tests {
 
     #[test]
     fn the_timeline_does_not_wait_for_the_range() {
-        let mut forecasts = Forecasts::new(scene_of(3), Conditions::default(), false);
+        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
         let made: Vec<_> =
             std::iter::from_fn(|| forecasts.next_once()).map(Request::play).collect();
         let [Forecast::Course(bars), Forecast::Plan(targets)] = &made[..] else {
@@ -307,14 +312,14 @@ mod tests {
         };
         assert_eq!((bars.len(), targets.len()), (3, 1));
         assert!(
-            Forecasts::new(scene_of(3), Conditions::default(), true).next_once().is_none(),
+            Forecasts::new(scene_of(3), Environment::default(), true).next_once().is_none(),
             "only a part is left"
         );
     }
 
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
-        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Conditions::default());
+        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Environment::default());
         assert_eq!(plan_of(446).priority(), Priority::SmallShare);
         assert_eq!(plan_of(10_000).priority(), Priority::Leftovers);
     }

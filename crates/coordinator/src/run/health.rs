@@ -64,6 +64,7 @@ impl ActiveRun {
                     self.target_name(target),
                     self.cluster_name(cluster)
                 )),
+                Notice::Restored { target, cluster } => self.restore_cluster(target, cluster),
                 Notice::SetAside { target, cluster, worker, reason } => {
                     self.set_aside(target, cluster, worker, &reason);
                 }
@@ -111,6 +112,20 @@ impl ActiveRun {
                 self.first_spec(attempt)
             ));
         }
+    }
+
+    /// Shows and records that a cluster gets work again.
+    fn restore_cluster(&mut self, target: TargetId, cluster: ClusterId) {
+        let here = self.workers.iter().filter(|(_, of)| **of == cluster);
+        let mut workers = Vec::from_iter(here.map(|(worker, _)| worker.clone()));
+        let Some(state) = self.target_mut(target) else { return };
+        state.set_aside.remove(&(cluster, None));
+        workers.retain(|worker| !state.mismatched.contains(worker));
+        for worker in workers {
+            self.no_longer_refused(target, &worker);
+        }
+        let (target, cluster) = (self.target_name(target), self.cluster_name(cluster));
+        self.warn_once(format!("for target {target}, cluster {cluster} is no longer set aside"));
     }
 
     /// Shows and records that the workers of a cluster, or one of them, get no more work.

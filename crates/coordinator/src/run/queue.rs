@@ -7,12 +7,16 @@ use multibeam_sched::Input;
 use super::ActiveRun;
 
 impl ActiveRun {
-    /// Shows watchers which run it waits for, unless they already know.
-    pub(crate) fn wait_for(&mut self, run: &RunId, cluster: &str) {
+    /// Shows watchers which run it waits for, and for the workers of which clusters that one waits, unless they
+    /// already know.
+    pub(crate) fn wait_for(&mut self, run: &RunId, cluster: &str, absent: &str) {
         let Some(cluster) = self.cluster_named(cluster) else { return };
         let shown = self.status.queued.as_ref();
         if shown.is_none_or(|shown| shown.behind != run.0 || shown.cluster != cluster) {
             self.show(What::Queued { behind: run.clone(), cluster });
+        }
+        if !absent.is_empty() {
+            self.warn_once(format!("run {run}, which comes first, has no worker for {absent}"));
         }
     }
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use multibeam_model::event::What;
 use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
+use multibeam_model::remark::Finding;
 use multibeam_model::status::waiting_for;
-use multibeam_model::{ClusterId, Moment, WorkerId};
+use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
@@ -48,15 +49,31 @@ impl ActiveRun {
         self.perform_all(out);
     }
 
-    /// Warns of clusters without a worker. A run may have to wait for them for a long time.
-    pub(super) fn warn_of_missing_workers(&mut self) {
+    /// A worker has found out something about its cluster.
+    pub(crate) fn found(&mut self, target: TargetId, name: &str, finding: Finding, now: Moment) {
+        let cluster = self.cluster_named(name);
+        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
+        if let Finding::Host(host) = &finding {
+            self.forecasts.set_host(cluster, host.clone());
+        }
+        self.scheduler.note_finding(target, cluster, finding);
+        self.schedule(Input::Tick, now);
+    }
+
+    /// The names of the clusters that the run needs, and that have no worker although it is overdue.
+    pub(crate) fn absent_clusters(&self) -> Vec<&str> {
         let present: BTreeSet<ClusterId> = self.workers.values().copied().collect();
-        let absent: Vec<&str> = (0..)
+        (0..)
             .zip(self.cluster_names())
             .filter(|(place, _)| !present.contains(&ClusterId(*place)))
-            .filter(|(place, _)| self.needs(ClusterId(*place)))
+            .filter(|(place, _)| self.needs(ClusterId(*place)) && self.workers_due.is_none())
             .map(|(_, name)| name)
-            .collect();
+            .collect()
+    }
+
+    /// Warns of clusters without a worker. A run may have to wait for them for a long time.
+    pub(super) fn warn_of_missing_workers(&mut self) {
+        let absent = self.absent_clusters();
         if !absent.is_empty() {
             self.show(What::Warning { message: waiting_for(&absent) });
         }

@@ -1,6 +1,6 @@
-//! Takes the remarks of workers.
+//! Takes the remarks and findings of workers.
 
-use multibeam_model::remark::MAX_REMARK_BYTES;
+use multibeam_model::remark::{MAX_REMARK_BYTES, Told};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TellRequest;
 use multibeam_rt::access::Peer;
@@ -14,13 +14,18 @@ impl CoordinatorService {
         let peer = request.extensions().get::<Peer>().cloned();
         let TellRequest { run, target, remark_json } = request.into_inner();
         let (run, target) = (RunId(run), TargetId(target));
-        self.may_send(peer, &run, target, "remarks").await?;
+        self.may_send(peer.clone(), &run, target, "remarks").await?;
         let json = Some(remark_json).filter(|json| json.len() <= MAX_REMARK_BYTES);
-        let remark = json.and_then(|json| serde_json::from_slice(&json).ok()).ok_or_else(|| {
+        let told = json.and_then(|json| serde_json::from_slice(&json).ok()).ok_or_else(|| {
             Status::invalid_argument(format!(
                 "expected a remark of at most {MAX_REMARK_BYTES} bytes"
             ))
         })?;
-        self.hub.active()?.tell(ToHub::Remark { run, target, remark }).await
+        if let Told::Finding { cluster, .. } = &told
+            && !peer.is_some_and(|peer| peer.may_serve(cluster))
+        {
+            return Err(Status::permission_denied("this certificate is for another cluster"));
+        }
+        self.hub.active()?.tell(ToHub::Told { run, target, told }).await
     }
 }

@@ -113,11 +113,12 @@ fn begins(
     }
     let room = Some(Capacity { nodes: 2, millicores, memory: 16 << 30, pods });
     let guessed = (0..50).map(GroupId).filter(|_| is_guessed).collect();
-    let conditions = Conditions {
+    let environment = Environment {
         loads: BTreeMap::from([(ClusterId(0), Load { room, ..Load::ASSUMED })]),
         hints: BTreeMap::from([(TargetId(0), Hints { guessed, ..Hints::default() })]),
+        ..Environment::default()
     };
-    let course = conditions.planned_course(&scene).unwrap();
+    let course = environment.planned_course(&scene).unwrap();
     let mut begins: Vec<u64> = course.bars.iter().map(|bar| bar.from.as_secs()).collect();
     begins.sort_unstable();
     begins

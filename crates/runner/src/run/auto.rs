@@ -1,15 +1,14 @@
 //! Tells the user how many specs a cluster with `processes: auto` runs at once at first, and why.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
-use multibeam_coordinator::plan::Bounds;
-use multibeam_kubernetes::doctor::load::{Machines, Nodes, Requested};
+use multibeam_coordinator::plan::{Bounds, Environment};
+use multibeam_kubernetes::doctor::load::{Nodes, Requested};
 use multibeam_model::ClusterId;
-use multibeam_model::load::{AUTO, Capacity, Load};
+use multibeam_model::load::{AUTO, Capacity, HostId, Load};
 use multibeam_model::run::{ClusterSpec, RunSpec};
-use multibeam_text::size;
+use multibeam_text::{list, size};
 use multibeam_worker::host_load::processes_on_this_host;
 
 use crate::setup::run_file::clusters::open_cluster;
@@ -22,38 +21,55 @@ const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
 /// cannot be asked, it is taken to have `assumed`. The workers of a run measure all this again.
-pub async fn look_at_auto(
+#[doc(hidden)]
+pub async fn look_at_environment(
     run: &RunSpec,
     assumed: Option<Capacity>,
     notices: &Notices,
-) -> BTreeMap<ClusterId, Load> {
+) -> Environment {
     let auto =
         || (0..).map(ClusterId).zip(&run.clusters).filter(|(_, cluster)| cluster.processes == AUTO);
-    let machines = Machines::default();
-    let looks = join_all(auto().map(|(_, cluster)| look(cluster, &machines))).await;
-    let capacities = looks
-        .into_iter()
-        .map(|look| look.and_then(|(requested, nodes)| requested.room_on(&nodes, &machines)));
+    let looks = join_all(auto().map(|(_, cluster)| look(cluster))).await;
     let workers = auto().map(|(_, cluster)| cluster.workers).sum();
     let here = (run.pods.is_none() && workers > 0).then(|| processes_on_this_host(workers));
-    let loads = auto().zip(capacities).map(|((id, cluster), room)| {
-        notices.info(first_limit_text(&cluster.name, room, assumed));
-        let processes = here.unwrap_or(Load::ASSUMED.processes);
-        (id, Load { processes, room: room.or(assumed), ..Load::default() })
-    });
-    loads.collect()
+    let processes = here.unwrap_or(Load::ASSUMED.processes);
+    let mut environment = Environment::default();
+    let mut lines: Vec<(Look, Vec<&str>)> = Vec::new();
+    for ((id, cluster), look) in auto().zip(looks) {
+        let look = look.unwrap_or_default();
+        let load = Load { processes, room: look.room.or(assumed), ..Load::default() };
+        environment.loads.insert(id, load);
+        environment.hosts.extend(look.host.clone().map(|host| (id, host)));
+        match lines.iter_mut().find(|(other, _)| look.host.is_some() && other.host == look.host) {
+            Some((_, names)) => names.push(&cluster.name),
+            None => lines.push((look, vec![&cluster.name])),
+        }
+    }
+    for (look, names) in lines {
+        notices.info(first_limit_text(&names, look.room, assumed));
+    }
+    environment
 }
 
-async fn look(cluster: &ClusterSpec, machines: &Machines) -> Option<(Requested, Nodes)> {
+/// What a cluster has free, and where its nodes are.
+#[derive(Default)]
+struct Look {
+    room: Option<Capacity>,
+    host: Option<HostId>,
+}
+
+async fn look(cluster: &ClusterSpec) -> Option<Look> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    let read = join(Requested::read(&cluster), Nodes::read(&cluster, machines));
+    let read = join(Requested::read(&cluster), Nodes::read(&cluster));
     let (requested, nodes) = tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?;
-    Some((requested.unwrap_or_default(), nodes.ok()?))
+    let nodes = nodes.ok()?;
+    Some(Look { room: requested.unwrap_or_default().room_on(&nodes), host: nodes.host() })
 }
 
+/// The line for a cluster, or for those of one host.
 fn first_limit_text(
-    cluster: &str,
+    clusters: &[&str],
     measured: Option<Capacity>,
     assumed: Option<Capacity>,
 ) -> String {
@@ -66,6 +82,7 @@ fn first_limit_text(
             format!("{how}: {processors:.1} processors, {}, {pods} pods", size(memory))
         },
     );
-    let first = Bounds::of(free).first;
-    format!("{cluster}: at first {first} busy specs at once, or more that mostly wait ({why})")
+    let (who, first) = (list(clusters), Bounds::of(free).first);
+    let shared = if clusters.len() > 1 { " share a host" } else { "" };
+    format!("{who}{shared}: at first {first} busy specs at once, or more that mostly wait ({why})")
 }

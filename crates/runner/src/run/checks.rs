@@ -12,7 +12,7 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
-use super::auto::look_at_auto;
+use super::auto::look_at_environment;
 use super::certifiable::{note_gaps, note_uncertified};
 use crate::addons::shards::names::ChangingNames;
 use crate::setup::doctor::open_and_diagnose;
@@ -41,7 +41,7 @@ pub(super) async fn for_this_process(
         if !keeps_arguments {
             look_at_clusters(spec, notices).await;
         }
-        look_at_auto(spec, None, notices).await;
+        look_at_environment(spec, None, notices).await;
     };
     if spec.pods.is_some() {
         clusters.await;

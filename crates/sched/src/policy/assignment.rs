@@ -69,7 +69,8 @@ impl Run {
         let group = target.guessed.instead_of(group, expected, suits).unwrap_or(group);
         let left = horizon.longest_group(session.id, load);
         let is_short = expected < left / 2;
-        let group = if usage.is_light() && expected < left / 4 {
+        let can_wait = || expected < left.max(self.busy_time(session.target, session.cluster)) / 4;
+        let group = if usage.is_light() && can_wait() {
             let mut shorter = target.waiting_up_to(expected).take(LOOKED_AT);
             shorter.find(|id| target.hints.weight(*id) >= 1.0 && suits(id)).unwrap_or(group)
         } else {
@@ -99,7 +100,10 @@ impl Run {
         process: &Process,
     ) -> Option<Usage<'_>> {
         let worker = self.workers.get(&process.worker)?;
+        // With `processes: auto`, nothing is queued.
+        let is_auto = self.clusters.get(&session.cluster)?.auto.is_some();
         let is_open = process.wants_group()
+            && (process.is_empty() || !is_auto)
             && process.serves()
             && !session.is_lost()
             && !session.left_pool
@@ -163,7 +167,7 @@ impl Run {
             return false;
         }
         let reserved = self.workers.get(&process.worker).and_then(|worker| worker.reserved);
-        if reserved.is_none() && self.is_spare(session, process) {
+        if reserved.is_none() && self.is_too_many(session, process) {
             return false;
         }
         let may_come = |group: GroupId| {

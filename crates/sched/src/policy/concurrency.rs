@@ -4,9 +4,10 @@
 //!   allows. Such groups are never queued on a busy process, where they would count without running.
 //! - *By the cluster's limit* (`limit`), if it has one. With `processes: auto` groups count by their weight, heavy
 //!   ones may take only half of the limit, and none is queued.
+//! - *By what other clusters on the same host run* (`hosts`).
 //! - *By groups that need the cluster to themselves* (`alone`).
 //!
-//! Only parallel groups count. A serial one has its cluster to itself anyway.
+//! Only parallel groups are held back. A serial one has its cluster to itself anyway.
 
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
@@ -20,7 +21,7 @@ use crate::state::session::Session;
 use crate::state::target::Target;
 
 /// The weight from which a group counts as heavy.
-const HEAVY: f64 = 2.0;
+pub(super) const HEAVY: f64 = 2.0;
 
 /// What runs on a cluster, and what the limits are.
 #[derive(Clone, Debug)]
@@ -48,6 +49,8 @@ struct Weights<'a> {
     limit: f64,
     all: f64,
     heavy: f64,
+    /// The part of `all` that is gone within seconds, because it is only that of new groups and processes.
+    ramp: f64,
 }
 
 // === impl Usage ===
@@ -114,9 +117,9 @@ impl Usage<'_> {
         }
     }
 
-    /// The weight of all groups, rounded up.
-    pub(crate) fn weight(&self) -> u32 {
-        self.weights.as_ref().map_or(0, |sum| sum.all.ceil() as u32)
+    /// The weight of all groups.
+    pub(crate) fn weight(&self) -> f64 {
+        self.weights.as_ref().map_or(0.0, |sum| sum.all)
     }
 }
 
@@ -129,6 +132,16 @@ impl Weights<'_> {
 impl Run {
     /// What runs in a session, and so on its cluster.
     pub(crate) fn usage(&self, session: &Session) -> Usage<'_> {
+        let mut usage = self.own_usage(session);
+        if let Some(weights) = &mut usage.weights {
+            weights.limit = weights.limit.min(self.allowance(session.cluster));
+            weights.heavy += self.heavy_beside(session.cluster);
+        }
+        usage
+    }
+
+    /// [`Self::usage`], as if the cluster had a host of its own.
+    pub(crate) fn own_usage(&self, session: &Session) -> Usage<'_> {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
         let tagged = vec![0; rules.len()];
@@ -153,6 +166,7 @@ impl Run {
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,
+                ramp: 0.0,
             });
             usage.most_busy = bounds.specs;
         } else if concurrency.adaptive {
@@ -161,17 +175,32 @@ impl Run {
             // A disruptive group runs only in a process that is alone.
             return usage;
         }
-        for process in session.processes.values().filter(|process| !process.is_empty()) {
+        let ramps_up = self.shares_host(session.cluster);
+        for process in session.processes.values() {
+            let before = usage.weight();
             let running = process.running().iter().map(|running| running.attempt);
-            let attempts = running.chain(process.not_begun()).chain(process.inherited_attempts());
-            usage.add(attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)));
+            let attempts = running.chain(process.queued()).chain(process.inherited_attempts());
+            if !process.is_empty() {
+                usage.add(attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)));
+            }
+            if let Some(weights) = &mut usage.weights
+                && ramps_up
+                && self.new_until(process).is_some()
+            {
+                let more = (before + 1.0 - weights.all).max(0.0);
+                weights.all += more;
+                weights.ramp += more;
+            }
         }
         usage
     }
 
     /// How many processes of a session get groups.
     pub(crate) fn process_limit(&self, session: &Session) -> u32 {
-        let usage = self.usage(session);
+        let mut usage = self.usage(session);
+        if let Some(weights) = &mut usage.weights {
+            weights.all -= weights.ramp;
+        }
         let is_one_by_one =
             |target: &Target| !target.pool.is_empty() && target.ordinary_waiting() == 0;
         match usage.weights {

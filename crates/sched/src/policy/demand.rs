@@ -3,10 +3,10 @@
 //! A process starts if the cluster's limit leaves room for a group that no other process takes, and if the target
 //! would otherwise be late. No target ends before its longest group, so there is no use in hurrying the others. Processes
 //! start in waves, so that the memory and the load of one wave are known before the next.
+//!
+//! A start costs seconds of CPU time, so an idle process stays while groups wait, unless memory is short.
 
 use std::time::Duration;
-
-use multibeam_model::TargetId;
 
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -22,20 +22,18 @@ const WORTH: Duration = Duration::from_secs(5);
 /// How many processes start at once while a cluster is overloaded.
 const SMALL_WAVE: u32 = 2;
 
-/// A process that has had nothing to do for this long gives its memory back.
-const IDLE: Duration = Duration::from_secs(30);
-
 impl Run {
     /// How many more processes a session should start now; `None` if its number of processes is fixed.
     pub(crate) fn demand(&self, session: &Session) -> Option<usize> {
         let (cluster, target) =
             (self.clusters.get(&session.cluster)?, self.target(session.target)?);
-        let limit = cluster.limit.current(cluster.auto?);
+        let limit = cluster.auto_limit()?;
         let wave = if cluster.limit.has_fallen() { SMALL_WAVE } else { limit } as usize;
+        let wave = wave.div_ceil(self.starting_clusters(session.cluster));
         let serving = || session.processes.values().filter(|process| process.serves());
         let starting = serving().filter(|process| !process.has_asked()).count();
         let free = serving().filter(|process| process.is_empty()).count();
-        let most = wave.saturating_sub(starting).min(self.lacking(session.target));
+        let most = wave.saturating_sub(starting).min(self.lacking(session));
         if most == 0 {
             return Some(0);
         }
@@ -55,15 +53,29 @@ impl Run {
         Some(admitted.saturating_sub(free))
     }
 
-    /// How many more processes a target needs to be done with its other groups before the longest one.
-    fn lacking(&self, id: TargetId) -> usize {
+    /// How many more processes a target needs to be done with its other groups before the longest one, or as soon as
+    /// a shared host allows.
+    fn lacking(&self, session: &Session) -> usize {
+        let id = session.target;
         let Some(target) = self.target(id) else { return 0 };
-        let serving = self.processes_of(id).filter(|(_, process)| process.serves());
-        let loads: Vec<Duration> = serving.map(|(_, process)| self.load(process)).collect();
+        let mut loads = Vec::new();
+        let others = self.sessions.values().filter(|other| other.target == id && !other.left_pool);
+        for other in others {
+            let serving = other.processes.values().filter(|process| process.serves());
+            let mut here = Vec::from_iter(serving.map(|process| self.load(process)));
+            if other.id != session.id {
+                // Processes that a low limit keeps idle are of no use.
+                let starting = other.starting().count();
+                here.sort_unstable_by(|a, b| b.cmp(a));
+                here.truncate((self.process_limit(other) as usize).saturating_add(starting));
+            }
+            loads.extend(here);
+        }
         let longest = loads.iter().copied().fold(target.longest_waiting(), Duration::max);
         // Only one cluster has to wait for the longest. The others can begin their serial groups.
         let clusters = if target.serial.is_empty() { 1 } else { target.clusters.len().max(1) };
-        let goal = longest.mul_f64(PART / clusters as f64).max(WORTH);
+        let busy = self.busy_time(id, session.cluster);
+        let goal = longest.div_f64(clusters as f64).max(busy).mul_f64(PART).max(WORTH);
         // A group needs one process, however long it is. So may each of unknown length.
         let long = target.pool.iter().map(|(time, _)| time.0).take_while(|time| *time > goal);
         let waiting = target.pool_time.saturating_sub(long.map(|time| time - goal).sum());
@@ -81,19 +93,5 @@ impl Run {
             .filter(|peer| peer.worker == process.worker && peer.serves());
         // One more is put up with, or each swing of the reading would end a process and start another.
         !process.id.number.is_first() && here.count() > load.processes as usize + 1
-    }
-
-    /// Whether a process with nothing to do should end although groups wait.
-    pub(crate) fn is_spare(&self, session: &Session, process: &Process) -> bool {
-        // The number of a process that has ended is not used again, and some must be left to grow with.
-        let has_numbers = || {
-            let gone = session.numbers.len().saturating_sub(session.serving() as usize);
-            2 * gone < session.announced as usize
-        };
-        self.is_too_many(session, process)
-            || self.loads.contains_key(&process.worker)
-                && !process.id.number.is_first()
-                && self.now.since(process.idle_since) >= IDLE
-                && has_numbers()
     }
 }

@@ -9,9 +9,11 @@
 //! | A cluster has only skipped, and others ran those groups. | It only gets what others have skipped, until it runs one. |
 //! | A cluster fails group after group. | It gets one group for each result of the others. If those pass, it is set aside. |
 //! | A cluster fails many groups, and the others hardly any. | It is set aside. |
+//! | The probe finds a fault on one cluster, and none on another. | It only gets what others have skipped, until the probes agree. |
 //! | A process dies or hangs in a group. | The group goes to another cluster first. |
 //! | A worker only loses groups, and one of them passes elsewhere. | It is set aside. |
 //! | A before-suite takes much longer than elsewhere, and the others are idle. | It is killed, and its cluster only gets what others have skipped. |
+//! | An after-suite takes much longer than elsewhere. | A warning. |
 //! | A cluster is idle, and another is late for its serial share. | The idle one takes that share. |
 //!
 //! No failure is withdrawn. What is set aside gets work again as soon as nothing else can take it.
@@ -23,7 +25,7 @@ use multibeam_model::{ClusterId, GroupId, Moment, TargetId, WorkerId};
 
 use super::RECONSIDER;
 use crate::state::group::GroupState;
-use crate::state::health::{Counts, Fault, Health, Skip, Streak};
+use crate::state::health::{ClusterHealth, Counts, Fault, Health, Probe, Skip, Streak};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -45,9 +47,11 @@ const FRESH_FAILURES: u32 = 2;
 /// How many groups another cluster must pass meanwhile for each that it fails, and at least.
 const PASSES_ELSEWHERE: u32 = 3;
 
-/// So many failures need not be in a row, if they are a quarter of a cluster's results. Another cluster must have
-/// passed as many groups, and fail a tenth as often.
+/// So many failures need not be in a row, if they are [`HIGH_RATE`] of a cluster's results, and that is [`RATE_FACTOR`]
+/// times the rate of a cluster that has passed as many groups.
 const MANY_FAILURES: u32 = 20;
+const HIGH_RATE: f64 = 0.25;
+const RATE_FACTOR: f64 = 10.0;
 
 /// How long a suspect cluster is held back at most.
 const MAX_HOLD: Duration = Duration::from_secs(60);
@@ -55,12 +59,51 @@ const MAX_HOLD: Duration = Duration::from_secs(60);
 /// How many different groups in a row a worker must lose to be set aside.
 const LOST_GROUPS: usize = 3;
 
-/// A before-suite stalls if it takes this many times as long as any other has taken, and [`STALL_MARGIN`].
+/// A before-suite or an after-suite stalls if it takes this many times as long as any other has taken, and [`STALL_MARGIN`].
 const STALL_FACTOR: u32 = 3;
 const STALL_MARGIN: Duration = Duration::from_secs(15);
 
-/// When a before-suite stalls if none has ended yet.
+/// When it stalls if none has ended yet.
 const FIRST_STALL: Duration = Duration::from_secs(60);
+
+/// How long a worker may hold back the end of a process for the probe that explains a failure.
+const PROBE_TIME: Duration = Duration::from_secs(120);
+
+impl Counts {
+    fn mostly_pass(self) -> bool {
+        self.passed >= PASSES_ELSEWHERE * self.failed.max(1)
+    }
+
+    fn failure_rate(self) -> f64 {
+        f64::from(self.failed) / f64::from(self.total())
+    }
+}
+
+impl ClusterHealth {
+    /// What its probe has found, if another cluster does not have that fault. Where the other probe cannot tell,
+    /// results have to show the difference.
+    fn own_fault(&self, other: &Self) -> Option<&str> {
+        let Probe::Broken(fault) = &self.probe else { return None };
+        let differs = match other.probe {
+            Probe::Works => true,
+            Probe::Unknown => {
+                self.counts.failed > other.counts.failed && other.counts.mostly_pass()
+            }
+            Probe::Broken(_) => false,
+        };
+        differs.then_some(fault)
+    }
+
+    /// The specs that it has failed, if those are many, and another cluster fails hardly any.
+    fn frequent_failures(&self, other: &Self) -> Option<String> {
+        let (here, there) = (self.counts, other.counts);
+        let fails = here.failed >= MANY_FAILURES
+            && here.failure_rate() >= HIGH_RATE
+            && there.passed >= MANY_FAILURES
+            && here.failure_rate() >= RATE_FACTOR * there.failure_rate();
+        fails.then(|| format!("{} of {} specs", here.failed, here.total()))
+    }
+}
 
 impl Health {
     /// Whether a cluster may run a group.
@@ -120,28 +163,38 @@ impl Health {
         self.groups.get(&group).map_or(&[], |tried| &tried.skips)
     }
 
-    /// The fault that the results of a cluster show, and what to tell the user.
+    /// The fault that a cluster shows in comparison with a sound one, and what to tell the user.
     pub(crate) fn diagnose(&self, id: ClusterId) -> Option<(Fault, String)> {
         let health = self.clusters.get(&id)?;
-        self.sound().find(|other| *other != id)?;
-        if health.counts.total() == 0 && health.wrong_skips >= WRONG_SKIPS {
-            return Some((Fault::Skips, "it skips specs that other clusters run".to_owned()));
-        }
-        let Counts { passed, failed } = health.counts;
-        let rarely_fails = |other: ClusterId| {
-            let there = self.clusters[&other].counts;
-            let rate = |counts: Counts| f64::from(counts.failed) / f64::from(counts.total());
-            there.passed >= MANY_FAILURES && 10.0 * rate(there) <= rate(health.counts)
-        };
-        if failed >= MANY_FAILURES && passed <= 3 * failed && self.sound().any(rarely_fails) {
-            let reason = format!("{failed} of {} specs failed there", passed + failed);
-            return Some((Fault::Fails, reason + " while other clusters passed theirs"));
-        }
+        self.sound().filter(|other| *other != id).find_map(|other| {
+            if health.counts.total() == 0 && health.wrong_skips >= WRONG_SKIPS {
+                return Some((Fault::Skips, "it skips specs that other clusters run".to_owned()));
+            }
+            let there = &self.clusters[&other];
+            let failed = || {
+                health.frequent_failures(there).or_else(|| self.failures_in_a_row(health, other))
+            };
+            let failed = failed().filter(|_| !matches!(there.probe, Probe::Broken(_)));
+            let reason = |specs| format!("{specs} failed there while other clusters passed theirs");
+            let probed = health.own_fault(there).map(|fault| format!("its probe failed: {fault}"));
+            probed
+                .map(|why| (Fault::Probe, why))
+                .or(failed.map(|specs| (Fault::Fails, reason(specs))))
+        })
+    }
+
+    /// Whether the probes no longer single out a cluster.
+    pub(crate) fn is_cleared_by_probes(&self, id: ClusterId) -> bool {
+        let is_broken = |health: &ClusterHealth| matches!(health.probe, Probe::Broken(_));
+        !self.clusters.get(&id).is_some_and(is_broken) || self.clusters.values().all(is_broken)
+    }
+
+    /// The specs in a row that a cluster has failed, if that is no chance, and another one has passed its own.
+    fn failures_in_a_row(&self, health: &ClusterHealth, other: ClusterId) -> Option<String> {
         let streak = health.streak.as_ref()?;
-        let passes = |other: ClusterId| {
-            let (now, before) = (self.clusters[&other].counts, streak.before[&other]);
-            now.passed - before.passed >= PASSES_ELSEWHERE * (now.failed - before.failed).max(1)
-        };
+        let (now, before) = (self.clusters[&other].counts, streak.before[&other]);
+        let since =
+            Counts { passed: now.passed - before.passed, failed: now.failed - before.failed };
         let others = |of: fn(Counts) -> u32| {
             let all: u32 = self.clusters.values().map(|health| of(health.counts)).sum();
             f64::from(all - streak.length)
@@ -150,10 +203,7 @@ impl Health {
         let fails = streak.length >= FAILURES_IN_A_ROW
             && streak.fresh >= FRESH_FAILURES
             && usual.powf(f64::from(streak.length)) < MAX_CHANCE;
-        (fails && self.sound().any(passes)).then(|| {
-            let reason = format!("{} specs in a row failed there", streak.length);
-            (Fault::Fails, reason + " while other clusters passed theirs")
-        })
+        (fails && since.mostly_pass()).then(|| format!("{} specs in a row", streak.length))
     }
 
     /// The workers to set aside, with their clusters and how many groups they have lost.
@@ -232,7 +282,11 @@ impl Run {
                 && self.clusters.get(id).is_some_and(|cluster| !cluster.workers.is_empty())
                 && self.session_on(*id).is_none_or(|other| other.target == session.target)
         };
-        let is_held = health.is_watched && health.roster.awaited.iter().any(can_compare);
+        let others = || health.roster.awaited.iter().copied().filter(can_compare);
+        let is_held = health.is_watched && others().next().is_some();
+        // Serial groups take minutes, in which a sick cluster could fail all the others.
+        let is_slow = |id: ClusterId| self.runs_serial_beside(id, session.cluster);
+        let until = if others().all(is_slow) { until.max(self.now + RECONSIDER) } else { until };
         (is_held && self.now < until).then_some(until)
     }
 
@@ -258,8 +312,17 @@ impl Run {
     /// When the oldest before-suite that runs in a session counts as stalled.
     pub(crate) fn stalls_at(&self, session: &Session) -> Option<Moment> {
         let target = self.target(session.target).filter(|t| t.is_open() && t.health.is_watched)?;
-        let limit = target.health.start_up.map(|usual| usual * STALL_FACTOR + STALL_MARGIN);
-        Some(session.starting_since()? + limit.unwrap_or(FIRST_STALL))
+        Some(session.starting_since()? + stall_limit(target.health.start_up))
+    }
+
+    /// Since when the oldest after-suite of a session runs, and when the user should be warned of that.
+    pub(crate) fn end_stalls(&self, session: &Session) -> Option<(Moment, Moment)> {
+        let health = &self.target(session.target)?.health;
+        let since = session.processes.values().filter_map(Process::ending_since).min();
+        let since = since.filter(|_| health.is_watched && !session.is_late_to_end)?;
+        let has_failures = health.clusters.get(&session.cluster)?.counts.failed > 0;
+        let probe = if has_failures { PROBE_TIME } else { Duration::ZERO };
+        Some((since, since + stall_limit(health.wind_down) + probe))
     }
 
     /// When a stalled before-suite is killed, if the other clusters only wait for it. If they have skipped, lost, or
@@ -297,7 +360,14 @@ impl Run {
         });
         let sessions = self.sessions.values().flat_map(|session| {
             let late = self.may_lose_share(session).then(|| self.now + RECONSIDER);
-            [self.held_until(session), self.stalls_at(session), self.gives_up_at(session), late]
+            let end = self.end_stalls(session).map(|(_, at)| at);
+            [
+                self.held_until(session),
+                self.stalls_at(session),
+                self.gives_up_at(session),
+                late,
+                end,
+            ]
         });
         absent.chain(sessions.flatten()).filter(|at| *at > self.now).min()
     }
@@ -327,4 +397,9 @@ impl Run {
         workers
             .filter(move |name| self.workers.get(*name).is_some_and(|w| w.prepared.contains(&id)))
     }
+}
+
+/// How long a suite node may take, if the longest of its kind took so long.
+fn stall_limit(longest: Option<Duration>) -> Duration {
+    longest.map_or(FIRST_STALL, |longest| longest * STALL_FACTOR + STALL_MARGIN)
 }

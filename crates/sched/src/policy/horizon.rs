@@ -92,7 +92,7 @@ impl Run {
     }
 
     /// Whether a session takes groups from the pool of its target.
-    fn works_on_pool(&self, session: &Session) -> bool {
+    pub(crate) fn works_on_pool(&self, session: &Session) -> bool {
         !session.is_lost() && !session.left_pool && self.serves(session.target, session.cluster)
     }
 

@@ -99,8 +99,6 @@ pub(crate) struct Limit {
     fell: bool,
     /// When the cluster became overloaded, if it has not been calm since.
     overloaded_since: Option<Moment>,
-    /// The lowest limit that users were warned of; `None` once the cluster has recovered.
-    announced: Option<u32>,
     /// How many groups have begun and finished since the limit was set.
     groups: u32,
     /// How many of the finished groups timed out.
@@ -208,15 +206,15 @@ impl Limit {
         self.fell
     }
 
-    /// Adapts the limit to the cluster's state, while specs with a total weight of `used` run. Returns a message for
-    /// users if the limit has become unusually low, or has recovered.
-    pub(crate) fn adapt_to_load(
+    /// Adapts the limit to the cluster's state, while specs with a total weight of `used` run. Returns what
+    /// shows the overload, if that has lasted and has made the limit unusually low.
+    pub(crate) fn adapt_to_load<'a>(
         &mut self,
         now: Moment,
-        state: &State,
+        state: &'a State,
         used: u32,
         bounds: Bounds,
-    ) -> Option<String> {
+    ) -> Option<&'a str> {
         let limit = self.current(bounds);
         let has_settled = self.since.is_none_or(|since| now.since(since) >= SETTLE_TIME);
         let next = match state {
@@ -243,15 +241,7 @@ impl Limit {
             self.overloaded_since.is_some_and(|since| now.since(since) >= WARNING_DELAY);
         match state {
             // Steps down to the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. }
-                if has_lasted && next < self.announced.unwrap_or(USUAL_LIMIT) =>
-            {
-                self.announced = Some(next);
-                Some(format!("{why}: down to {next} specs at once, besides those that only wait"))
-            }
-            State::Calm if next >= bounds.first => {
-                self.announced.take().map(|_| format!("it has recovered: {next} specs at once"))
-            }
+            State::Overloaded { why, .. } if has_lasted && next < USUAL_LIMIT => Some(why),
             _ => None,
         }
     }
@@ -291,15 +281,9 @@ impl Limit {
     /// Sets the limit to `next`, and begins to count groups anew.
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
-        let (since, fell, announced) = (Some(now), next < before, self.announced);
-        *self = Self {
-            limit,
-            since,
-            fell,
-            announced,
-            overloaded_since: self.overloaded_since,
-            ..Self::default()
-        };
+        let (since, fell) = (Some(now), next < before);
+        *self =
+            Self { limit, since, fell, overloaded_since: self.overloaded_since, ..Self::default() };
     }
 }
 

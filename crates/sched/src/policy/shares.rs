@@ -41,21 +41,29 @@ impl Run {
         if waiting.is_empty() {
             return share;
         }
-        let clusters = self.cluster_loads(id, target, cluster);
-        let pool: Vec<Duration> = target.pool.iter().map(|(time, _)| time.0).collect();
+        let mut clusters = self.cluster_loads(id, target, cluster);
+        let mut pool: Vec<Duration> = target.pool.iter().map(|(time, _)| time.0).collect();
+        if let Some(busy) = self.host_bound(id, cluster) {
+            // The parallel groups take this long wherever they run.
+            pool.clear();
+            if !self.begins_with_serial(id, cluster) {
+                clusters[0].serial = busy;
+            }
+        }
         share.extend(first_share(waiting.into_iter(), &clusters, &pool));
         share
     }
 
+    /// How many processes of a target a cluster can have now.
+    pub(crate) fn slots_for(&self, id: TargetId, cluster: ClusterId) -> u32 {
+        let workers = self.prepared_workers(id, cluster).filter_map(|id| self.workers.get(id));
+        let slots: u32 = workers.map(|worker| worker.slots).sum();
+        slots.min(self.limits.concurrency.per_cluster.unwrap_or(u32::MAX))
+    }
+
     /// The clusters that the serial groups of a target are divided over, `cluster` first.
     fn cluster_loads(&self, id: TargetId, target: &Target, cluster: ClusterId) -> Vec<ClusterLoad> {
-        let slots = |cluster: ClusterId| -> u32 {
-            let workers = self.clusters.get(&cluster).into_iter().flat_map(|c| &c.workers);
-            let workers = workers.filter_map(|id| self.workers.get(id));
-            let here = workers.filter(|worker| worker.prepared.contains(&id));
-            let slots: u32 = here.map(|w| w.slots).sum();
-            slots.min(self.limits.concurrency.per_cluster.unwrap_or(u32::MAX))
-        };
+        let slots = |cluster: ClusterId| self.slots_for(id, cluster);
         let here = slots(cluster);
         // Whoever comes first starts as many processes as there are groups for. A cluster that is expected but
         // not there yet is assumed to be like this one.

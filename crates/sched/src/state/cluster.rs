@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::load::Capacity;
+use multibeam_model::load::{Capacity, HostId};
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
@@ -34,6 +34,10 @@ pub(crate) struct Cluster {
     pub(crate) auto: Option<Bounds>,
     /// What the nodes have free, if that reading shows it.
     pub(crate) room: Option<Capacity>,
+    /// The machine that has all its nodes, if there is one.
+    pub(crate) host: Option<HostId>,
+    /// Whether users were warned that it is overloaded.
+    pub(crate) has_warned: bool,
 }
 
 /// A clean-up to do.
@@ -74,6 +78,16 @@ impl Cluster {
     /// Whether work may begin here now.
     pub(crate) fn is_usable(&self) -> bool {
         self.is_ready() && !self.given_up
+    }
+
+    /// The weight that may run at once, with `processes: auto`.
+    pub(crate) fn auto_limit(&self) -> Option<u32> {
+        self.auto.map(|bounds| self.limit.current(bounds))
+    }
+
+    /// The host whose budget it draws on.
+    pub(crate) fn shared_host(&self) -> Option<&HostId> {
+        self.host.as_ref().filter(|_| self.auto.is_some() && !self.given_up)
     }
 
     /// Whether a group waits for a clean-up here.

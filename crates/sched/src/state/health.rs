@@ -1,7 +1,7 @@
 //! What the results of a target say about its clusters and workers. `policy::health` draws the conclusions.
 //!
 //! All of it follows from the assignments, seals, and losses in their order, so a new coordinator replays them from
-//! the ledger. Only the timers begin again.
+//! the ledger. Workers tell it again what their probes have found, and the timers begin again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,6 +31,8 @@ pub(crate) struct Health {
     pub(crate) reopened: BTreeSet<AttemptId>,
     /// The longest time that a process took from its start to the end of its before-suite.
     pub(crate) start_up: Option<Duration>,
+    /// The longest time that a process 1 took from its last group to its end.
+    pub(crate) wind_down: Option<Duration>,
     /// The workers that cannot prepare the target.
     pub(crate) refused: BTreeSet<WorkerId>,
     /// The clusters that can be counted on, as of the last full pass.
@@ -46,13 +48,27 @@ pub(crate) struct ClusterHealth {
     pub(crate) wrong_skips: u32,
     /// Since when it has had no worker for the target, if it has none.
     pub(crate) absent_since: Option<Moment>,
+    pub(crate) probe: Probe,
     pub(crate) set_aside: Option<Fault>,
+    /// Whether it was set aside until just now.
+    pub(crate) is_restored: bool,
+}
+
+/// What the last probe of a cluster has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Probe {
+    #[default]
+    Unknown,
+    Works,
+    Broken(String),
 }
 
 /// Why a cluster is set aside.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Fails,
+    /// Its probe has failed. That proves nothing about specs that others skip.
+    Probe,
     Skips,
     Stalls,
 }
@@ -261,7 +277,7 @@ impl Health {
             streak.is_answered = true;
         }
         let Some(health) = self.clusters.get_mut(&id) else { return };
-        health.set_aside.take_if(|fault| *fault == Fault::Skips);
+        health.is_restored |= health.set_aside.take_if(|fault| *fault == Fault::Skips).is_some();
         if !failed {
             health.counts.passed += 1;
             health.streak = None;

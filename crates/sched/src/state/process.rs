@@ -28,8 +28,8 @@ pub(crate) struct Process {
     pub(crate) worker: WorkerId,
     /// When the process was ordered to start, or when this coordinator took over.
     pub(crate) since: Moment,
-    /// When the process first asked for a group, or last had one.
-    pub(crate) idle_since: Moment,
+    /// When the process last had a group, or was told that it gets no more.
+    idle_since: Moment,
     /// Whether the last news of its groups is that one has failed.
     pub(crate) has_failed_last: bool,
     /// Whether an earlier coordinator has started it.
@@ -277,12 +277,14 @@ impl Process {
     }
 
     /// Records that the process is told that there are no more groups.
-    pub(crate) fn release(&mut self) {
+    pub(crate) fn release(&mut self, now: Moment) {
+        self.idle_since = now;
         self.stage = Stage::Released;
     }
 
     /// Process 1 is told that the others have ended, and runs these attempts.
-    pub(crate) fn go_serial(&mut self, attempts: Vec<AttemptId>) {
+    pub(crate) fn go_serial(&mut self, attempts: Vec<AttemptId>, now: Moment) {
+        self.idle_since = now;
         match (&self.stage, &mut self.mode) {
             (Stage::Parallel { .. }, Mode::Stopping(stop)) => stop.others_ended = true,
             _ => {

@@ -59,6 +59,8 @@ pub(crate) struct Session {
     pub(crate) alone_since: Option<Moment>,
     /// Whether the user was warned that its before-suite takes too long.
     pub(crate) has_stalled: bool,
+    /// The same for its after-suite.
+    pub(crate) is_late_to_end: bool,
 }
 
 /// What is known of the before-suite that process 1 runs for its session.
@@ -110,6 +112,7 @@ impl Session {
             pace: Pace::default(),
             alone_since: None,
             has_stalled: false,
+            is_late_to_end: false,
         }
     }
 

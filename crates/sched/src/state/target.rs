@@ -68,6 +68,8 @@ pub(crate) struct Target {
     disruptive: usize,
     /// How long all of the pool should take.
     pub(crate) pool_time: Duration,
+    /// The same, with each time multiplied by the weight of its group.
+    pub(crate) pool_work: Duration,
     /// The target's horizon, as of the last full pass.
     pub(crate) horizon: Arc<Horizon>,
     /// Whether a group was asked back and may come at any moment, as of the last full pass.
@@ -115,6 +117,7 @@ impl Target {
             retries: BTreeSet::new(),
             disruptive: 0,
             pool_time: Duration::ZERO,
+            pool_work: Duration::ZERO,
             horizon: Arc::default(),
             awaits_return: false,
             record: Record::default(),
@@ -162,6 +165,7 @@ impl Target {
             self.turns.enqueue(id, group.plan.expected);
             self.disruptive += usize::from(group.plan.takes_cluster());
             self.pool_time += group.plan.expected;
+            self.pool_work += self.hints.work(&group.plan);
             if self.hints.guessed.contains(&id) {
                 self.guessed.enqueue(id, group.plan.expected);
             }
@@ -181,6 +185,7 @@ impl Target {
             self.guessed.dequeue(id, group.plan.expected);
             self.disruptive -= usize::from(group.plan.takes_cluster());
             self.pool_time = self.pool_time.saturating_sub(group.plan.expected);
+            self.pool_work = self.pool_work.saturating_sub(self.hints.work(&group.plan));
         }
     }
 

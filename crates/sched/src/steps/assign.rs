@@ -137,8 +137,9 @@ impl Run {
         if let Some(session) = self.sessions.get_mut(&id.session) {
             session.left_pool |= leaves_pool;
         }
+        let now = self.now;
         if let Some(process) = self.process_mut(id) {
-            process.release();
+            process.release(now);
         }
         self.order(worker, id, ProcessOrder::NoMoreGroups);
         if id.number.is_first() {

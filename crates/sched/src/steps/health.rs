@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use multibeam_model::event::What;
 use multibeam_model::link::StopHow;
+use multibeam_model::remark::Finding;
 use multibeam_model::{AttemptId, ClusterId, GroupId, SessionId, TargetId};
 
 use crate::messages::Notice;
 use crate::state::group::GroupState;
-use crate::state::health::{Fault, Roster, Skip};
+use crate::state::health::{Fault, Probe, Roster, Skip};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::target::Exclusion;
@@ -25,8 +26,21 @@ impl Run {
             let sessions = self.sessions.values().filter(|session| session.target == id);
             for session in sessions.map(|session| session.id).collect::<Vec<_>>() {
                 self.watch_before_suite(session);
+                self.watch_after_suite(session);
                 self.withdraw_share(session);
             }
+        }
+    }
+
+    pub(crate) fn note_finding(&mut self, target: TargetId, id: ClusterId, finding: Finding) {
+        let probe = match finding {
+            Finding::Host(host) => return self.set_host(id, host),
+            Finding::Works => Probe::Works,
+            Finding::Broken(fault) => Probe::Broken(fault),
+        };
+        let target = self.targets.get_mut(&target);
+        if let Some(health) = target.and_then(|target| target.health.clusters.get_mut(&id)) {
+            health.probe = probe;
         }
     }
 
@@ -67,6 +81,17 @@ impl Run {
         let Some(target) = self.targets.get_mut(&id) else { return };
         let health = &mut target.health;
         for cluster in target.clusters.iter().copied() {
+            let is_cleared = health.is_cleared_by_probes(cluster);
+            if let Some(own) = health.clusters.get_mut(&cluster)
+                && (std::mem::take(&mut own.is_restored)
+                    || own
+                        .set_aside
+                        .take_if(|fault| *fault == Fault::Probe && is_cleared)
+                        .is_some())
+            {
+                self.notices.push(Notice::Restored { target: id, cluster });
+                self.passes.changed = true;
+            }
             if health.fault(cluster).is_none()
                 && let Some((fault, reason)) = health.diagnose(cluster)
             {
@@ -184,6 +209,19 @@ impl Run {
             *fault = Some(Fault::Stalls);
             self.notices.push(Notice::SetAside { target, cluster, worker: None, reason });
         }
+    }
+
+    fn watch_after_suite(&mut self, id: SessionId) {
+        let stalls = self.end_stalls(&self.sessions[&id]).filter(|(_, at)| *at <= self.now);
+        let Some(((since, _), session)) = stalls.zip(self.sessions.get_mut(&id)) else { return };
+        session.is_late_to_end = true;
+        let message = format!(
+            "a process of target {} on cluster {} has not ended {} s after its last spec (hint: its after-suite may hang)",
+            self.targets[&session.target].name,
+            self.clusters[&session.cluster].name,
+            self.now.since(since).as_secs()
+        );
+        self.emit(What::Warning { message });
     }
 
     /// Takes the serial groups from a session that it should not run, or not as late as it would.

@@ -1,7 +1,7 @@
 //! What the readings of workers with `processes: auto` change.
 
 use multibeam_model::event::What;
-use multibeam_model::load::Load;
+use multibeam_model::load::{HostId, Load};
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::messages::{Input, Output};
@@ -23,6 +23,10 @@ impl Run {
         if !self.over && !self.fenced && self.follow_reading(&worker) {
             self.handle(now, Input::Tick, out);
         }
+    }
+
+    pub(crate) fn set_host(&mut self, id: ClusterId, host: HostId) {
+        self.clusters.entry(id).and_modify(|cluster| cluster.host = Some(host));
     }
 
     /// Follows the last reading of a worker that has joined. Returns whether that changes anything.
@@ -54,15 +58,24 @@ impl Run {
             |target| self.target(target).is_some_and(|target| target.ordinary_waiting() > 0);
         let goes_on = !self.is_disrupted(id)
             && session.is_none_or(|session| has_pool(session.target) && session.serving() > 0);
-        let used = session.map_or(0, |session| self.usage(session).weight());
+        let used = session.map_or(0.0, |session| self.own_usage(session).weight());
+        let used = (used + self.weight_beside(id)).ceil() as u32;
+        let is_known = self.neighbors(id).any(|(_, other)| other.has_warned);
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
         let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {
             return false;
         };
         let before = cluster.limit.current(bounds);
-        let change = cluster.limit.adapt_to_load(self.now, state, used, bounds);
+        let overload = cluster.limit.adapt_to_load(self.now, state, used, bounds);
         let has_moved = cluster.limit.current(bounds) != before;
-        if let Some(message) = change.map(|change| format!("cluster {}: {change}", cluster.name)) {
+        if let Some(why) = overload
+            && !is_known
+            && !std::mem::replace(&mut cluster.has_warned, true)
+        {
+            let name = &cluster.name;
+            let message = format!(
+                "cluster {name} is overloaded, so fewer specs run at once while that lasts: {why}"
+            );
             self.emit(What::Warning { message });
         }
         has_moved

@@ -36,9 +36,6 @@ impl Run {
             ProcessNews::Fact(fact) => self.learn(id.session, fact),
             ProcessNews::WantsGroup => {
                 let start_up = (!process.has_asked()).then(|| now.since(process.since));
-                if start_up.is_some() {
-                    process.idle_since = now;
-                }
                 process.ask();
                 if !process.is_inherited
                     && let Some(session) = self.sessions.get(&id.session)

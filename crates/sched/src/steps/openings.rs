@@ -59,6 +59,8 @@ impl Run {
         if self.unconfirmed.concerns(target) {
             return true;
         }
+        let left_pool = !share.is_empty() && self.begins_with_serial(target, cluster);
+        let groups = if left_pool { 0 } else { groups };
         let id = SessionId(self.next_session);
         self.next_session += 1;
         if let Some(state) = self.targets.get_mut(&target) {
@@ -80,7 +82,7 @@ impl Run {
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number. So those that come later are included.
         let announced = self.most_processes(target, cluster).max(processes);
-        self.sessions.insert(id, Session { announced, ..session });
+        self.sessions.insert(id, Session { announced, left_pool, ..session });
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
         let mut then = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {

@@ -90,8 +90,9 @@ impl Run {
             }
         }
         let order = ProcessOrder::SerialPhase { attempts: attempts.clone() };
+        let now = self.now;
         if let Some(first) = self.process_mut(process) {
-            first.go_serial(attempts);
+            first.go_serial(attempts, now);
         }
         if decisions.is_empty() {
             self.order(worker, process, order);

@@ -9,7 +9,8 @@
 //! | preparation | a worker has not prepared a target | it does not count as one of its workers |
 //! | takeover | a worker that should have processes has not come back | its processes are lost |
 //! | waiting for another cluster | a process waits although there are groups | that is reconsidered |
-//! | health | a cluster is held back or has no worker, or a before-suite runs | see `policy::health` |
+//! | health | a cluster is held back or has no worker, or a suite node runs | see `policy::health` |
+//! | ramp | a group or process on a shared host is new | it weighs less (`policy::hosts`) |
 //! | clean-up | a worker cleans up | it is no longer waited for |
 
 use std::time::Duration;
@@ -60,6 +61,7 @@ impl Run {
             .chain(targets)
             .chain(unprepared)
             .chain(self.health_due())
+            .chain(self.ramp_due())
             .min()
     }
 

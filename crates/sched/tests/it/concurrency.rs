@@ -2,8 +2,9 @@
 
 use crate::rig::{Rig, parallel, serial};
 use multibeam_model::ClusterId;
-use multibeam_model::load::Capacity;
+use multibeam_model::load::{Capacity, HostId};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
+use multibeam_model::remark::Finding;
 use multibeam_model::run::{Concurrency, Limits, TagLimit};
 use multibeam_sched::Input;
 
@@ -175,6 +176,24 @@ fn pods_that_start_slowly_are_tolerated_only_while_unknown_groups_wait() {
         rig.worker("w", 0, 2);
         rig.guess(guessed);
         rig.plan(0, vec![group]);
-        assert_eq!(rig.warns_of_slow_pods("w", pod_wait), is_lowered, "{guessed:?}, {pod_wait}");
+        rig.slow_pods("w", pod_wait);
+        assert_eq!(rig.warnings.len(), usize::from(is_lowered), "{guessed:?}, {pod_wait}");
+    }
+}
+
+#[test]
+fn an_overloaded_host_gives_one_warning() {
+    for (hosts, expected) in [(["x", "x"], 1), (["x", "y"], 2)] {
+        let mut rig = Rig::new(&[&[0, 1]], 2);
+        for (cluster, worker, host) in [(0, "a", hosts[0]), (1, "b", hosts[1])] {
+            rig.worker(worker, cluster, 2);
+            rig.found(cluster, Finding::Host(HostId(host.to_owned())));
+        }
+        rig.plan(0, (0..9).map(|id| parallel(id, 9)).collect());
+        for secs in [30, 0, 30] {
+            rig.slow_pods("a", secs);
+            rig.slow_pods("b", secs);
+        }
+        assert_eq!(rig.warnings.len(), expected, "{:?}", rig.warnings);
     }
 }

@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_fixtures::Rng;
+use multibeam_model::load::HostId;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::GroupPlan;
+use multibeam_model::remark::Finding;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment};
 
+use crate::rig::parallel;
 use crate::sim::ledger::State;
 use crate::sim::plan::{Nature, Setting, SimGroup};
 use crate::sim::sickness::{STALL, Sickness, Symptom};
@@ -22,8 +25,39 @@ fn infect(mut world: World, seed: u64) -> World {
             group.nature = Nature::Skip;
         }
     }
-    world.sickness = Some(Sickness::random(&mut rng, world.setting.shape.clusters.len()));
+    let sickness = Sickness::random(&mut rng, world.setting.shape.clusters.len());
+    if sickness.symptom == Symptom::Skips && rng.chance(50) {
+        // The probes point at the wrong clusters.
+        let probe = |id| {
+            if id == sickness.cluster { Finding::Works } else { Finding::Broken(String::new()) }
+        };
+        let found = Vec::from_iter(clusters(&world.setting).map(|id| (id, probe(id))));
+        world.findings.extend(found);
+    }
+    world.sickness = Some(sickness);
     world.begin_scheduler(None);
+    world
+}
+
+fn clusters(setting: &Setting) -> impl Iterator<Item = ClusterId> {
+    (0..setting.shape.clusters.len() as u32).map(ClusterId)
+}
+
+/// The same world with all clusters on one host, and with enough parallel groups to keep that busy.
+fn crowded(world: World, seed: u64) -> World {
+    let mut setting = world.setting;
+    for groups in setting.groups.values_mut() {
+        let takes = Duration::from_secs(25);
+        let first = groups.keys().next_back().map_or(0, |last| last.0 + 1);
+        for id in (first..first + 30).map(GroupId) {
+            let plan = parallel(id.0, takes.as_secs());
+            groups.insert(id, SimGroup { plan, nature: Nature::Pass, takes });
+        }
+    }
+    let host = |id| (id, Finding::Host(HostId("one".to_owned())));
+    let findings = clusters(&setting).map(host).collect();
+    let mut world = World::with(setting, Rng::new(seed));
+    world.findings = findings;
     world
 }
 
@@ -33,7 +67,7 @@ fn calm(seed: u64) -> World {
     let mut settings = std::iter::repeat_with(|| Setting::drawn(&mut rng, 0));
     let mut setting =
         settings.find(|setting| setting.shape.clusters.len() > 1).expect("it never ends");
-    let clusters = Vec::from_iter((0..setting.shape.clusters.len() as u32).map(ClusterId));
+    let clusters = Vec::from_iter(clusters(&setting));
     setting.shape.targets.iter_mut().for_each(|target| target.clusters = clusters.clone());
     setting.shape.fail_fast = false;
     // A before-suite that takes twenty times as long as another is not healthy.
@@ -55,7 +89,8 @@ fn calm(seed: u64) -> World {
 fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
     let mut seen = BTreeSet::new();
     for seed in seeds() {
-        let world = finish(infect(calm(seed), seed), seed);
+        let world = if seed % 4 == 3 { crowded(calm(seed), seed) } else { calm(seed) };
+        let world = finish(infect(world, seed), seed);
         let symptom = world.sickness.unwrap().symptom;
         let has = |what| world.seen.contains_key(what);
         if has("takeover: a worker never came") || has("takeover: a worker lost its lease") {
@@ -113,7 +148,8 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
 #[test]
 fn rules_hold_with_a_sick_cluster_among_other_faults() {
     for seed in seeds() {
-        finish(infect(World::new(seed), seed), seed);
+        let world = World::new(seed);
+        finish(infect(if seed % 4 == 3 { crowded(world, seed) } else { world }, seed), seed);
     }
 }
 

@@ -15,6 +15,7 @@ mod rig;
 mod sim;
 mod simulation;
 mod stops;
+mod symptoms;
 mod take_back;
 mod takeover;
 mod unconfirmed;

@@ -14,13 +14,15 @@ use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
 use multibeam_model::load::{Capacity, Load};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
+use multibeam_model::remark::Finding;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, ProcessNumber, RunId, SessionId, SpecState,
     TargetId, WorkerId,
 };
 use multibeam_sched::{
-    Hints, Input, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler, TargetShape,
+    Hints, Input, Notice, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler,
+    TargetShape,
 };
 
 pub(crate) struct Rig {
@@ -36,6 +38,7 @@ pub(crate) struct Rig {
     /// While the ledger does not answer: the ends of attempts that it has to confirm. Otherwise it confirms them
     /// at once.
     unanswered: Option<Vec<AttemptId>>,
+    pub(crate) warnings: Vec<String>,
     /// The last phase of a session that began.
     pub(crate) phase: Option<Phase>,
     /// How the last process ended.
@@ -106,6 +109,7 @@ impl Rig {
             inventory: ProcessInventory::default(),
             cut: false,
             unanswered: None,
+            warnings: Vec::new(),
             phase: None,
             end: None,
         }
@@ -223,8 +227,8 @@ impl Rig {
         self.sched.observe(self.now, WorkerId::from(worker), load, &mut Vec::new());
     }
 
-    /// Whether a minute in which pods take so many seconds to start gives a warning.
-    pub(crate) fn warns_of_slow_pods(&mut self, worker: &str, secs: u64) -> bool {
+    /// A minute in which pods take so many seconds to start.
+    pub(crate) fn slow_pods(&mut self, worker: &str, secs: u64) {
         let load = Load { pod_wait: Duration::from_secs(secs), ..Load::ASSUMED };
         let mut out = Vec::new();
         for _ in 0..12 {
@@ -232,7 +236,34 @@ impl Rig {
             self.sched.observe(self.now, WorkerId::from(worker), load, &mut out);
         }
         self.sched.handle(self.now, Input::Tick, &mut out);
-        out.iter().any(|output| matches!(output, Output::Event(What::Warning { .. })))
+        out.into_iter().for_each(|output| self.note(output));
+    }
+
+    /// Has the scheduler watch the health of clusters.
+    pub(crate) fn watched(mut self) -> Self {
+        self.sched.watch_health(None, self.now);
+        self
+    }
+
+    /// What a worker has found out about a cluster of target 0.
+    pub(crate) fn found(&mut self, cluster: u32, finding: Finding) {
+        self.sched.note_finding(TargetId(0), ClusterId(cluster), finding);
+        self.tell(Input::Tick);
+    }
+
+    /// The clusters that were set aside since the last call, and why.
+    pub(crate) fn set_aside(&mut self) -> Vec<(u32, String)> {
+        let notices = self.sched.take_notices().into_iter();
+        let set_aside = notices.filter_map(|notice| match notice {
+            Notice::SetAside { cluster, reason, .. } => Some((cluster.0, reason)),
+            _ => None,
+        });
+        set_aside.collect()
+    }
+
+    /// Whether a cluster was restored since the last call.
+    pub(crate) fn has_restored(&mut self) -> bool {
+        self.sched.take_notices().iter().any(|notice| matches!(notice, Notice::Restored { .. }))
     }
 
     /// The groups of target 0 whose durations are guesses.
@@ -360,6 +391,9 @@ impl Rig {
     }
 
     fn note(&mut self, output: Output) {
+        if let Output::Event(What::Warning { message }) = &output {
+            self.warnings.push(message.clone());
+        }
         match output {
             Output::Commit { decisions, then } => {
                 decisions.iter().for_each(|decision| self.note_decision(decision));

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use multibeam_kubernetes::doctor::load::{Machines, Nodes, Requested, pod_wait};
+use multibeam_kubernetes::doctor::load::{Nodes, Requested, pod_wait};
 use multibeam_kubernetes::{Cluster, Readiness};
-use multibeam_model::load::{Capacity, Load};
+use multibeam_model::load::{Capacity, HostId, Load};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 
@@ -36,6 +36,8 @@ struct State {
     nodes: Nodes,
     /// What the nodes have free. `None` until one is usable.
     room: Option<Capacity>,
+    /// The host that [`Gauge::new_host`] has returned last.
+    host: Option<HostId>,
     /// When the nodes were read last.
     nodes_read: Option<Instant>,
     /// The quickest answers so far. A cluster that is far away is not overloaded.
@@ -73,6 +75,13 @@ impl Gauge {
         self.read(cluster, 0).await;
     }
 
+    /// The host of the cluster, if that is news. Its nodes may have come late.
+    pub(super) async fn new_host(&self) -> Option<HostId> {
+        let mut state = self.state.lock().await;
+        let host = state.nodes.host().filter(|host| state.host.as_ref() != Some(host))?;
+        Some(state.host.insert(host).clone())
+    }
+
     /// Takes a reading, while probes take so many places for pods.
     pub(super) async fn read(&self, cluster: Option<&Cluster>, own_pods: u32) {
         let mut state = self.state.lock().await;
@@ -83,7 +92,7 @@ impl Gauge {
             (load.processes, load.host_slowdown) = (processes, state.slowdown.with(slowdown));
         }
         if let Some(cluster) = cluster {
-            state.read(cluster, &self.host.machines, &mut load).await;
+            state.read(cluster, &mut load).await;
             load.room = state
                 .room
                 .map(|room| Capacity { pods: room.pods.saturating_sub(own_pods), ..room });
@@ -93,6 +102,11 @@ impl Gauge {
     }
 }
 
+/// The machine that has all nodes of a cluster, if there is one.
+pub(super) async fn host_of(cluster: &Cluster) -> Option<HostId> {
+    timeout(DEADLINE, Nodes::read(cluster)).await.ok()?.ok()?.host()
+}
+
 impl Drop for Gauge {
     fn drop(&mut self) {
         self.host.workers.fetch_sub(1, Ordering::Relaxed);
@@ -100,17 +114,17 @@ impl Drop for Gauge {
 }
 
 impl State {
-    async fn read(&mut self, cluster: &Cluster, machines: &Machines, load: &mut Load) {
+    async fn read(&mut self, cluster: &Cluster, load: &mut Load) {
         // The nodes of a cluster that is starting may get usable at any moment.
         let is_starting = self.room.is_none() && !self.nodes.is_empty();
         if is_starting || self.nodes_read.is_none_or(|at| at.elapsed() >= NODES) {
             self.nodes_read = Some(Instant::now());
-            if let Ok(Ok(nodes)) = timeout(DEADLINE, Nodes::read(cluster, machines)).await {
+            if let Ok(Ok(nodes)) = timeout(DEADLINE, Nodes::read(cluster)).await {
                 self.nodes = nodes;
             }
         }
         // If the last node fails, that is no reason to run more.
-        self.room = self.requested.room_on(&self.nodes, machines).or(self.room);
+        self.room = self.requested.room_on(&self.nodes).or(self.room);
         // The first request reaches etcd, and the second has to queue like those of specs.
         let asked = Instant::now();
         let (ready, wait) = tokio::join!(cluster.ready(DEADLINE), pod_wait(cluster, DEADLINE));

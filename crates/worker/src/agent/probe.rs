@@ -4,6 +4,9 @@
 //! before the serial specs of that process. Serial specs wait for the end of all other processes, so no probe is in
 //! the cluster then. If one of them fails, the cluster is probed after the last one. Disruptive specs count as serial.
 //!
+//! A cluster that begins with its serial specs finishes the probe of its network first, or nothing would show that it is
+//! sick. The trials cost too much CPU time on a host that other clusters keep busy.
+//!
 //! The trials are about conformance specs. If none is selected, they wait for the first failure.
 //!
 //! On small nodes, a probe leaves out what does not fit beside the specs. If a spec then fails, a whole probe follows
@@ -20,12 +23,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-pub(super) use self::job::{Job, warn_of};
+pub(super) use self::job::{Job, finding_of, warn_of};
 pub(super) use self::occasion::Begun;
 use self::occasion::Occasion;
 
 /// How many probes a worker makes for a target.
 const MAX_PROBES: usize = 20;
+
+/// From this many parallel groups on, a run is long enough to wait for the probe of a cluster that gets none of them.
+const MANY_GROUPS: usize = 50;
 
 /// The probes of one suite process.
 #[derive(Debug, Default)]
@@ -35,6 +41,8 @@ pub(super) struct Probes {
     /// What to probe after the serial specs, if one of them fails.
     pub(super) after_serial: Option<Arc<Job>>,
     has_serial_failure: bool,
+    /// Whether the process was assigned a parallel group.
+    pub(super) has_had_group: bool,
     tasks: JoinSet<()>,
     asked: watch::Sender<Asked>,
 }
@@ -46,6 +54,8 @@ struct Asked {
     go: bool,
     /// Whether the probe should end its checks now.
     stop: bool,
+    /// Whether the probe should end its trials of needs now, and only finish with the network.
+    stop_trials: bool,
     /// Whether the probe should not wait until its namespace is gone.
     hurry: bool,
     /// Whether the specs of the process wait for the probe.
@@ -150,8 +160,15 @@ impl Probes {
     /// Begins no further probe beside specs. Returns the job, unless that was done before.
     fn stop_unless_needed(&mut self) -> Option<Arc<Job>> {
         let job = self.job.take()?;
-        if job.mode() != Mode::Require && !job.target.has_failures.load(Ordering::Relaxed) {
-            self.stop();
+        let begins_with_serial = self.asked.borrow().is_before_serial
+            && !self.has_had_group
+            && job.target.catalog.selected_groups().count() >= MANY_GROUPS;
+        let has_failures = job.target.has_failures.load(Ordering::Relaxed);
+        if job.mode() != Mode::Require && !has_failures {
+            self.asked.send_modify(|asked| {
+                asked.stop_trials = true;
+                asked.stop |= !begins_with_serial;
+            });
         }
         Some(job)
     }
@@ -159,7 +176,7 @@ impl Probes {
     /// Probes after the end of a process in which a serial spec has failed.
     pub(super) fn explain_serial_failures(&mut self) {
         if let Some(job) = self.after_serial.take().filter(|_| self.has_serial_failure) {
-            self.asked.send_modify(|asked| asked.stop = false);
+            self.asked.send_modify(|asked| (asked.stop, asked.stop_trials) = (false, false));
             self.start(job, Occasion::AfterSpecs);
         }
     }

@@ -229,6 +229,7 @@ impl Shell {
                     }
                     Some(ToProcess::Order(order, contexts)) => {
                         self.executions.ordered(&order, contexts);
+                        self.context.probes.has_had_group |= matches!(order, ProcessOrder::HandOut { .. });
                         self.stop(&order).await;
                         Input::Order(order)
                     }

@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use multibeam_kubernetes::{Access, makeup};
 use multibeam_model::attachment::CLUSTER_JSON;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
+use multibeam_model::remark::Finding;
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::UploadCatalogRequest;
@@ -25,6 +27,7 @@ use super::gauge::{self, Gauge};
 use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
 use super::host::missing_programs;
 use super::prepare::{DiscoveryTools, prepare};
+use super::probe::finding_of;
 use super::target::Target;
 use super::tell::RemarkSender;
 
@@ -81,7 +84,13 @@ impl Shared {
         order: &Prepare,
     ) -> Result<(Target, multibeam_model::link::Prepared), PrepareError> {
         let cluster = self.cluster(order.limits.cluster_unready).await?;
+        if let Some(cluster) = &cluster {
+            self.tell_findings(cluster, order).await;
+        }
         let found = prepare(&self.tools, order, cluster.as_deref()).await?;
+        if let Some(known) = self.target(&order.run, order.target) {
+            found.0.probed.send_replace(known.probed.borrow().clone());
+        }
         if let Some(cluster) = &cluster {
             self.check(cluster, order, &found.0).await;
             self.hold(cluster, order).await?;
@@ -92,6 +101,17 @@ impl Shared {
             gauge.begin(cluster.as_deref().map(ClusterLink::api)).await;
         }
         Ok(found)
+    }
+
+    /// Tells the scheduler what is known of the cluster. After a takeover, that includes the last probe.
+    async fn tell_findings(&self, cluster: &ClusterLink, order: &Prepare) {
+        let known = self.target(&order.run, order.target);
+        let probed = known.and_then(|target| finding_of(target.probed.borrow().last()?));
+        let remarks = RemarkSender::new(self.coordinator.clone(), order.run.clone(), order.target);
+        let host = OptionFuture::from(self.gauge.as_ref().map(|_| gauge::host_of(cluster.api())));
+        for finding in host.await.flatten().map(Finding::Host).into_iter().chain(probed) {
+            remarks.found(cluster.name(), finding).await;
+        }
     }
 
     /// Warns of what `multibeam run` would have found before it began.
@@ -129,9 +149,13 @@ impl Shared {
         let Some(gauge) = &self.gauge else { return };
         loop {
             tokio::time::sleep(gauge::INTERVAL).await;
-            if !self.targets().is_empty() {
-                let own_pods = self.targets().values().map(|target| target.own_pods.places()).sum();
-                gauge.read(self.link().as_deref().map(ClusterLink::api), own_pods).await;
+            let Some((run, target)) = self.targets().keys().next().cloned() else { continue };
+            let own_pods = self.targets().values().map(|target| target.own_pods.places()).sum();
+            let cluster = self.link();
+            gauge.read(cluster.as_deref().map(ClusterLink::api), own_pods).await;
+            if let Some((cluster, host)) = cluster.zip(gauge.new_host().await) {
+                let remarks = RemarkSender::new(self.coordinator.clone(), run, target);
+                remarks.found(cluster.name(), Finding::Host(host)).await;
             }
         }
     }

@@ -1,8 +1,8 @@
-//! Tells the watchers of a run what the worker sees in its cluster.
+//! Tells the coordinator of a run what the worker sees in its cluster.
 
 use std::time::Duration;
 
-use multibeam_model::remark::Remark;
+use multibeam_model::remark::{Finding, Remark, Told};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TellRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
@@ -31,8 +31,18 @@ impl RemarkSender {
         self.tell(&Remark::Warning { message }).await;
     }
 
-    /// Sends a remark. A run can do without it, and older coordinators know none, so a failure is only logged.
+    /// Sends a remark for the watchers.
     pub(super) async fn tell(&self, remark: &Remark) {
+        self.send(&Told::Remark(remark.clone())).await;
+    }
+
+    /// Sends a finding for the scheduler.
+    pub(super) async fn found(&self, cluster: &str, finding: Finding) {
+        self.send(&Told::Finding { cluster: cluster.to_owned(), finding }).await;
+    }
+
+    /// A run can do without all this, and older coordinators do not know it, so a failure is only logged.
+    async fn send(&self, remark: &Told) {
         let request = TellRequest {
             run: self.run.0.clone(),
             target: self.target.0,

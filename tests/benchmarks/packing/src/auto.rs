@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Conditions, Scenario, Takes, rest};
+use multibeam_forecast::{Environment, Scenario, Takes, rest};
 use multibeam_history::Durations;
-use multibeam_model::load::{Load, MAX_PROCESSES};
+use multibeam_model::load::{Capacity, HostId, Load, MAX_PROCESSES};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
 use multibeam_sched::Hints;
@@ -27,7 +27,7 @@ pub struct RealRun {
     /// The run as it is planned.
     pub scenario: Scenario,
     /// Weights, and what workers measure.
-    pub conditions: Conditions,
+    pub environment: Environment,
     /// How long its specs took.
     pub takes: Takes,
 }
@@ -59,7 +59,26 @@ impl RealRun {
         let loads = auto.map(|id| (ClusterId(id), Load::ASSUMED)).collect();
         let plan = TargetPlan { target: TARGET, groups };
         let scenario = scenario(plan, clusters, processes.unwrap_or(MAX_PROCESSES));
-        Self { scenario, conditions: Conditions { loads, hints: [(TARGET, hints)].into() }, takes }
+        Self {
+            scenario,
+            environment: Environment {
+                loads,
+                hints: [(TARGET, hints)].into(),
+                ..Environment::default()
+            },
+            takes,
+        }
+    }
+
+    /// On so many clusters that share one host with so many CPUs.
+    #[must_use]
+    pub fn on_one_host(clusters: u32, cpus: u32) -> Self {
+        let mut run = Self::new(clusters, None);
+        for (id, load) in &mut run.environment.loads {
+            load.room = load.room.map(|room| Capacity { millicores: cpus * 1000, ..room });
+            run.environment.hosts.insert(*id, HostId("host".to_owned()));
+        }
+        run
     }
 
     /// What the scheduler expects.
@@ -75,10 +94,10 @@ impl RealRun {
     /// If the run never ends.
     #[must_use]
     pub fn times_left(&self) -> Vec<f64> {
-        let end = self.conditions.play(&self.scenario, &self.takes).expect("it ends").end();
+        let end = self.environment.play(&self.scenario, &self.takes).expect("it ends").end();
         let start = Moment::default();
         let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
-        let states = self.conditions.replay(&self.scenario, &self.takes, &times);
+        let states = self.environment.replay(&self.scenario, &self.takes, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
             let said = rest(scheduler, &self.scenario, now).expect("it is under way")[&TARGET];
             said.div_duration_f64(end - now.since(start))

@@ -52,7 +52,8 @@ fn auto() {
     );
     for (clusters, processes) in [(1, None), (1, Some(4)), (1, Some(16)), (2, None), (2, Some(8))] {
         let run = RealRun::new(clusters, processes);
-        let plan = run.conditions.planned_course(&run.scenario).unwrap_or_default().end().as_secs();
+        let plan =
+            run.environment.planned_course(&run.scenario).unwrap_or_default().end().as_secs();
         let least = limit(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
         let ratios = sorted(run.times_left());
         let (low, high) = (at(&ratios, 0), at(&ratios, 100));

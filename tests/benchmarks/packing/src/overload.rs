@@ -120,7 +120,7 @@ impl World {
 impl Sim {
     fn new(seed: u64) -> Self {
         let (run, mut draw) = (RealRun::new(1, None), Draw(seed));
-        let hints = run.conditions.hints[&TARGET].clone();
+        let hints = run.environment.hints[&TARGET].clone();
         let weights =
             hints.weights.iter().map(|(id, weight)| (*id, weight * draw.off_by(2.0))).collect();
         let mut scheduler = Scheduler::new(run.scenario.shape(), None);

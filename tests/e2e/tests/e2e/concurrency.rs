@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use multibeam_e2e::{RunFile, Scratch, suites, trace};
 use serde_json::json;
 
+use crate::support::lab::Lab;
+
 #[test]
 fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
     let scratch = Scratch::new();
@@ -48,4 +50,33 @@ fn auto_says_what_it_begins_with_and_runs_everything() {
     assert!(results.report("t").suite_succeeded);
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);
+}
+
+#[test]
+fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parallel_ones() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let node = json!({"status": {
+        "conditions": [{"type": "Ready", "status": "True"}],
+        "allocatable": {"cpu": "2", "memory": "16Gi", "pods": "110"},
+        "nodeInfo": {"bootID": "one"},
+    }});
+    let suite = suites::shaped(suites::KUBERNETES);
+    let mut args = vec![
+        "run".to_owned(),
+        format!("--suite={}", suite.display()),
+        format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display()),
+    ];
+    args.extend(["--plain", "--no-probe", "--env=SHAPED_SCALE=5000"].map(str::to_owned));
+    args.push(r"--focus=\[sig-(node|storage|scheduling)\]".to_owned());
+    let clusters = ["a", "b"].map(|name| lab.cluster(name));
+    for cluster in &clusters {
+        cluster.server.objects(|objects| objects.put("/api/v1/nodes/one", node.clone()));
+        args.push(format!("--kubeconfig={}", cluster.kubeconfig.display()));
+    }
+    // No parallel spec ends before the gate opens.
+    let run = scratch.start(args);
+    run.wait_for_output("serial specs, one at a time");
+    scratch.open_gate();
+    let ended = run.wait().expect(0);
+    assert!(ended.stderr.contains("a and b share a host: at first 4 "), "{}", ended.stderr);
 }

@@ -67,6 +67,8 @@ fn shards_of_the_zoo_give_the_results_of_one_run() {
     assert_plain_zoo(&results.report("t"), &executions);
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
     assert_eq!(results.target("t")["clusters"], json!(["a-shard-1", "a-shard-2", "a-shard-3"]));
+    let rows = ended.stdout.lines().filter(|line| line.starts_with("a-shard-"));
+    assert_eq!(rows.count(), 3, "each job has a row:\n{}", ended.stdout);
     assert_eq!(results.target("t")["labels"], json!({}));
     assert!(results.read("junit_matrix.xml").contains("[t] "));
     let page = results.read("index.html");

@@ -1,6 +1,6 @@
 //! One sick cluster never decides the verdict, with services and without. Cluster `a` is healthy, and `b` is not.
 
-use multibeam_e2e::{Results, RunFile};
+use multibeam_e2e::{Results, RunFile, wait_for};
 use serde_json::{Value, json};
 
 use crate::support::generated::{Generated, it, marked, node, ordered};
@@ -143,6 +143,9 @@ fn a_run_frees_a_cluster_while_it_waits_for_a_worker_of_another() {
     let first = submit(|file| file.target("one", &["a"]).target("two", &["b"]));
     system.finish(&submit(|file| file.target("t", &["a"])), 0);
     assert_eq!(system.status(&first)["verdict"], Value::Null);
+    let queued = submit(|file| file.target("t", &["b"]));
+    let cause = format!("run {first}, which comes first, has no worker for b");
+    wait_for("the cause", || (system.status(&queued)["warnings"] == json!([cause])).then_some(()));
 
     let _late = system.worker("b", "b", "late");
     system.finish(&first, 0);

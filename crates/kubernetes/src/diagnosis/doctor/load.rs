@@ -1,7 +1,6 @@
 //! What a cluster has free for specs, and how long its pods take to start. Nothing is changed.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -9,7 +8,7 @@ use k8s_openapi::List;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::ListParams;
-use multibeam_model::load::Capacity;
+use multibeam_model::load::{Capacity, HostId};
 
 use super::node::NodeView;
 use super::pod::PodView;
@@ -40,46 +39,26 @@ struct Amounts {
 #[derive(Clone, Debug, Default)]
 pub struct Nodes(Vec<NodeView>);
 
-/// The clusters that have nodes on each machine. Several clusters of kind can share one.
-#[doc(hidden)]
-#[derive(Debug, Default)]
-pub struct Machines(Mutex<BTreeMap<String, BTreeSet<String>>>);
-
 impl Nodes {
-    /// Reads the nodes of a cluster, and notes their machines.
+    /// Reads the nodes of a cluster.
     ///
     /// # Errors
     /// If the nodes cannot be read.
-    pub async fn read(cluster: &Cluster, machines: &Machines) -> Result<Self, ClusterError> {
-        let nodes = read::all(cluster, "nodes", Patience::None, NodeView::of).await?;
-        machines.note(cluster.name(), &nodes);
-        Ok(Self(nodes))
+    pub async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
+        read::all(cluster, "nodes", Patience::None, NodeView::of).await.map(Self)
+    }
+
+    /// The machine that has all nodes, if there is one.
+    #[must_use]
+    pub fn host(&self) -> Option<HostId> {
+        let first = machine_of(self.0.first()?)?;
+        self.0.iter().all(|node| machine_of(node) == Some(first)).then(|| HostId(first.to_owned()))
     }
 
     /// Whether the cluster has no node.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-}
-
-impl Machines {
-    fn note(&self, cluster: &str, nodes: &[NodeView]) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A machine gets a new id with each boot.
-        all.retain(|_, clusters| {
-            clusters.remove(cluster);
-            !clusters.is_empty()
-        });
-        for id in nodes.iter().filter_map(machine_of) {
-            all.entry(id.to_owned()).or_default().insert(cluster.to_owned());
-        }
-    }
-
-    /// How many clusters share a machine.
-    fn sharers(&self, id: &str) -> f64 {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.get(id).map_or(1.0, |clusters| clusters.len() as f64)
     }
 }
 
@@ -116,15 +95,14 @@ impl Requested {
     /// # Errors
     /// If the nodes cannot be read.
     pub async fn room(&self, cluster: &Cluster) -> Result<Option<Capacity>, ClusterError> {
-        let machines = Machines::default();
-        Ok(self.room_on(&Nodes::read(cluster, &machines).await?, &machines))
+        Ok(self.room_on(&Nodes::read(cluster).await?))
     }
 
-    /// [`Self::room`], with an equal part of each machine that other clusters use too.
+    /// [`Self::room`] on these nodes.
     #[doc(hidden)]
     #[must_use]
-    pub fn room_on(&self, nodes: &Nodes, shared: &Machines) -> Option<Capacity> {
-        self.left_of(&nodes.0, shared)
+    pub fn room_on(&self, nodes: &Nodes) -> Option<Capacity> {
+        self.left_of(&nodes.0)
     }
 
     /// How many more pods a node can have; `None` if it does not say.
@@ -136,7 +114,7 @@ impl Requested {
 
     /// Adds up what is free. Nodes in containers, such as kind's, each report their whole host. So the processors and
     /// the memory of one machine count once.
-    fn left_of(&self, nodes: &[NodeView], shared: &Machines) -> Option<Capacity> {
+    fn left_of(&self, nodes: &[NodeView]) -> Option<Capacity> {
         let is_fit = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
         let mut usable = Vec::from_iter(nodes.iter().filter(is_fit));
         // Specs run on Windows only if the Linux nodes are tainted.
@@ -156,10 +134,9 @@ impl Requested {
             left.pods += (node.pods - requested.pods).max(0.0);
             count += 1;
         }
-        for (id, (size, taken)) in machines {
-            let sharers = shared.sharers(id);
-            left.cpu += (size.cpu / sharers - taken.cpu).max(0.0);
-            left.memory += (size.memory / sharers - taken.memory).max(0.0);
+        for (size, taken) in machines.into_values() {
+            left.cpu += (size.cpu - taken.cpu).max(0.0);
+            left.memory += (size.memory - taken.memory).max(0.0);
         }
         // The casts saturate.
         (count > 0).then(|| Capacity {
@@ -230,9 +207,8 @@ mod tests {
         let pressed = NodeView { pressure: vec!["MemoryPressure".to_owned()], ..node("c") };
         let nodes = [node("a"), node("b"), pressed, NodeView { cordoned: true, ..node("d") }];
         let room = Capacity { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
-        let machines = Machines::default();
-        assert_eq!(requested.left_of(&nodes, &machines), Some(room));
-        assert_eq!(requested.left_of(&nodes[2..], &machines), None);
+        assert_eq!(requested.left_of(&nodes), Some(room));
+        assert_eq!(requested.left_of(&nodes[2..]), None);
 
         let on = |os: &str, machine: &str, name| NodeView {
             os: os.to_owned(),
@@ -241,7 +217,7 @@ mod tests {
         };
         let size = |nodes: &[NodeView]| {
             requested
-                .left_of(nodes, &machines)
+                .left_of(nodes)
                 .map(|left| (left.millicores, left.memory / 1_000_000_000, left.pods))
         };
         let kind = ["a", "b", "c"].map(|name| on("linux", "one", name));
@@ -249,9 +225,9 @@ mod tests {
         let mixed = [on("linux", "one", "a"), on("windows", "3", "b"), on("windows", "3", "c")];
         assert_eq!(size(&mixed), Some((3500, 7, 109)));
         assert_eq!(size(&mixed[1..]), Some((8000, 16, 220)));
-        machines.note("east", &kind);
-        machines.note("west", &mixed);
-        assert_eq!(size(&kind), Some((1500, 3, 329)), "two clusters share the machine");
+        let host = |nodes: &[NodeView]| Nodes(nodes.to_vec()).host();
+        assert_eq!(host(&kind), Some(HostId("one".to_owned())));
+        assert_eq!([&mixed[..], &mixed[1..], &nodes, &[]].map(host), [None, None, None, None]);
     }
 
     #[test]

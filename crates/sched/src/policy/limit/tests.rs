@@ -78,12 +78,8 @@ fn readings_lower_the_limit_step_by_step_and_it_comes_back() {
     let mut said = Vec::new();
     let mut read = |at: u64, pod_wait: u64, used: u32| {
         let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::default() };
-        said.extend(limit.adapt_to_load(
-            s(at),
-            &State::from_loads([load].iter(), 1.0),
-            used,
-            bounds,
-        ));
+        let state = State::from_loads([load].iter(), 1.0);
+        said.extend(limit.adapt_to_load(s(at), &state, used, bounds).map(|_| at));
         limit.current(bounds)
     };
     assert_eq!(read(0, 0, 5), 12, "it is not reached");
@@ -95,9 +91,7 @@ fn readings_lower_the_limit_step_by_step_and_it_comes_back() {
     assert_eq!(read(76, 4, 9), 2, "busy");
     assert_eq!((8..18).map(|at| read(at * 10, 1, 12)).last(), Some(12));
     assert_eq!([read(180, 30, 3), read(190, 30, 3)], [2, 2], "a short burst gives no warning");
-    assert_eq!(said.len(), 3, "{said:?}");
-    assert!(said[0].starts_with("its pods take over 30 s to start: down to 3 specs"));
-    assert_eq!(said[2], "it has recovered: 12 specs at once");
+    assert_eq!(said, [46, 56, 66]);
 }
 
 #[test]

@@ -114,6 +114,13 @@ impl Process {
             || self.stopping().is_some_and(|stop| stop.others_ended)
     }
 
+    /// Since when only the end of the suite is left for a process that nobody stops.
+    pub(crate) fn ending_since(&self) -> Option<Moment> {
+        let is_free =
+            if self.id.number.is_first() { self.is_told_alone() } else { self.is_released() };
+        (is_free && self.is_empty() && self.stopping().is_none()).then_some(self.idle_since)
+    }
+
     /// How the process is being stopped, if it is.
     pub(crate) fn stopping(&self) -> Option<Stop> {
         match self.mode {

@@ -34,9 +34,9 @@ fn process_1_goes_from_its_groups_to_its_serial_share() {
     process.drop_attempt(attempt(1), false, NOW);
     process.drop_attempt(attempt(0), true, NOW);
     assert!(process.is_empty() && process.is_productive() && !process.wants_group());
-    process.release();
+    process.release(Moment::default());
     assert!(process.is_released() && !process.takes_slot() && !process.serves());
-    process.go_serial(vec![attempt(2), attempt(3)]);
+    process.go_serial(vec![attempt(2), attempt(3)], Moment::default());
     assert!(process.is_told_alone() && process.takes_slot());
     process.begin(running(2));
     assert_eq!(process.attempts(), [attempt(2), attempt(3)]);
@@ -69,7 +69,7 @@ fn a_stopped_process_1_keeps_its_groups_when_it_is_told_that_it_is_alone() {
     process.ask();
     process.queue(attempt(0));
     process.stop(StopHow::Interrupt, StopReason::TargetStops, NOW);
-    process.go_serial(Vec::new());
+    process.go_serial(Vec::new(), Moment::default());
     assert!(process.is_told_alone() && !process.is_released());
     assert_eq!(process.queued(), Some(attempt(0)));
 }

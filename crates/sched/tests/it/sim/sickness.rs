@@ -82,6 +82,7 @@ impl World {
                 Notice::Reopen { attempt } => self.reopen(attempt),
                 Notice::RanElsewhere { .. } => self.saw("a skipped group ran elsewhere"),
                 Notice::NotOffered { .. } => self.saw("a skip was not offered"),
+                Notice::Restored { .. } => self.saw("a cluster restored"),
                 Notice::SetAside { worker: Some(_), .. } => self.saw("a worker set aside"),
                 Notice::SetAside { .. } => self.saw("a cluster set aside"),
             }

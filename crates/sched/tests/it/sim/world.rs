@@ -9,6 +9,7 @@ use multibeam_model::link::{ProcessNews, ProcessOrder};
 use multibeam_model::load::Load;
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_model::record::RunRecord;
+use multibeam_model::remark::Finding;
 use multibeam_model::{
     AttemptId, Cause, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, WorkerId,
 };
@@ -77,6 +78,8 @@ pub(crate) struct World {
     pub(crate) deferred_news: Option<usize>,
     /// Whether workers have `processes: auto`, and send random readings.
     is_auto: bool,
+    /// What workers tell each coordinator about their clusters.
+    pub(crate) findings: Vec<(ClusterId, Finding)>,
     pub(crate) ledger: Ledger,
     pub(crate) workers: BTreeMap<WorkerId, SimWorker>,
     pub(crate) processes: BTreeMap<ProcessId, SimProcess>,
@@ -128,6 +131,11 @@ impl World {
         if self.sickness.is_some() {
             self.sched.watch_health(self.record.as_ref(), self.now);
         }
+        for (cluster, finding) in self.findings.clone() {
+            for target in self.setting.groups.keys() {
+                self.sched.note_finding(*target, cluster, finding.clone());
+            }
+        }
         if let Some(news) = self.deferred_news {
             self.sched.defer_full_passes(news, Duration::from_millis(400) * news as u32);
         }
@@ -141,6 +149,7 @@ impl World {
             sched,
             deferred_news: None,
             is_auto: false,
+            findings: Vec::new(),
             ledger: Ledger::default(),
             workers: BTreeMap::new(),
             processes: BTreeMap::new(),
@@ -397,6 +406,13 @@ impl World {
         }
         self.adopting = matches!(input, Input::Adopt { .. });
         let mut out = Vec::new();
+        // Only clusters with `processes: auto` share a host.
+        if let Input::WorkerJoined { worker, slots, .. } = &input
+            && self.findings.iter().any(|(_, finding)| matches!(finding, Finding::Host(_)))
+        {
+            let load = Load { processes: *slots, ..Load::default() };
+            self.sched.observe(self.now, worker.clone(), load, &mut out);
+        }
         let reading = self.reading();
         self.sched.handle(self.now, input, &mut out);
         if let Some((worker, load)) = reading {

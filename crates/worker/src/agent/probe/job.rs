@@ -13,6 +13,7 @@ use multibeam_kubernetes::doctor::room::{Company, Places, Room};
 use multibeam_kubernetes::probe::{ProbeSettings, probe_in};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessNews, WorkerMessage};
+use multibeam_model::remark::Finding;
 use multibeam_model::{ProcessId, RunId};
 use multibeam_probe::needs::{Checkup, Unmet};
 use multibeam_probe::{Mode, Observations, Probed, agnhost, diagnose, doubts, untried};
@@ -119,11 +120,11 @@ impl Job {
             Some(probed)
         };
         let needs = async {
-            if skips_trials || asked.borrow().stop {
+            let is_stopped = |asked: &Asked| asked.stop || asked.stop_trials;
+            if skips_trials || is_stopped(&asked.borrow()) {
                 return None;
             }
-            let tried =
-                try_needs(&self.cluster, &settings, &room.trials, until(|asked| asked.stop)).await;
+            let tried = try_needs(&self.cluster, &settings, &room.trials, until(is_stopped)).await;
             self.tell_needs(tried.checkup.clone(), is_first && self.mode() == Mode::Require).await;
             Some(tried)
         };
@@ -195,6 +196,9 @@ impl Job {
                 .warn(format!("probe of {cluster}: {what}, so {specs} (hint: {advice})"))
                 .await;
         }
+        if let Some(finding) = finding_of(&found) {
+            self.remarks.found(cluster, finding).await;
+        }
         // A slow cluster is worth a warning only to those who rely on the probe.
         let doubts = if is_required { found.doubts.clone() } else { untried(seen) };
         if is_first && !doubts.is_empty() {
@@ -242,6 +246,13 @@ impl Job {
             ProbeSettings::new(image, secret, value_of(&suite.args, "dns-domain").as_deref());
         Some(ProbeSettings { patience: CHECK_TIMEOUT, deadline: DEADLINE, ..usual })
     }
+}
+
+/// What a probe says about the health of its cluster. `None` if it cannot tell.
+pub(in crate::agent) fn finding_of(probed: &Probed) -> Option<Finding> {
+    let fault = probed.faults.iter().find(|fault| !fault.is_minor);
+    let broken = fault.map(|fault| Finding::Broken(fault.headline()));
+    broken.or_else(|| probed.doubts.is_empty().then_some(Finding::Works))
 }
 
 /// Warns once of an unmet need, unless it does not matter to the selected specs.

@@ -10,8 +10,8 @@ use multibeam_packing::overload::{WORLDS, World};
 #[test]
 fn the_plan_with_no_flag_is_close_to_the_limit_of_any_number_of_processes() {
     let run = RealRun::new(1, None);
-    assert!(run.conditions.hints[&TARGET].guessed.is_empty(), "the table knows them all");
-    let course = run.conditions.planned_course(&run.scenario).expect("it can run");
+    assert!(run.environment.hints[&TARGET].guessed.is_empty(), "the table knows them all");
+    let course = run.environment.planned_course(&run.scenario).expect("it can run");
     let least = limit(run.plan(), 1, 1000).expect("there are processes");
     println!("{:?} of {least:?}, with {} processes", course.end(), course.lives.len());
     assert!(course.end() <= least.mul_f64(1.02));
@@ -25,7 +25,7 @@ fn several_clusters_lose_nothing_against_a_fixed_number() {
     for clusters in [2, 3] {
         let [auto, fixed] = [None, Some(16)].map(|processes| {
             let run = RealRun::new(clusters, processes);
-            run.conditions.planned_course(&run.scenario).expect("it can run").end()
+            run.environment.planned_course(&run.scenario).expect("it can run").end()
         });
         println!("{clusters}: {auto:?}, {fixed:?}");
         assert!(auto <= fixed.mul_f64(1.05), "{clusters}: {auto:?} instead of {fixed:?}");
@@ -41,8 +41,8 @@ fn a_spec_that_nobody_knows_starts_early() {
             groups.iter_mut().find(|group| group.expected.as_secs() == 261).expect("500 updates");
         long.expected = Duration::from_secs(4);
         let id: GroupId = long.id;
-        run.conditions.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
-        let course = run.conditions.play(&run.scenario, &run.takes).expect("it ends");
+        run.environment.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
+        let course = run.environment.play(&run.scenario, &run.takes).expect("it ends");
         let bar = course.bars.iter().find(|bar| bar.group == id).expect("it runs");
         assert!(bar.from.as_secs() < 15, "{processes:?}: {bar:?}");
     }

@@ -1,6 +1,7 @@
 //! Checks how close the scheduler comes to the limit, in virtual time.
 
 mod auto;
+mod hosts;
 mod optimum;
 mod robustness;
 mod scale;

@@ -1,0 +1,156 @@
+//! Clusters whose nodes share the CPUs of one host, as those of kind do. This needs `processes: auto`.
+//!
+//! - **They have one budget.** Each cluster has its own limit (`limit`), and together they run no more than the highest
+//!   of those. An overloaded host lowers all limits. A cluster that is slow by itself lowers only its own.
+//! - **Serial groups count** against the budget by their weight. Each cluster can always use an equal part of it. Heavy
+//!   groups are kept apart on the whole host.
+//! - **Load ramps up.** A spec that mostly waits does its work first: it makes a namespace and starts pods. So a group
+//!   weighs at least 1 while it is new, and so does a process while it starts.
+//! - **Waiting and working overlap.** If the parallel groups keep the host busy for longer than the longest of them
+//!   takes, more clusters do not finish them sooner. Then one cluster runs them, or as many as it takes to have enough
+//!   processes. The others begin with the serial groups, which mostly wait.
+
+use std::time::Duration;
+
+use multibeam_model::{ClusterId, Moment, TargetId};
+
+use super::concurrency::HEAVY;
+use crate::state::cluster::Cluster;
+use crate::state::process::Process;
+use crate::state::run::Run;
+use crate::state::session::Session;
+
+/// A host that is busy for less time than this is not worth planning for.
+const MIN_BUSY: Duration = Duration::from_secs(60);
+
+/// For how long a group, or a process that has not asked for one, is new.
+const NEW: Duration = Duration::from_secs(8);
+
+impl Run {
+    /// The other clusters on the host of a cluster.
+    pub(crate) fn neighbors(&self, id: ClusterId) -> impl Iterator<Item = (ClusterId, &Cluster)> {
+        let host = self.clusters.get(&id).and_then(Cluster::shared_host);
+        host.into_iter().flat_map(move |host| {
+            let all = self.clusters.iter().map(|(id, cluster)| (*id, cluster));
+            all.filter(move |(other, cluster)| *other != id && cluster.shared_host() == Some(host))
+        })
+    }
+
+    /// The sessions on those clusters.
+    fn neighbor_sessions(&self, id: ClusterId) -> impl Iterator<Item = &Session> {
+        self.neighbors(id).filter_map(|(other, _)| self.session_on(other))
+    }
+
+    /// Whether a session runs parallel groups, or is about to.
+    fn is_working(&self, session: &Session) -> bool {
+        self.works_on_pool(session)
+            && session.processes.values().any(Process::serves)
+            && self.target(session.target).is_some_and(|t| !t.health.is_set_aside(session.cluster))
+    }
+
+    /// The weight that may run on the host of a cluster.
+    fn budget(&self, id: ClusterId) -> f64 {
+        let working = self.neighbor_sessions(id).filter(|session| self.is_working(session));
+        let clusters = working.map(|session| session.cluster).chain([id]);
+        clusters.filter_map(|id| self.clusters.get(&id)?.auto_limit()).max().unwrap_or(1).into()
+    }
+
+    /// The weight that runs on the other clusters of a host. Specs that hang on a sick cluster use no CPU, so each
+    /// counts only up to its limit.
+    pub(crate) fn weight_beside(&self, id: ClusterId) -> f64 {
+        let weight = |session: &Session| {
+            let limit = self.clusters.get(&session.cluster)?.auto_limit()?;
+            Some(self.own_usage(session).weight().min(limit.into()))
+        };
+        self.neighbor_sessions(id).filter_map(weight).sum()
+    }
+
+    /// The weight of the heavy groups on the other clusters of a host. One that is overdue may hang, and does not count.
+    pub(crate) fn heavy_beside(&self, id: ClusterId) -> f64 {
+        let processes = self.neighbor_sessions(id).flat_map(|session| session.processes.values());
+        let attempts = processes.flat_map(|process| {
+            let on_time = process.running().iter().filter(|running| !self.is_overdue(running));
+            on_time.map(|running| running.attempt).chain(process.queued())
+        });
+        let weights =
+            attempts.filter_map(|id| Some(self.target(id.target)?.hints.weight(id.group)));
+        weights.filter(|weight| *weight >= HEAVY).sum()
+    }
+
+    /// Whether a cluster runs a serial group on the host of another one.
+    pub(crate) fn runs_serial_beside(&self, id: ClusterId, other: ClusterId) -> bool {
+        let session = self.neighbor_sessions(other).find(|session| session.cluster == id);
+        let first = session.and_then(Session::first);
+        first.is_some_and(|first| first.is_told_alone() && !first.running().is_empty())
+    }
+
+    pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
+        self.neighbors(id).next().is_some()
+    }
+
+    /// When the next group or process on a shared host is no longer new.
+    pub(crate) fn ramp_due(&self) -> Option<Moment> {
+        let sessions = self.sessions.values().filter(|session| self.shares_host(session.cluster));
+        let processes = sessions.flat_map(|session| session.processes.values());
+        processes.filter_map(|process| self.new_until(process)).min()
+    }
+
+    /// Until when the load of a process is that of an ordinary group at least.
+    pub(crate) fn new_until(&self, process: &Process) -> Option<Moment> {
+        let since = match process.running().last() {
+            Some(running) => running.since,
+            None if process.queued().is_some() => self.now,
+            None => (!process.has_asked()).then_some(process.since)?,
+        };
+        Some(since + NEW).filter(|until| *until > self.now)
+    }
+
+    /// The weight that the other clusters of a host leave to this one.
+    pub(crate) fn allowance(&self, id: ClusterId) -> f64 {
+        let (budget, clusters) = (self.budget(id), self.neighbors(id).count() + 1);
+        (budget - self.weight_beside(id)).max(budget / clusters as f64)
+    }
+
+    /// How many clusters of a host may start processes, including this one.
+    pub(crate) fn starting_clusters(&self, id: ClusterId) -> usize {
+        let may_start = |(id, cluster): &(ClusterId, &Cluster)| {
+            self.session_on(*id).map_or(cluster.served.is_empty(), |open| self.is_working(open))
+        };
+        self.neighbors(id).filter(may_start).count() + 1
+    }
+
+    /// How long the waiting groups of a target keep the host of a cluster busy, with those of the other targets that
+    /// run there. Zero if the cluster has a host of its own.
+    pub(crate) fn busy_time(&self, target: TargetId, id: ClusterId) -> Duration {
+        if !self.shares_host(id) {
+            return Duration::ZERO;
+        }
+        let runs_here = |of: TargetId| {
+            of == target || self.neighbor_sessions(id).any(|s| s.target == of && self.is_working(s))
+        };
+        let is_here = |of: &&ClusterId| **of == id || self.neighbors(id).any(|(n, _)| n == **of);
+        let work = self.targets.iter().filter(|(of, _)| runs_here(**of)).map(|(_, state)| {
+            let here = state.clusters.iter().filter(is_here).count();
+            state.pool_work.mul_f64(here as f64 / state.clusters.len().max(1) as f64)
+        });
+        work.sum::<Duration>().div_f64(self.budget(id))
+    }
+
+    /// [`Self::busy_time`], if it decides when the parallel groups end, and the target has several clusters on the host.
+    pub(crate) fn host_bound(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
+        let (state, busy) = (self.target(target)?, self.busy_time(target, id));
+        let is_shared = self.neighbors(id).any(|(other, _)| state.clusters.contains(&other));
+        (is_shared && busy > state.longest_waiting().max(MIN_BUSY)).then_some(busy)
+    }
+
+    /// Whether a new session should begin with its serial groups, because others keep its host busy.
+    pub(crate) fn begins_with_serial(&self, target: TargetId, id: ClusterId) -> bool {
+        let Some((state, busy)) = self.target(target).zip(self.host_bound(target, id)) else {
+            return false;
+        };
+        let working =
+            self.neighbor_sessions(id).filter(|s| s.target == target && self.is_working(s));
+        let processes = working.map(|session| self.slots_for(target, session.cluster)).sum();
+        !state.has_offer_for(id) && state.pool_time <= busy.saturating_mul(processes)
+    }
+}

@@ -1,0 +1,80 @@
+//! What probes and suite nodes say about the health of clusters.
+
+use multibeam_model::link::ProcessNews;
+use multibeam_model::remark::Finding;
+
+use crate::rig::{Rig, attempt, parallel};
+
+/// Two clusters with one process each, which ask for the first of so many groups.
+fn two_clusters(groups: u32) -> Rig {
+    let mut rig = Rig::new(&[&[0, 1]], 2).watched();
+    rig.worker("a", 0, 1);
+    rig.worker("b", 1, 1);
+    rig.plan(0, (0..groups).map(|id| parallel(id, 1)).collect());
+    for process in ["s1p1", "s2p1"] {
+        rig.passed(process);
+        rig.ask(process);
+    }
+    rig
+}
+
+fn broken() -> Finding {
+    Finding::Broken("no DNS".to_owned())
+}
+
+#[test]
+fn a_probe_sets_a_cluster_aside_only_if_another_one_works() {
+    for (other, is_set_aside) in [(Finding::Works, true), (broken(), false)] {
+        let mut rig = two_clusters(20);
+        rig.found(1, broken());
+        assert_eq!(rig.set_aside(), [], "the other may have the same fault");
+        rig.found(0, other);
+        let expected = is_set_aside.then(|| (1, "its probe failed: no DNS".to_owned()));
+        assert_eq!(rig.set_aside(), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn a_cluster_comes_back_when_the_probes_agree() {
+    for (cluster, finding) in [(1, Finding::Works), (0, broken())] {
+        let mut rig = two_clusters(20);
+        rig.found(0, Finding::Works);
+        rig.found(1, broken());
+        assert!(!rig.has_restored());
+        rig.found(cluster, finding);
+        assert!(rig.has_restored());
+    }
+}
+
+#[test]
+fn a_failed_probe_makes_one_failure_enough() {
+    let mut rig = two_clusters(20);
+    rig.found(1, broken());
+    let mut next = "g0#1".to_owned();
+    for _ in 0..3 {
+        rig.skip();
+        rig.started("s1p1", &next);
+        rig.sealed("s1p1", &next);
+        let orders = rig.take();
+        next = orders.iter().find_map(|line| line.strip_suffix(" to s1p1")).unwrap().to_owned();
+    }
+    rig.started("s2p1", "g1#1");
+    assert_eq!(rig.set_aside(), []);
+    rig.news("s2p1", ProcessNews::Sealed { attempt: attempt("g1#1"), failed: true });
+    assert_eq!(rig.set_aside().len(), 1);
+}
+
+#[test]
+fn an_after_suite_that_takes_much_longer_than_another_gives_one_warning() {
+    let mut rig = two_clusters(2);
+    for (process, group) in [("s1p1", "g0#1"), ("s2p1", "g1#1")] {
+        rig.started(process, group);
+        rig.sealed(process, group);
+    }
+    rig.wait(5);
+    rig.ended("s1p1");
+    assert_eq!(rig.wait_until_due().as_secs(), 25);
+    rig.wait(100);
+    assert_eq!(rig.warnings.len(), 1, "{:?}", rig.warnings);
+    assert!(rig.warnings[0].starts_with("a process of target t0 on cluster c1 has not ended 30 s"));
+}
