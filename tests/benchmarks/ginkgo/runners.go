@@ -64,17 +64,20 @@ targets:
 
 func (m multibeam) run(dir string, s scenario, seed int) (sample, error) {
 	trace := filepath.Join(dir, "trace")
-	file := filepath.Join(dir, "run.yaml")
-	text := fmt.Sprintf(runFile, filepath.Join(m.o.suites, "shaped.test"), s.processes, s.clusters)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+	if err := m.o.writeRunFile(dir, s); err != nil {
 		return sample{}, err
 	}
-	command := exec.Command(m.o.multibeam, "run", "-f", file, "--plain",
+	command := exec.Command(m.o.multibeam, "run", "-f", "run.yaml", "--plain",
 		"--results", filepath.Join(dir, "results"), fmt.Sprintf("--seed=%d", seed))
 	command.Dir = dir
 	command.Env = append(os.Environ(), m.o.environment(s, trace)...)
 	command.Env = append(command.Env, "XDG_CACHE_HOME="+filepath.Join(dir, "cache"))
 	return measure(command, trace, watchMemory)
+}
+
+func (o options) writeRunFile(dir string, s scenario) error {
+	text := fmt.Sprintf(runFile, filepath.Join(o.suites, "shaped.test"), s.processes, s.clusters)
+	return os.WriteFile(filepath.Join(dir, "run.yaml"), []byte(text), 0o644)
 }
 
 func (o options) environment(s scenario, trace string) []string {

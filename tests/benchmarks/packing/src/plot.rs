@@ -14,7 +14,8 @@ use plotters::prelude::{
 const SIZE: (u32, u32) = (720, 420);
 
 /// Colours that people with colour blindness can distinguish (Okabe and Ito).
-const COLOURS: [RGBColor; 3] = [RGBColor(0, 114, 178), RGBColor(213, 94, 0), RGBColor(0, 158, 115)];
+pub const COLOURS: [RGBColor; 3] =
+    [RGBColor(0, 114, 178), RGBColor(213, 94, 0), RGBColor(0, 158, 115)];
 
 /// A named line.
 pub type Line = (&'static str, Vec<(f64, f64)>);

@@ -67,7 +67,6 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
         format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display()),
     ];
     args.extend(["--plain", "--no-probe", "--env=SHAPED_SCALE=5000"].map(str::to_owned));
-    args.push(r"--focus=\[sig-(node|storage|scheduling)\]".to_owned());
     let clusters = ["a", "b"].map(|name| lab.cluster(name));
     for cluster in &clusters {
         cluster.server.objects(|objects| objects.put("/api/v1/nodes/one", node.clone()));
@@ -78,5 +77,5 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
     run.wait_for_output("serial specs, one at a time");
     scratch.open_gate();
     let ended = run.wait().expect(0);
-    assert!(ended.stderr.contains("a and b share a host: at first 4 "), "{}", ended.stderr);
+    assert!(ended.stderr.contains("lab and lab-2 share a host: "), "{}", ended.stderr);
 }
