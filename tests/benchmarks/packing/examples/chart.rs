@@ -10,10 +10,10 @@ use plotters::prelude::{
     IntoFont as _, LineSeries, PathElement, SVGBackend, SeriesLabelPosition, Text, WHITE,
 };
 
-/// For each series: the heading of its table, its name, and by how much its durations were divided.
-const SERIES: [(&str, &str, f64); 2] = [
-    ("## Conformance runs", "real clusters, all on one 2-CPU host", 1.0),
-    ("## Scaling", "replayed durations, as if each cluster had its own CPUs", 10.0),
+/// For each series: the heading of its table, its kind, a description, and by how much its durations were divided.
+const SERIES: [(&str, &str, &str, f64); 2] = [
+    ("## Conformance runs", "real", "all clusters on one 2-CPU host", 1.0),
+    ("## Scaling", "replayed", "as if each cluster had its own CPUs", 10.0),
 ];
 
 /// The clusters and the seconds of each row of a runner, in the section with this heading.
@@ -46,7 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(7).label_style(font.clone());
     mesh.x_label_formatter(&whole).y_label_formatter(&whole);
     mesh.max_light_lines(0).disable_x_mesh().draw()?;
-    for ((heading, name, scale), color) in SERIES.into_iter().zip(COLOURS) {
+    for ((heading, kind, name, scale), color) in SERIES.into_iter().zip(COLOURS) {
         let minutes = |runner: &str| {
             let rows = rows(&page, heading, runner).into_iter();
             Vec::from_iter(rows.map(|(clusters, seconds)| (clusters, seconds * scale / 60.0)))
@@ -54,22 +54,22 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (_, baseline) = *minutes("ginkgo --procs=16").first().ok_or("no row of ginkgo")?;
         let (line, text) = (color.stroke_width(2), font.color(&color));
         chart.draw_series(DashedLineSeries::new([(0.7, baseline), (8.7, baseline)], 6, 5, line))?;
-        let words = format!("ginkgo --procs=16 on one cluster: {baseline:.1} min");
-        let at_baseline = EmptyElement::at((5.6, baseline));
+        let words = format!("ginkgo --procs=16 on one cluster, {kind}: {baseline:.1} min");
+        let at_baseline = EmptyElement::at((4.9, baseline));
         chart.draw_series([at_baseline + Text::new(words, (0, -17), text.clone())])?;
         let points = minutes("multibeam run");
         chart
             .draw_series(LineSeries::new(points.clone(), line))?
-            .label(format!("Multibeam: {name}"))
+            .label(format!("Multibeam, {kind}: {name}"))
             .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], line));
         chart.draw_series(points.into_iter().map(|point| {
             EmptyElement::at(point)
                 + Circle::new((0, 0), 4, color.filled())
-                + Text::new(format!("{:.1}", point.1), (-30, 6), text.clone())
+                + Text::new(format!("{:.1}", point.1), (8, -16), text.clone())
         }))?;
     }
     let mut legend = chart.configure_series_labels();
-    legend.position(SeriesLabelPosition::MiddleRight).label_font(font);
+    legend.position(SeriesLabelPosition::Coordinate(250, 150)).label_font(font);
     legend.background_style(WHITE).draw()?;
     area.present()?;
     Ok(())
