@@ -82,6 +82,8 @@ const TIDYING: Duration = Duration::from_secs(60 * 60);
 #[derive(Clone, Debug)]
 pub struct HostLimits {
     starts: Starts,
+    /// The queue for process 1 of each session.
+    first_starts: Starts,
     memory: MemoryWatch,
     ahead: ahead::Turn,
     host: Arc<Host>,
@@ -151,6 +153,7 @@ impl HostLimits {
         let memory = MemoryWatch::of_this_program();
         Self {
             starts: Starts::of_this_host(),
+            first_starts: Starts::of_this_host(),
             host: Arc::new(Host::new(memory.clone())),
             memory,
             ahead: ahead::Turn::default(),

@@ -14,6 +14,21 @@ const (
 	maxScale = 10
 )
 
+// secondRun is multibeam with the durations that a first run has measured.
+type secondRun struct{ multibeam }
+
+func (secondRun) name() string { return "multibeam, second run" }
+
+func (r secondRun) run(dir string, s scenario, seed int) (sample, error) {
+	if _, err := r.multibeam.run(dir, s, seed); err != nil {
+		return sample{}, err
+	}
+	if err := os.Remove(filepath.Join(dir, "trace")); err != nil {
+		return sample{}, err
+	}
+	return r.multibeam.run(dir, s, seed)
+}
+
 // scaling replays the published run on more and more clusters. Its specs only wait, so each cluster
 // acts as if it had CPUs of its own.
 func scaling(o options, scratch string) error {
@@ -27,7 +42,7 @@ func scaling(o options, scratch string) error {
 		clusters int
 	}{
 		{ginkgo{o}, 1}, {multibeam{o}, 1}, {multibeam{o}, 2}, {multibeam{o}, 4}, {multibeam{o}, 8},
-		{services{o}, 4},
+		{services{o}, 4}, {secondRun{multibeam{o}}, 4},
 	}
 	samples := make([][]sample, len(rows))
 	for round := 1; round <= o.rounds; round++ {

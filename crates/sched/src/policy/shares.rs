@@ -12,6 +12,12 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Target;
 
+/// A shorter share is not worth keeping a cluster from the parallel groups.
+const MIN_FILLING: Duration = Duration::from_secs(20);
+
+/// How much longer than such a share the other clusters may take.
+const TOLERANCE: f64 = 1.01;
+
 impl Run {
     /// The serial groups that a new session of a target on a cluster takes.
     pub(crate) fn share_for(&self, id: TargetId, cluster: ClusterId) -> BTreeSet<GroupId> {
@@ -52,6 +58,29 @@ impl Run {
         }
         share.extend(first_share(waiting.into_iter(), &clusters, &pool));
         share
+    }
+
+    /// Whether the other clusters can finish the rest of a target while this one runs its share. Then it needs only
+    /// process 1: further ones would get no group, and delay the share until they have started.
+    pub(crate) fn is_filled_by(
+        &self,
+        id: TargetId,
+        cluster: ClusterId,
+        share: &BTreeSet<GroupId>,
+    ) -> bool {
+        let Some(target) = self.target(id) else { return false };
+        let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
+        let (own, rest): (Vec<_>, Vec<_>) =
+            serial.filter(|group| !group.is_done()).partition(|g| share.contains(&g.plan.id));
+        let [own, rest] =
+            [own, rest].map(|all| all.iter().map(|g| g.plan.expected).sum::<Duration>());
+        let others = &self.cluster_loads(id, target, cluster)[1..];
+        let processes: usize = others.iter().map(|other| other.processes.len()).sum();
+        if processes == 0 || target.guessed.len() > 0 || target.has_offer_for(cluster) {
+            return false;
+        }
+        let even = rest.div_f64(others.len() as f64) + target.pool_time.div_f64(processes as f64);
+        own >= MIN_FILLING && even.max(target.longest_waiting()) <= own.mul_f64(TOLERANCE)
     }
 
     /// How many processes of a target a cluster can have now.

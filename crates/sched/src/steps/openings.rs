@@ -59,7 +59,9 @@ impl Run {
         if self.unconfirmed.concerns(target) {
             return true;
         }
-        let left_pool = !share.is_empty() && self.begins_with_serial(target, cluster);
+        let left_pool = !share.is_empty()
+            && (self.begins_with_serial(target, cluster)
+                || self.is_filled_by(target, cluster, &share));
         let groups = if left_pool { 0 } else { groups };
         let id = SessionId(self.next_session);
         self.next_session += 1;

@@ -2,8 +2,8 @@
 //!
 //! A process builds its spec tree before its first request. For a Kubernetes `e2e.test` that takes seconds of
 //! CPU time. If all processes started at once, the first would be ready as late as the last. So they take
-//! turns, in the order in which they were ordered. Process 1 of a session comes before the others, which have
-//! to wait for its before-suite.
+//! turns, in the order in which they were ordered. Each process 1 is in a separate queue, so that no cluster waits for
+//! all processes of the others before it begins.
 
 use std::collections::VecDeque;
 use std::num::NonZero;

@@ -88,7 +88,8 @@ impl Runs {
             start,
         };
         // This happens here, so that processes start in the order of their orders.
-        let starts = &shared.config.limits.starts;
+        let limits = &shared.config.limits;
+        let starts = if process.number.is_first() { &limits.first_starts } else { &limits.starts };
         let queue = (starts.clone(), starts.line_up());
         self.running
             .spawn(process::run(context, await_nodes(probe), queue, inbox).instrument(span));
