@@ -112,3 +112,16 @@ fn a_suite_is_told_of_the_processes_of_workers_that_are_still_to_come() {
     rig.worker("b", 0, 2);
     rig.wants(["start s1p2 on b total 3", "start s1p3 on b total 3"]);
 }
+
+#[test]
+fn a_cluster_whose_serial_share_fills_the_run_starts_one_process() {
+    let starts = |parallel_secs| {
+        let mut rig = Rig::new(&[&[0, 1]], 2);
+        rig.worker("v", 0, 4);
+        rig.worker("w", 1, 4);
+        let groups = (0..12).map(|id| parallel(id, parallel_secs));
+        rig.plan(0, groups.chain([serial(12, 300)]).collect());
+        rig.take().iter().filter(|order| order.starts_with("start")).count()
+    };
+    assert_eq!([starts(90), starts(120)], [5, 8]);
+}
