@@ -38,7 +38,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       # Interrupted specs need time to clean up in their cluster.
-      terminationGracePeriodSeconds: 90
+      terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

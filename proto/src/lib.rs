@@ -36,6 +36,14 @@ pub mod reports {
     include!("gen/multibeam.reports.v1.rs");
 }
 
+/// What the process of a run answers on its control socket.
+#[doc(hidden)]
+#[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
+#[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
+pub mod control {
+    include!("gen/multibeam.control.v1.rs");
+}
+
 /// The largest message that either side sends or accepts, in bytes. Set it on every client and server,
 /// because the default of the gRPC library (4 MiB) is too small for a spec that prints a lot.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;

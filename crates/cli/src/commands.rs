@@ -89,7 +89,7 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
         Command::Install(args) => install::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
-        Command::Report(args) => report::run(&args),
+        Command::Report(args) => runtime::run(log, report::run(args)),
         Command::Merge(args) => merge::run(args, &added, color),
         Command::Compare(args) => compare::run(&args, color),
         Command::Grid(args) => grid::run(&args, added.strict, color),

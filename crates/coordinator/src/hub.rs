@@ -188,6 +188,9 @@ impl Task {
             ToHub::Cancel { run, force } => {
                 self.with_run(&run, |run| run.cancel(force, now));
             }
+            ToHub::CutTeardownShort { run } => {
+                self.with_run(&run, |run| run.cut_teardown_short(now))
+            }
             ToHub::Abandon { run } => self.abandon(&run, now),
             ToHub::AwaitSurvivors { survivors, reply } => {
                 self.pending_resumes.add(survivors, reply);

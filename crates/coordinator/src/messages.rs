@@ -52,6 +52,8 @@ pub(crate) enum ToHub {
     Cancel { run: RunId, force: bool },
     /// Somebody kills a run although the ledger cannot be reached. Its processes have to be killed anyway.
     Abandon { run: RunId },
+    /// The user does not want to wait for the clean-up of a stopped run.
+    CutTeardownShort { run: RunId },
     /// Asks to be told when no process of a run can be alive.
     AwaitSurvivors { survivors: Survivors, reply: oneshot::Sender<()> },
     /// A forecast for a run is done, with the CPU time that it took. `None` if it failed.

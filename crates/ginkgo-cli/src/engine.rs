@@ -1,6 +1,5 @@
 //! Runs one suite of `multibeam ginkgo` with Multibeam's engine (discovery and a ledger), and shows Ginkgo's console.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,9 +10,11 @@ use multibeam_ginkgo::render::{RenderError, ReportSource};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::event::What;
 use multibeam_results::layout::{PAGE, RunDirectory};
+use multibeam_rt::drain::Debounce;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::suites::{cache, discovery};
 use multibeam_runner::{Error, ErrorKind, Event, Feed, Location, Piece, Run};
+use multibeam_state::{has_run_here, observe};
 use multibeam_text::ci::as_text;
 use multibeam_worker::internal::progress_reports;
 
@@ -43,6 +44,7 @@ impl Surroundings<'_> {
         let (mut feed, mut has_started, mut ended) = (None::<Feed>, false, Ok(Ended::default()));
         let (mut console, mut broken) = (None::<Console>, None::<RenderError>);
         let (mut refresh, mut cancels) = (tokio::time::interval(REFRESH), FuturesUnordered::new());
+        let (mut debounce, mut is_cancelled) = (Debounce::default(), false);
         let mut progress = progress_reports();
         loop {
             let mut show = |piece: Piece<'_>| {
@@ -94,7 +96,9 @@ impl Surroundings<'_> {
                     if !has_started {
                         return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite began"));
                     }
-                    cancels.push(run.control().cancel(*self.interrupts.borrow() > 1));
+                    if debounce.counts() {
+                        cancels.push(run.control().cancel(std::mem::replace(&mut is_cancelled, true)));
+                    }
                 }
                 // It fails only if the run is over.
                 Some(_) = cancels.next() => {}
@@ -142,8 +146,8 @@ impl Surroundings<'_> {
         let results = cache::directory(&self.notices).join("ginkgo").join(name);
         // Another command may still be at one of the runs.
         remove_old_runs(&results, |run| {
-            fs::File::open(RunDirectory::at(run).owner())
-                .is_ok_and(|owner| owner.try_lock().is_ok())
+            let run = RunDirectory::at(run);
+            has_run_here(&run) && !observe(&run).is_active()
         });
         results
     }

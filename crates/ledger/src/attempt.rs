@@ -129,7 +129,8 @@ pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> 
     }
     attempt.received.insert(report.ordinal, record);
     let complete = attempt.received.len() as u64 == u64::from(attempt.reports);
-    let voided = excused && attempt.received.values().any(|report| report.cluster_lost);
+    let voids = |report: &ReportRecord| report.is_provisional() || excused && report.cluster_lost;
+    let voided = attempt.received.values().any(voids);
     if complete && !voided {
         attempt.state = AttemptState::Sealed;
         return Reply::Sealed;

@@ -112,46 +112,61 @@ impl Merge {
 /// Merges the reports of a target.
 #[must_use]
 pub fn merge(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge {
+    merge_with(run, target, plan, false)
+}
+
+/// Like [`merge`], for result files: they show what a stop has interrupted before the target has ended, too.
+#[doc(hidden)]
+#[must_use]
+pub fn merge_for_files(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge {
+    merge_with(run, target, plan, true)
+}
+
+fn merge_with(
+    run: &RunRecord,
+    target: TargetId,
+    plan: &[PlannedGroup],
+    is_for_files: bool,
+) -> Merge {
     let none = TargetRecord::default();
     let record = run.targets.get(&target).unwrap_or(&none);
+    let shows_provisional =
+        record.end.as_ref().map_or(is_for_files, |end| end.verdict > Verdict::Failed);
     let mut reported = BTreeMap::new();
     suite_nodes(run, target, &mut reported);
+    if shows_provisional {
+        provisional_nodes(run, target, &mut reported);
+    }
+    let not_run = |spec| {
+        if has_skipped_itself(record) {
+            Item::Skipped { spec }
+        } else {
+            Item::NotRun { spec, cause: not_run_cause(run, record) }
+        }
+    };
     let mut missing = Vec::new();
     for group in plan {
-        match record.groups.get(&group.id).map(|g| (g, contribution(g, record))) {
-            Some((_, Contribution::Counts(attempt, loss))) => {
-                let id = AttemptId { target, group: group.id, number: attempt.number };
-                for &spec in &group.selected {
-                    match find(attempt, spec, loss.is_some()) {
-                        Some(report) => {
-                            let item = Item::Spec {
-                                spec,
-                                attempt: id,
-                                process: attempt.process,
-                                state: report.state,
-                                payload: report.payload,
-                            };
-                            reported.insert(report.payload, (attempt.process, item));
-                        }
-                        None => missing.push(Item::Interrupted {
-                            spec,
-                            attempt: id,
-                            process: attempt.process,
-                            cause: loss.clone().unwrap_or(LossCause::Killed),
-                        }),
-                    }
+        let known = record.groups.get(&group.id);
+        let Some((attempt, ending)) =
+            known.and_then(|known| contribution(known, record, shows_provisional))
+        else {
+            missing.extend(group.selected.iter().copied().map(not_run));
+            continue;
+        };
+        let (id, process) =
+            (AttemptId { target, group: group.id, number: attempt.number }, attempt.process);
+        for &spec in &group.selected {
+            let lost = |cause| Item::Interrupted { spec, attempt: id, process, cause };
+            match (find(attempt, spec, !matches!(ending, Ending::Sealed)), &ending) {
+                (Some(&ReportRecord { state, payload, .. }), _) => {
+                    reported.insert(
+                        payload,
+                        (process, Item::Spec { spec, attempt: id, process, state, payload }),
+                    );
                 }
-            }
-            Some((_, Contribution::Nothing)) | None => {
-                let cause = not_run_cause(run, record);
-                let item = |&spec| {
-                    if has_skipped_itself(record) {
-                        Item::Skipped { spec }
-                    } else {
-                        Item::NotRun { spec, cause: cause.clone() }
-                    }
-                };
-                missing.extend(group.selected.iter().map(item));
+                (None, Ending::Sealed) => missing.push(lost(LossCause::Killed)),
+                (None, Ending::Lost(cause)) => missing.push(lost(cause.clone())),
+                (None, Ending::Stopped) => missing.push(not_run(spec)),
             }
         }
     }
@@ -160,32 +175,35 @@ pub fn merge(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge 
     sum_up(items)
 }
 
-/// What a group contributes to the report.
-enum Contribution<'a> {
-    /// The reports of this attempt. If there is a loss, it interrupted all specs without a report.
-    Counts(&'a AttemptRecord, Option<LossCause>),
-    /// Nothing: the group never began, or it is not over yet.
-    Nothing,
+/// How an attempt in the report has ended.
+enum Ending {
+    Sealed,
+    /// The loss has interrupted all specs without a report.
+    Lost(LossCause),
+    /// Its worker has shut down. Specs without a report have not begun.
+    Stopped,
 }
 
-fn contribution<'a>(group: &'a GroupRecord, target: &TargetRecord) -> Contribution<'a> {
+/// The attempt of a group that goes into the report; `None` if the group never began, or is not over yet.
+fn contribution<'a>(
+    group: &'a GroupRecord,
+    target: &TargetRecord,
+    shows_provisional: bool,
+) -> Option<(&'a AttemptRecord, Ending)> {
     if let Some(sealed) = group.sealed() {
-        return Contribution::Counts(sealed, None);
+        return Some((sealed, Ending::Sealed));
     }
-    let Some(last) = group.last_begun() else {
-        return Contribution::Nothing;
-    };
+    if let Some(stopped) = group.provisional().filter(|_| shows_provisional) {
+        return Some((stopped, Ending::Stopped));
+    }
+    let last = group.last_begun()?;
     let cause = match (&group.given_up, &last.state) {
         (Some(cause), _) | (None, AttemptState::Lost(cause)) => cause.clone(),
         // A coordinator that was killed together with its workers can leave live attempts behind.
         _ => LossCause::Killed,
     };
     // While the target is open, another attempt may still be made.
-    if group.given_up.is_some() || target.end.is_some() {
-        Contribution::Counts(last, Some(cause))
-    } else {
-        Contribution::Nothing
-    }
+    (group.given_up.is_some() || target.end.is_some()).then_some((last, Ending::Lost(cause)))
 }
 
 /// The report of a spec in an attempt. In a lost attempt, a `skipped` without a message only means that the
@@ -222,6 +240,25 @@ fn suite_nodes(
                 _ => Item::SuiteNode { process, state, payload },
             };
             reported.insert(payload, (process, item));
+        }
+    }
+}
+
+/// Adds the suite nodes that a stop has interrupted in the last session of each cluster.
+fn provisional_nodes(
+    run: &RunRecord,
+    target: TargetId,
+    reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
+) {
+    let sessions = run.sessions.values().filter(|session| session.target == target);
+    let last = BTreeMap::from_iter(sessions.map(|session| (session.cluster, session)));
+    for (&process, nodes) in last.values().flat_map(|session| &session.nodes) {
+        for payload in nodes.values().filter(|node| node.is_provisional()).map(|node| node.payload)
+        {
+            reported.insert(
+                payload,
+                (process, Item::SuiteNode { process, state: SpecState::Interrupted, payload }),
+            );
         }
     }
 }

@@ -290,7 +290,7 @@ pub struct Report {
     /// one, a selected spec did not run.
     pub explained: bool,
     /// Set if the spec failed while the cluster's API server did not answer. Such a report is kept, but does
-    /// not seal the attempt.
+    /// not seal the attempt. Also set for a spec that a worker has interrupted to shut down.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON as received, compressed with zstd.
     #[serde(with = "serde_bytes")]

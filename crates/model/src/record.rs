@@ -1,6 +1,7 @@
 //! The ledger's record of a run. New coordinators take over from it, and reports are made from it. The
 //! ledger's state machine uses the same types, so reading a run is a copy.
 
+mod provisional;
 mod reports;
 mod wire;
 
@@ -343,7 +344,9 @@ impl SessionRecord {
         let nodes = self.nodes.iter().flat_map(|(process, nodes)| {
             nodes.iter().map(|(ordinal, node)| (*process, *ordinal, node))
         });
-        nodes.filter(move |(_, ordinal, _)| !lost || *ordinal == SuiteNode::END)
+        nodes.filter(move |(_, ordinal, node)| {
+            !node.is_provisional() && (!lost || *ordinal == SuiteNode::END)
+        })
     }
 
     /// Whether one of the session's suite nodes that count has failed.

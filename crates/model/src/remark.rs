@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{AttemptId, ProcessId};
+use crate::ids::{AttemptId, ProcessId, WorkerId};
 use crate::load::HostId;
 
 /// The most bytes of a remark as JSON.
@@ -49,6 +49,8 @@ pub enum Finding {
     Works,
     /// A probe has found this fault.
     Broken(String),
+    /// This worker of the cluster is shutting down, and has interrupted its processes.
+    Leaving(WorkerId),
 }
 
 /// What a running spec waits for.

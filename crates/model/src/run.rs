@@ -284,6 +284,14 @@ fn has_tag(tag: &str, full_text: &str, labels: &[String]) -> bool {
 }
 
 impl Limits {
+    /// How long the processes of a worker that shuts down may take to clean up. Specs get half of that, and
+    /// process 1 the rest, because its teardown has to wait for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn teardown(&self) -> Duration {
+        self.grace.saturating_mul(4)
+    }
+
     /// How long a worker can be silent before its attempts are lost. This is the lease plus a margin, so that
     /// the worker's own lease ends first: a tenth of it for clocks that run at different speeds, and a
     /// heartbeat for messages on their way.

@@ -51,7 +51,7 @@ pub(crate) fn set_cancelled_apart<'a>(
     target: &TargetJson,
     specs: impl Iterator<Item = (&'a String, &'a mut Outcome)>,
 ) {
-    if run.cancelled_by.is_none() {
+    if !run.is_cut_short() {
         return;
     }
     let lost = lost_specs(target);

@@ -13,6 +13,7 @@ use multibeam_model::timeline::Timeline;
 use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::plugins::PLUGINS;
 use multibeam_results::{RunJson, TargetJson};
+use multibeam_state::{Activity, Phase, observe};
 pub use summary::{run, tests};
 #[doc(hidden)]
 pub use summary::{run_with_rosters, tests_with_roster};
@@ -58,12 +59,9 @@ fn exists(run: &RunDirectory) -> bool {
 
 /// Whether the directory is only what a failed start has left: there is nothing to show or to resume.
 fn is_failed_start(directory: &RunDirectory) -> bool {
-    let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
-    is_missing(&directory.summary())
+    matches!(directory.summary().try_exists(), Ok(false))
         && !had_summary(directory.path())
-        && is_missing(&directory.prepared())
-        && (is_missing(&directory.ledger()) || directory.starting().exists())
-        && !File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
+        && observe(directory) == Phase::Died(Activity::Starting)
 }
 
 /// All runs in a results directory, the oldest first. (Ids begin with the time.)

@@ -27,12 +27,13 @@ pub fn stated_problems(notes: Option<&Noted>) -> Vec<Problem> {
     sentences.map(|why| Problem::new(Kind::Stated).about(why)).collect()
 }
 
-/// Fills the keys of `triage.json` from which scripts read the conclusion.
-pub fn state(triage: &mut Triage, conclusion: &Conclusion) {
-    if let Some(notes) = &mut triage.notes {
-        notes.only_known_failures = conclusion.has_only_known_failures();
-        notes.not_covered = conclusion.reasons();
-    }
+/// The notes of a conclusion, with the keys from which scripts read it.
+pub(crate) fn stated_notes(conclusion: &Conclusion) -> Option<Noted> {
+    conclusion.triage().notes.clone().map(|notes| Noted {
+        only_known_failures: conclusion.has_only_known_failures(),
+        not_covered: conclusion.reasons(),
+        ..notes
+    })
 }
 
 impl Triage {

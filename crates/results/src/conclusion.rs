@@ -6,6 +6,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::spec_text::squeeze;
 use serde::Serialize;
 
+use crate::compat;
 use crate::problem::{Kind, Problem};
 use crate::run_json::{RunJson, TargetJson};
 use crate::triage::{MAX_REASONS, NotedSpec, Row, Section, Tally, Triage};
@@ -58,13 +59,18 @@ impl Conclusion {
         };
         let targets: BTreeSet<&str> =
             run.targets.iter().map(|target| run.round(target).target).collect();
-        Self {
+        if exit_status != 0 {
+            triage.test_main_unchecked.clear();
+        }
+        let mut conclusion = Self {
             passed: exit_status == 0,
             exit_status,
             verdict,
             triage,
             has_several_targets: targets.len() > 1,
-        }
+        };
+        conclusion.triage.notes = compat::stated_notes(&conclusion);
+        conclusion
     }
 
     /// Whether the job passes.
@@ -148,7 +154,7 @@ impl Conclusion {
         };
         let section =
             |title: &str, rows| Section { title: title.to_owned(), rows, remarks: Vec::new() };
-        let Triage { alone, repeated, notes, .. } = &self.triage;
+        let Triage { alone, repeated, notes, test_main_unchecked, .. } = &self.triage;
         let mut sections = vec![
             section("Failed specs, run again alone", alone.iter().map(counted).collect()),
             section("Rates of failure", repeated.iter().map(counted).collect()),
@@ -156,7 +162,10 @@ impl Conclusion {
         let fails = self.reasons().into_iter().map(|why| format!("The job fails: {why}."));
         let passes =
             self.has_only_known_failures().then_some("The job passes: all failures are known.");
-        let remarks = fails.chain(passes.map(str::to_owned)).collect();
+        let doubts = test_main_unchecked.iter().map(|target| {
+            format!("Multibeam cannot tell whether a TestMain would fail {target}: a known failure, a stop, or a lost process hides its exit status.")
+        });
+        let remarks = fails.chain(passes.map(str::to_owned)).chain(doubts).collect();
         if let Some(notes) = notes {
             sections.extend([
                 section(
@@ -169,7 +178,8 @@ impl Conclusion {
                     ..section("Known failures", notes.known.iter().map(noted).collect())
                 },
             ]);
-        } else if self.exit_status != self.verdict.exit_status() {
+        } else if self.exit_status != self.verdict.exit_status() || !test_main_unchecked.is_empty()
+        {
             sections.push(Section { remarks, ..section("Beside the verdict", Vec::new()) });
         }
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());

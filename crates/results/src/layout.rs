@@ -114,7 +114,7 @@ impl RunDirectory {
         self.hidden().join("owner.lock")
     }
 
-    /// A file that exists until the run is in its ledger.
+    /// A file that releases before 0.6 keep until the run is in its ledger.
     #[must_use]
     pub fn starting(&self) -> PathBuf {
         self.hidden().join("starting")

@@ -34,6 +34,8 @@ pub enum Kind {
     Process,
     /// The specs that shared a process with a known failure do not pass without it.
     Masked,
+    /// The specs of a process that was stopped or lost do not pass in one that comes to its end.
+    MaskedByStop,
     /// A spec shared a process with a known failure, and no filter lets it run without that.
     Inseparable,
     /// The suite failed for a reason of its own.
@@ -97,6 +99,10 @@ impl fmt::Display for Problem {
             Kind::SuiteNode => write!(f, "a suite node failed"),
             Kind::Process => write!(f, "a suite process failed outside of its specs"),
             Kind::Masked => write!(f, "the suite fails without its known failures too: {subject}"),
+            Kind::MaskedByStop => write!(
+                f,
+                "the suite fails when the specs of its stopped processes run again: {subject}"
+            ),
             Kind::Inseparable => write!(
                 f,
                 "cannot tell whether a known failure hides one of TestMain, because a spec that passed has the same text and labels: {subject} (hint: give one of them another text or label)"

@@ -357,6 +357,13 @@ impl RunJson {
         self
     }
 
+    /// Whether a cancel or a stop may have interrupted specs. That says nothing about them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
+        self.cancelled_by.is_some() || self.ended.is_none()
+    }
+
     /// Writes the summary, one field per line.
     ///
     /// # Errors

@@ -1,6 +1,8 @@
 //! `triage.json`: whether the failures of a run repeat, which of them were known, and what else its reports show. With
 //! `run.json`, these are the facts of a [`Conclusion`](crate::Conclusion).
 
+use std::collections::BTreeSet;
+
 use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
@@ -32,6 +34,9 @@ pub struct Triage {
     /// What keeps the job from passing, and is not in `run.json`.
     #[serde(default)]
     pub problems: Vec<Problem>,
+    /// The targets in which a known failure, a stop, or a lost process may hide a failure of `TestMain`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub test_main_unchecked: BTreeSet<String>,
 }
 
 /// How often a spec has passed and failed in a target.

@@ -60,6 +60,26 @@ impl Signals {
     }
 }
 
+/// Tells a new signal from a copy of the last one. Wrappers such as `timeout` and `sudo` pass on a signal that the
+/// terminal has already sent.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Debounce(Option<tokio::time::Instant>);
+
+impl Debounce {
+    /// Signals within this time count as one. Nobody reads a message and reacts any faster.
+    const WINDOW: Duration = Duration::from_millis(500);
+
+    /// Whether a signal that has come just now counts.
+    pub fn counts(&mut self) -> bool {
+        let counts = self.0.is_none_or(|last| last.elapsed() >= Self::WINDOW);
+        if counts {
+            self.0 = Some(tokio::time::Instant::now());
+        }
+        counts
+    }
+}
+
 /// How a service ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Drained {

@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use tokio::net::{UnixListener, UnixStream};
@@ -15,6 +16,9 @@ use crate::transport;
 
 /// The longest path that fits into a socket address, without the final NUL (`unix(7)`).
 const MAX_PATH: usize = 107;
+
+/// How long a server may be silent. The kernel reports its end, so it can only be suspended.
+const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A listening socket. Dropping it removes the socket's file.
 #[derive(Debug)]
@@ -159,6 +163,7 @@ pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
         async move { connect_stream(&path).await.map(TokioIo::new) }
     });
     Ok(transport::endpoint(Endpoint::from_static("http://unix-socket"))
+        .keep_alive_timeout(SUSPENSION_TIMEOUT)
         .connect_with_connector_lazy(connect))
 }
 

@@ -1,6 +1,8 @@
 //! The parts of a run in this process, and connections to those that are services.
 
+pub(crate) mod claim;
 pub mod connect;
+pub(crate) mod control_socket;
 pub(crate) mod directory;
 pub(crate) mod embedded;
 pub(crate) mod inputs;

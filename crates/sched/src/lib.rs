@@ -181,6 +181,12 @@ impl Scheduler {
         self.run.note_finding(target, cluster, finding);
     }
 
+    /// Kills the processes of workers that are shutting down. The next input gives the orders.
+    #[doc(hidden)]
+    pub fn cut_teardown_short(&mut self) {
+        self.run.cut_teardown_short();
+    }
+
     /// Says that all nodes of a cluster are on a host. The next input acts on it.
     #[doc(hidden)]
     pub fn set_host(&mut self, cluster: ClusterId, host: HostId) {

@@ -25,6 +25,7 @@ mod sessions;
 mod stops;
 mod takeover;
 pub(crate) mod targets;
+mod teardown;
 mod timers;
 
 use multibeam_model::SessionId;
@@ -47,6 +48,7 @@ impl Run {
             self.judge_health();
             self.stop_what_is_over();
             for id in self.session_ids() {
+                self.advance_teardown(id);
                 self.advance(id);
             }
             self.return_to_pool();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use multibeam_kubernetes::pods::write_kubeconfig;
 use multibeam_model::WorkerId;
 use multibeam_rt::admin::Readiness;
-use multibeam_rt::drain::Signals;
+use multibeam_rt::drain::{Debounce, Signals};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
@@ -226,10 +226,11 @@ fn tell_readiness(
 /// Counts the signals that ask the program to stop.
 fn count_signals(mut signals: Signals, count: watch::Sender<u32>, spawner: &Spawner) {
     spawner.spawn_until_drain("signals", async move {
+        let mut debounce = Debounce::default();
         loop {
             let by = signals.asked().await;
             tracing::info!(%by, "shutting down");
-            count.send_modify(|count| *count += 1);
+            count.send_modify(|count| *count += u32::from(debounce.counts()));
         }
     });
 }

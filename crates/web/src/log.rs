@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use multibeam_proto::aggregator::v1::FollowResponse;
 use multibeam_runner::error::Error;
-use multibeam_runner::runs::find::Found;
+use multibeam_runner::runs::access::RunAccess;
 use tokio::time::{Instant, timeout};
 use tonic::Streaming;
 
@@ -43,7 +43,8 @@ impl Followed {
         wanted: &Wanted,
     ) -> Result<&Tail, Error> {
         if self.stream.is_none()
-            && let Found::Served(served) = site.source.find(run).await?
+            && let RunAccess::Service(served) | RunAccess::Running(_, served) =
+                site.source.find(run).await?
         {
             self.stream =
                 Some(open_log(&served.results, &served.run, wanted.clone(), false).await?);

@@ -10,7 +10,8 @@ use axum::{Extension, Router};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Uri};
 use multibeam_runner::error::Error;
-use multibeam_runner::runs::find::Found;
+use multibeam_runner::runs::access::RunAccess;
+use multibeam_runner::runs::stop;
 
 use super::access::{Access, Visitor};
 use super::answer::{Answer, Problem, page, refused, value, with_headers};
@@ -126,9 +127,10 @@ async fn cancel(
     Extension(Visitor(by)): Extension<Visitor>,
     uri: Uri,
 ) -> Answer {
-    if let Found::Served(mut served) = site.source.find(&url.run).await? {
+    let access = site.source.find(&url.run).await?;
+    if !matches!(access, RunAccess::Idle(_)) {
         site.expect_visit().await;
-        served.cancel_as(by, uri.query() == Some("force")).await?;
+        stop::cancel(access, &by, uri.query() == Some("force"), &site.source.notices).await?;
     }
     Ok(Redirect::to(&site.addresses.run(&url.run)).into_response())
 }

@@ -11,15 +11,16 @@ use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowRespons
 use multibeam_results::layout::{PAGE, RunDirectory, TARGET_FILES, is_plain_name};
 use multibeam_results::status::status_of;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::error::{Error, ErrorKind};
+use multibeam_runner::error::Error;
 use multibeam_runner::files::{private_scratch, read};
 use multibeam_runner::location::Location;
 use multibeam_runner::notice::Notices;
 use multibeam_runner::page;
+use multibeam_runner::runs::access::{RunAccess, own, still_starting};
 use multibeam_runner::runs::conclusion::{add_findings, conclude};
 use multibeam_runner::runs::fetch::{fetch_all, summary};
-use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::list::{Row, list, list_served};
+use multibeam_runner::runs::log::{Filter, from_files};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
@@ -28,6 +29,7 @@ use multibeam_runner::runs::{files as sent, timeline};
 use multibeam_runner::services::connect;
 use multibeam_runner::services::served::Served;
 use multibeam_runner::suites::cache;
+use multibeam_state::Owner;
 use tokio_util::io::ReaderStream;
 use tonic::Streaming;
 
@@ -75,12 +77,14 @@ impl Source {
         }
     }
 
-    pub(super) async fn find(&self, run: &str) -> Result<Found, Error> {
+    pub(super) async fn find(&self, run: &str) -> Result<RunAccess, Error> {
         match &self.coordinator {
             Some(served) => {
-                Ok(Found::Served(Box::new(Served { run: run.to_owned(), ..served.clone() })))
+                Ok(RunAccess::Service(Box::new(Served { run: run.to_owned(), ..served.clone() })))
             }
-            None if is_plain_name(run) => look(&self.location, Some(run), &self.notices).await,
+            None if is_plain_name(run) => {
+                RunAccess::find(&self.location, Some(run), &self.notices).await
+            }
             None => Err(Error::input(format!("{run:?} is not the id of a run"))),
         }
     }
@@ -88,25 +92,23 @@ impl Source {
     /// The status of a run, and whether it is under way. No ledger is opened for this: a page that is left open
     /// must not keep a run from being resumed.
     pub(super) async fn status(&self, run: &str) -> Result<(RunStatus, bool), Error> {
-        match self.find(run).await? {
-            Found::Served(served) => {
-                let status = match current(&served).await {
-                    // The program of a run answers a moment before it has stored the run.
-                    Err(error)
-                        if error.kind() == ErrorKind::Input && self.coordinator.is_none() =>
-                    {
-                        return Err(Error::environment(format!("run {run} is starting")));
-                    }
-                    status => status?,
-                };
-                let is_under_way = status.verdict.is_none();
-                Ok((status, is_under_way))
-            }
-            Found::Left(directory) => match RunResults::of(directory.path()) {
-                Some(found) => Ok((status_of(&found.with_plugins().summary), false)),
-                None => Ok((RunStatus { run: directory.name(), ..RunStatus::default() }, false)),
-            },
-        }
+        let from_files = |directory: &RunDirectory| match RunResults::of(directory.path()) {
+            Some(found) => status_of(&found.with_plugins().summary),
+            None => RunStatus { run: directory.name(), ..RunStatus::default() },
+        };
+        let read = |access| async move {
+            let status = match access {
+                RunAccess::Service(served) | RunAccess::Running(_, served) => {
+                    current(&served).await?
+                }
+                RunAccess::Starting(directory) => return Err(still_starting(&directory)),
+                RunAccess::Finishing(directory, _) => from_files(&directory),
+                RunAccess::Idle(directory) => return Ok((from_files(&directory), false)),
+            };
+            let is_under_way = status.verdict.is_none();
+            Ok((status, is_under_way))
+        };
+        self.find(run).await?.visit(&self.notices, read).await
     }
 
     /// Adds the messages of failures to the status of a run whose program is gone. They are in its reports.
@@ -115,7 +117,11 @@ impl Source {
         run: &str,
         mut status: RunStatus,
     ) -> Result<RunStatus, Error> {
-        let Found::Left(directory) = self.find(run).await? else { return Ok(status) };
+        let (RunAccess::Finishing(directory, _) | RunAccess::Idle(directory)) =
+            self.find(run).await?
+        else {
+            return Ok(status);
+        };
         let Some(found) = RunResults::of(directory.path()).map(RunResults::with_plugins) else {
             return Ok(status);
         };
@@ -141,11 +147,15 @@ impl Source {
     /// The log of a run up to now.
     pub(super) async fn log(&self, run: &str, wanted: Wanted) -> Result<Tail, Error> {
         match self.find(run).await? {
-            Found::Served(served) => read_log(&served.results, &served.run, wanted).await,
-            Found::Left(directory) => {
-                // A run without results may be just starting, and needs its ledger.
-                written(&directory)?;
-                let stored = Stored::open(&directory).await?;
+            RunAccess::Service(served) | RunAccess::Running(_, served) => {
+                read_log(&served.results, &served.run, wanted).await
+            }
+            RunAccess::Starting(directory) => Err(still_starting(&directory)),
+            RunAccess::Finishing(directory, _) => {
+                tokio::task::block_in_place(|| log_from_files(&directory, &wanted))
+            }
+            RunAccess::Idle(directory) => {
+                let stored = Stored::of(&own(&directory, &self.notices).await?).await?;
                 let tail = read_log(&stored.results, &stored.record.run.0, wanted).await;
                 stored.close().await;
                 tail
@@ -160,7 +170,7 @@ impl Source {
             tokio::task::block_in_place(make)
         };
         match self.find(run).await? {
-            Found::Served(served) => {
+            RunAccess::Service(served) | RunAccess::Running(_, served) => {
                 // The files can be too large for a /tmp that is in memory.
                 let files = private_scratch(&cache::directory(&self.notices))?;
                 timeline::fetch(&served, files.path()).await;
@@ -170,10 +180,12 @@ impl Source {
                     sent::fetch(served, &summary, files.path(), &Notices::default()).await;
                 }
                 let found = RunResults { summary, directory: files.path().to_owned() };
-                add_findings(&found, service).await?;
+                add_findings(&Owner::unlocked(files.path()), &found, service).await?;
                 made(files.path())
             }
-            Found::Left(directory) => {
+            RunAccess::Starting(directory)
+            | RunAccess::Finishing(directory, _)
+            | RunAccess::Idle(directory) => {
                 let path = directory.path().join(PAGE);
                 match tokio::task::spawn_blocking(move || read(&path, MAX_PAGE_BYTES)).await {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
@@ -218,7 +230,7 @@ impl Source {
             return Err(unknown());
         }
         match self.find(run).await? {
-            Found::Served(mut served) => {
+            RunAccess::Service(mut served) | RunAccess::Running(_, mut served) => {
                 let request =
                     FetchRequest { run: served.run, target: Some(target), file: name.to_owned() };
                 let mut chunks = served.results.fetch(request).await?.into_inner();
@@ -226,7 +238,9 @@ impl Source {
                 let first = futures::stream::iter(chunks.message().await?.map(Ok));
                 Ok(Body::from_stream(first.chain(chunks).map_ok(|chunk| chunk.data)))
             }
-            Found::Left(directory) => {
+            RunAccess::Starting(directory)
+            | RunAccess::Finishing(directory, _)
+            | RunAccess::Idle(directory) => {
                 let found = written(&directory)?;
                 let target = found.summary.targets.get(target as usize).ok_or_else(unknown)?;
                 let (file, _) = found.file(target, name)?;
@@ -238,6 +252,17 @@ impl Source {
 
 fn written(directory: &RunDirectory) -> Result<RunResults, Error> {
     Ok(RunResults::in_directory(directory.path().to_owned())?)
+}
+
+fn log_from_files(directory: &RunDirectory, wanted: &Wanted) -> Result<Tail, Error> {
+    let targets =
+        Vec::from_iter(written(directory)?.summary.targets.into_iter().map(|target| target.name));
+    let target = wanted.target.and_then(|index| targets.get(index as usize));
+    let filter = Filter { target: target.map(String::as_str), spec: wanted.spec.as_deref() };
+    let (run, notices) = (directory.name(), Notices::default());
+    let mut tail = Tail::new(&run, targets.clone(), wanted.clone());
+    from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| tail.add(lines))?;
+    Ok(tail)
 }
 
 /// An empty log, and its lines from the beginning.

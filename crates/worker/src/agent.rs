@@ -34,6 +34,7 @@ mod ship;
 mod start;
 mod starts;
 mod target;
+mod teardown;
 mod tell;
 mod uploads;
 

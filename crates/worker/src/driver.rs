@@ -22,6 +22,7 @@ mod descriptions;
 mod ended;
 mod failure;
 mod journal;
+mod leaving;
 mod message;
 mod missing;
 mod parallel;
@@ -37,6 +38,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, BeforeSuite, Request};
+use multibeam_ginkgo::report::ProgressReport;
 use multibeam_model::command::Report;
 use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StopHow};
 use multibeam_model::{AttemptId, GroupId, ProcessId, SpecState};
@@ -46,6 +48,7 @@ use deadline::Deadline;
 use descriptions::Descriptions;
 use failure::SuiteEnd;
 use journal::Journal;
+pub(crate) use leaving::Teardown;
 pub use message::{Ended, Input, Output, Shipment, Ticket};
 use parallel::{Counter, Parallel};
 use recall::Recall;
@@ -60,6 +63,8 @@ enum Waiting {
     Report { attempt: AttemptId, failed: bool, done: ProcessNews, goes_on: bool },
     /// A suite node on its way to the ledger.
     SuiteNode { done: ProcessNews },
+    /// A provisional report on its way to the ledger.
+    Provisional,
     /// A fact on its way to the ledger.
     Fact { fact: SessionFact },
     /// A failed spec whose cluster is being checked before it is shipped.
@@ -92,6 +97,11 @@ pub struct Driver {
     stop: Option<StopHow>,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     leaving: bool,
+    teardown: Teardown,
+    /// What Ginkgo has said about the node that an interrupt has hit.
+    pub(crate) progress_at_interrupt: Option<ProgressReport>,
+    /// Whether the ledger may be of an earlier release, which knows no provisional reports.
+    pub(crate) may_have_old_ledger: bool,
     /// Whether a spec or suite node has failed, counted or not.
     failed: bool,
     /// What the process has posted to `/suite-did-end`.
@@ -141,6 +151,9 @@ impl Driver {
             recall: Recall::No,
             stop: None,
             leaving: false,
+            teardown: Teardown::Denied,
+            progress_at_interrupt: None,
+            may_have_old_ledger: false,
             failed: false,
             suite: None,
             refused: false,
@@ -275,7 +288,9 @@ impl Driver {
             Request::DidRun(report) => return self.did_run(ticket, report, out),
             // Process 1 ends without the others, and does not run the nodes that concern all of them.
             Request::HaveNonprimaryProcsFinished | Request::AggregatedNonprimaryProcsReport
-                if self.leaving =>
+                if self.leaving
+                    && self.teardown == Teardown::Denied
+                    && !self.serial.may_begin() =>
             {
                 Answer::Gone
             }

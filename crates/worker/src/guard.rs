@@ -14,6 +14,7 @@ pub mod wire;
 
 mod child;
 mod main;
+pub(crate) mod signals;
 pub(crate) mod tree;
 
 pub use main::{EXEC_COMMAND, GUARD_COMMAND, main};

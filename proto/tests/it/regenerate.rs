@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 6] = [
+const PROTOS: [&str; 7] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
+    "multibeam/control/v1/control.proto",
     "multibeam/coordinator/v1/coordinator.proto",
     "multibeam/coordinator/v1/files.proto",
     "multibeam/coordinator/v1/link.proto",
@@ -33,7 +34,12 @@ fn generated_code_is_current() {
     names.sort();
     assert_eq!(
         names,
-        ["multibeam.aggregator.v1.rs", "multibeam.coordinator.v1.rs", "multibeam.reports.v1.rs"]
+        [
+            "multibeam.aggregator.v1.rs",
+            "multibeam.control.v1.rs",
+            "multibeam.coordinator.v1.rs",
+            "multibeam.reports.v1.rs"
+        ]
     );
 
     for name in names {

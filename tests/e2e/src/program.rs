@@ -113,6 +113,18 @@ impl Program {
         kill(Pid::from_raw(self.pid()), signal).unwrap();
     }
 
+    /// Sends it a signal that counts by itself. One that follows another within half a second does not, so the caller
+    /// must have seen the effect of the last one.
+    pub fn signal_again(&self, signal: Signal) {
+        std::thread::sleep(std::time::Duration::from_millis(600));
+        self.signal(signal);
+    }
+
+    /// Waits until its standard output or error contains a text.
+    pub fn wait_for_text(&self, text: &str) {
+        wait_for(text, || (self.stdout() + &self.stderr()).contains(text).then_some(()));
+    }
+
     /// What it has written to standard output so far.
     #[must_use]
     pub fn stdout(&self) -> String {

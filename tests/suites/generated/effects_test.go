@@ -19,7 +19,7 @@ import (
 
 // event is a line of the trace.
 type event struct {
-	// Event is run, set-up, torn-down, busy (another process holds what TestMain sets up), or fault.
+	// Event is run, set-up, torn-down, tidied, busy (another process holds what TestMain sets up), or fault.
 	Event string `json:"event"`
 	Node  int    `json:"node"`
 	Kind  string `json:"kind"`
@@ -203,6 +203,14 @@ func act(ctx SpecContext, does string, id int) {
 		for ctx.Err() == nil && !exists("go-on") {
 			time.Sleep(5 * time.Millisecond)
 		}
+	case "tidy":
+		select {
+		case <-ctx.Done():
+		case <-time.After(100 * time.Millisecond):
+			record(event{Event: "tidied", Node: id})
+		}
+	case "step":
+		By(value)
 	case "meet":
 		must(os.WriteFile(statePath(perCluster("here")), nil, 0o644))
 		for _, cluster := range strings.Split(value, ",") {

@@ -110,6 +110,7 @@ impl Follower {
             for group in known.groups.values() {
                 let counts: Option<&AttemptRecord> = group
                     .sealed()
+                    .or_else(|| group.provisional())
                     .or_else(|| group.last_begun().filter(|_| group.given_up.is_some()));
                 let Some(attempt) = counts.filter(is_final) else { continue };
                 let cluster = record.sessions.get(&attempt.process.session).map(|of| of.cluster);

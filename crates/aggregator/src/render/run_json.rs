@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::flake_attempts;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex as CatalogIndex};
-use multibeam_ledger::merge::{Item, Merge, merge};
+use multibeam_ledger::merge::{Item, Merge, merge_for_files};
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::Planned;
@@ -138,7 +138,7 @@ fn summarise(
     let end = known.and_then(|target| target.end.as_ref());
     let admitted = known.and_then(|target| target.catalog.as_ref());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == id);
-    let merged = catalog.map(|catalog| merge(record, id, &catalog.planned()));
+    let merged = catalog.map(|catalog| merge_for_files(record, id, &catalog.planned()));
     let from = |session: SessionId| {
         let items = merged.iter().flat_map(|merged| &merged.items);
         items

@@ -9,7 +9,7 @@ use multibeam_ginkgo::compat;
 use multibeam_ginkgo::render::{Dialect, ReportSource};
 use multibeam_ginkgo::report::{GoTime, SpecSummary, Substitute, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
-use multibeam_ledger::merge::{Item, Merge, merge, not_run_text};
+use multibeam_ledger::merge::{Item, Merge, merge_for_files, not_run_text};
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{LossCause, TargetId};
@@ -56,7 +56,7 @@ impl TargetReport {
         }
         let admission =
             admission(ledger, record, target)?.ok_or(FileError::NotDiscovered { target })?;
-        let merged = merge(record, target, &admission.catalog.planned());
+        let merged = merge_for_files(record, target, &admission.catalog.planned());
         let ended = record.targets.get(&target).and_then(|t| t.end.as_ref()).map(|end| end.at);
         let mut report = Self {
             ledger: ledger.clone(),

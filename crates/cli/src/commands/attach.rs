@@ -2,8 +2,8 @@
 
 use multibeam_results::status::end_status;
 use multibeam_runner::page;
+use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::conclusion::{conclude, of_service};
-use multibeam_runner::runs::find::{self, Found};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 
@@ -19,22 +19,25 @@ use crate::view::Look;
 /// Follows a run to its conclusion. Ctrl-C leaves the view, and the run goes on.
 pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let results = args.location.results();
-    let found = find::look(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
-    let directory = found.directory(results);
+    let access = RunAccess::find(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
     let look = Look { json: args.json, plain: args.plain, color };
     let mut last = LastLine::default();
-    let Some(watched) = to_the_end(&found, &directory, look, &mut last).await? else {
+    let Some(watched) = to_the_end(&access, look, &mut last).await? else {
         return Ok(Exit::SUCCESS);
     };
-    if let Found::Served(served) = &found
-        && served.is_service()
-    {
-        let conclusion = of_service(served).await?;
-        if !args.json {
-            print_status(&watched, Some(&conclusion), color)?;
+    let directory = match access {
+        RunAccess::Service(served) => {
+            let conclusion = of_service(&served).await?;
+            if !args.json {
+                print_status(&watched, Some(&conclusion), color)?;
+            }
+            return last.end(&conclusion);
         }
-        return last.end(&conclusion);
-    }
+        RunAccess::Starting(run)
+        | RunAccess::Running(run, _)
+        | RunAccess::Finishing(run, _)
+        | RunAccess::Idle(run) => run,
+    };
     if !directory.summary().exists() {
         return Err(CliError::input("the run is not under way")
             .hint("`multibeam results` shows its results"));

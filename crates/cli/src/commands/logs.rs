@@ -7,12 +7,11 @@ use multibeam_model::SpecState;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::runs::conclusion::is_at_last_steps;
+use multibeam_runner::runs::access::{RunAccess, own, still_starting};
 use multibeam_runner::runs::fetch::summary;
-use multibeam_runner::runs::find::{Asked, ask, has_only_files};
+use multibeam_runner::runs::find::has_only_files;
 use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
 use multibeam_runner::runs::stored::Stored;
-use multibeam_runner::services::served::Served;
 use multibeam_text::ci::AsText;
 use tonic::Streaming;
 
@@ -27,23 +26,41 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     if has_only_files(&location, args.run.as_deref()) {
         return print_files(args.run.as_deref(), &args);
     }
-    let log =
-        async |served: &mut Served| open(&served.results, &served.run, &args, args.follow).await;
-    match ask(&location, args.run.as_deref(), &notices(), log).await? {
-        Asked::Served(_, log) => print(log, &args).await,
-        Asked::Left(directory) if is_at_last_steps(&directory) => {
-            print_files(args.run.as_deref().or(Some(&directory.name())), &args)
-        }
-        Asked::Left(directory) => {
-            let stored = Stored::open(&directory).await?;
-            let printed = match open(&stored.results, &stored.record.run.0, &args, false).await {
-                Ok(log) => print(log, &args).await,
+    let (args, notices) = (&args, &notices());
+    // Nothing is printed here, because this may be repeated.
+    let source = |access| async move {
+        Ok::<_, CliError>(match access {
+            RunAccess::Service(served) | RunAccess::Running(_, served) => Source::Coordinator(
+                Box::new(open(&served.results, &served.run, args, args.follow).await?),
+            ),
+            RunAccess::Starting(run) => return Err(still_starting(&run).into()),
+            RunAccess::Finishing(run, _) => Source::Files(run.name()),
+            RunAccess::Idle(run) => {
+                Source::Ledger(Box::new(Stored::of(&own(&run, notices).await?).await?))
+            }
+        })
+    };
+    let access = RunAccess::find(&location, args.run.as_deref(), notices).await?;
+    match access.clone().visit(notices, source).await? {
+        Source::Coordinator(log) => access.noting_suspension(notices, print(*log, args)).await,
+        Source::Files(run) => print_files(args.run.as_deref().or(Some(&run)), args),
+        Source::Ledger(stored) => {
+            let printed = match open(&stored.results, &stored.record.run.0, args, false).await {
+                Ok(log) => print(log, args).await,
                 Err(error) => Err(error),
             };
             stored.close().await;
             printed
         }
     }
+}
+
+/// Where a log comes from.
+enum Source {
+    Coordinator(Box<Log>),
+    /// The files of the run with this id.
+    Files(String),
+    Ledger(Box<Stored>),
 }
 
 fn print_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliError> {

@@ -3,10 +3,12 @@
 use std::io::Write as _;
 
 use multibeam_results::status::status_of;
-use multibeam_runner::page::{write, written};
+use multibeam_runner::Location;
+use multibeam_runner::page::written;
 use multibeam_runner::runs::conclusion::conclude;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::write::Writer;
 use multibeam_view::job::JobView;
 
 use crate::args::ReportArgs;
@@ -17,7 +19,7 @@ use crate::terminal::{print_data, print_line};
 use crate::view::job::add_summary;
 
 /// Writes the pages of runs, and prints where they are.
-pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {
+pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
     if args.output.is_some() && args.runs.len() > 1 {
         let what = format!("expected one run with --output, got {}", args.runs.len());
         return Err(
@@ -28,12 +30,14 @@ pub(super) fn run(args: &ReportArgs) -> Result<Exit, CliError> {
         [] => vec![None],
         runs => runs.iter().map(|run| Some(run.as_str())).collect(),
     };
+    let location = Location { results: Some(args.results.clone()), ..Location::default() };
+    let writer = Writer { location: &location, notices: &notices() };
     for run in runs {
         if args.github {
             tell_github(&RunResults::open(&args.results, run)?)?;
             continue;
         }
-        let path = write(&args.results, run, args.output.as_deref(), &notices())?;
+        let path = writer.page(run, args.output.as_deref()).await?;
         print_line(path.display())?;
     }
     Ok(Exit::SUCCESS)

@@ -2,15 +2,11 @@
 
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::status::status_of;
 use multibeam_runner::Conclusion;
-use multibeam_runner::runs::conclusion::{conclude, is_under_way, of_service};
-use multibeam_runner::runs::find::{Asked, Found, ask, look};
+use multibeam_runner::runs::access::RunAccess;
+use multibeam_runner::runs::conclusion::{conclude, of_service};
 use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::status::current;
-use multibeam_runner::runs::stored::Stored;
-use multibeam_runner::services::served::Served;
+use multibeam_runner::runs::status::{Snapshot, snapshot};
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};
@@ -33,37 +29,33 @@ struct Printed<'a> {
 
 /// Shows the state of a run.
 pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let location = (&args.location).into();
+    let access = RunAccess::find(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
     if args.watch {
-        let found = look(&location, args.run.as_deref(), &notices()).await?;
-        let directory = found.directory(args.location.results());
-        return watch(&found, &directory, Look { json: args.json, plain: false, color }).await;
+        return watch(access, Look { json: args.json, plain: false, color }).await;
     }
-    let status = async |served: &mut Served| current(served).await;
-    match ask(&location, args.run.as_deref(), &notices(), status).await? {
-        Asked::Served(served, status) => {
-            let has_ended = served.is_service() && status.verdict.is_some();
-            let conclusion = if has_ended { Some(of_service(&served).await?) } else { None };
-            show(&status, conclusion.as_ref(), args.json, color)?;
-        }
-        Asked::Left(directory) => drop(show_left(&directory, args.json, color).await?),
-    }
+    show_snapshot(access, args.json, color).await?;
     Ok(Exit::SUCCESS)
 }
 
-async fn watch(found: &Found, directory: &RunDirectory, look: Look) -> Result<Exit, CliError> {
+async fn watch(access: RunAccess, look: Look) -> Result<Exit, CliError> {
     let mut last = LastLine::default();
-    let Some(mut status) = to_the_end(found, directory, look, &mut last).await? else {
+    let Some(mut status) = to_the_end(&access, look, &mut last).await? else {
         return Ok(Exit::SUCCESS);
     };
-    let conclusion = match found {
-        Found::Served(served) if served.is_service() => of_service(served).await?,
-        Found::Served(_) if status.verdict.is_some() => {
-            let found = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
+    let conclusion = match access {
+        RunAccess::Service(served) => of_service(&served).await?,
+        RunAccess::Starting(run) | RunAccess::Running(run, _) if status.verdict.is_some() => {
+            let found = RunResults::in_directory(run.path().to_owned())?.with_plugins();
             status.verdict = found.summary.verdict;
             conclude(&found)?
         }
-        _ => return last.end(&show_left(directory, look.json, look.color).await?),
+        RunAccess::Starting(run)
+        | RunAccess::Running(run, _)
+        | RunAccess::Finishing(run, _)
+        | RunAccess::Idle(run) => {
+            let conclusion = show_snapshot(RunAccess::Idle(run), look.json, look.color).await?;
+            return conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last.end(&conclusion));
+        }
     };
     if !look.json {
         print_status(&status, Some(&conclusion), look.color)?;
@@ -71,35 +63,14 @@ async fn watch(found: &Found, directory: &RunDirectory, look: Look) -> Result<Ex
     last.end(&conclusion)
 }
 
-/// Shows a run that no coordinator has.
-async fn show_left(
-    directory: &RunDirectory,
+async fn show_snapshot(
+    access: RunAccess,
     json: bool,
     color: ColorChoice,
-) -> Result<Conclusion, CliError> {
-    // Services have the ledgers of their runs, and a program that is at its last steps may need its own.
-    let has_ledger = directory.ledger().is_dir() && !is_under_way(directory);
-    let found = if has_ledger {
-        let stored = Stored::open(directory).await?;
-        let summary = stored.summary().await;
-        stored.close().await;
-        RunResults {
-            directory: directory.path().to_owned(),
-            summary: summary.or_fail(Exit::ENVIRONMENT)?,
-        }
-    } else {
-        RunResults::in_directory(directory.path().to_owned())?
-    };
-    let found = found.with_plugins();
-    let status = status_of(&found.summary);
-    let conclusion = conclude(&found)?;
-    show(&status, status.verdict.and(Some(&conclusion)), json, color)?;
-    if has_ledger && found.summary.ended.is_none() {
-        say(format_args!(
-            "the run has not ended, but its program is gone (hint: `multibeam run --resume {}` resumes it)",
-            status.run
-        ));
-    }
+) -> Result<Option<Conclusion>, CliError> {
+    let Snapshot { status, conclusion, remark } = snapshot(access, &notices()).await?;
+    show(&status, conclusion.as_ref(), json, color)?;
+    remark.into_iter().for_each(say);
     Ok(conclusion)
 }
 

@@ -9,13 +9,10 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use multibeam_kubernetes::host::Executable;
-use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::drain::Signals;
-use multibeam_rt::uds;
-use multibeam_runner::plugins::are_running;
 use multibeam_runner::runs::paste::{RunAt, command};
-use multibeam_runner::services::served::Served;
+use multibeam_state::{Activity, Phase, observe};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -113,14 +110,7 @@ async fn begun(
         if let Some(ended) = child.try_wait()? {
             return Ok(Some(ended));
         }
-        if let Ok(channel) = uds::connect(&directory.socket()).await {
-            let mut served = Served::over(channel.into(), directory.name());
-            let request = StatusRequest { run: served.run.clone() };
-            if served.coordinator.status(request).await.is_ok() {
-                return Ok(None);
-            }
-        }
-        if are_running(directory).await {
+        if let Phase::Active(Activity::Running | Activity::Finishing(_)) = observe(directory) {
             return Ok(None);
         }
         if begun.elapsed() > SILENCE {

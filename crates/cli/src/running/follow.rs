@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use multibeam_files::READER_GONE;
 use multibeam_model::status::RunStatus;
+use multibeam_pages::short;
+use multibeam_rt::drain::Debounce;
 use multibeam_runner::{Event, Handle};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -16,6 +18,10 @@ use crate::view::{Look, PlainView, View};
 
 /// How often the view is drawn.
 const TICK: Duration = Duration::from_millis(200);
+
+/// After how many seconds the clean-up after a stop is first mentioned, and how often from then on.
+const TEARDOWN_NOTE_FIRST: u64 = 2;
+const TEARDOWN_NOTE_EVERY: u64 = 10;
 
 /// The end of a command that nobody reads any more, while its run goes on. Success would be taken for the verdict.
 const UNWATCHED: CliError = CliError::Printed(Exit(READER_GONE));
@@ -80,7 +86,10 @@ async fn show<T>(
     let (control, mut view) = (handle.control(), nowhere());
     // Until something has started, signals end the program as usual.
     let mut signals: Option<Signals> = None;
-    let (mut is_stopping, mut has_ended) = (false, false);
+    // Ctrl-C also ends a reader such as `tee`, so a run may be stopping before its first signal is seen.
+    let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
+    let mut stopping_for = Duration::ZERO;
+    let mut debounce = Debounce::default();
     let mut cancels = Cancels::new(control.clone());
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -106,6 +115,16 @@ async fn show<T>(
                 Some(Event::Reconnecting) => {
                     view.note("lost the coordinator; looking for the active one")
                 }
+                Some(Event::Stopping { elapsed, limit }) => {
+                    stopping_for = elapsed;
+                    match &ctrl_c {
+                        CtrlC::Stops(resume) if !std::mem::replace(&mut is_stopping, true) => view.stopping(resume),
+                        _ if elapsed.as_secs() % TEARDOWN_NOTE_EVERY == TEARDOWN_NOTE_FIRST => {
+                            view.note(&format!("the suite is cleaning up: {} of at most {}", short(elapsed), short(limit)))
+                        }
+                        _ => Ok(()),
+                    }
+                }
                 Some(Event::Stopped) => view.stopped(handle.status(), now()),
                 Some(Event::Ended) => {
                     has_ended = true;
@@ -120,6 +139,7 @@ async fn show<T>(
                     view = nowhere();
                 }
                 match &ctrl_c {
+                    _ if !debounce.counts() => Ok(()),
                     // The results are written, but nothing more is waited for.
                     _ if has_ended => {
                         control.stop();
@@ -131,13 +151,17 @@ async fn show<T>(
                     }
                     // The run goes on without this program.
                     CtrlC::Cancels if asked == Asked::Hangup => return Err(UNWATCHED),
-                    CtrlC::Stops(resume) if !is_stopping => {
-                        is_stopping = true;
+                    CtrlC::Stops(resume) if !has_had_signal && (stopping_for.is_zero() || asked != Asked::Terminate) => {
+                        (is_stopping, has_had_signal) = (true, true);
                         control.stop();
                         view.stopping(resume)
                     }
-                    // Only a user who presses it again wants more than that.
-                    CtrlC::Stops(_) if asked != Asked::Interrupt => Ok(()),
+                    CtrlC::Stops(_) if asked == Asked::Hangup => Ok(()),
+                    // CI systems send SIGKILL next, and the reports have to be written before that.
+                    CtrlC::Stops(_) if asked == Asked::Terminate => {
+                        control.cut_short();
+                        view.note("killing the suite without waiting for its clean-up")
+                    }
                     CtrlC::Stops(_) | CtrlC::Cancels => view.note(cancels.press()),
                 }
             }
@@ -169,7 +193,7 @@ async fn show<T>(
 enum Asked {
     /// Ctrl-C.
     Interrupt,
-    /// SIGTERM, from a service manager or `multibeam stop`.
+    /// SIGTERM, from a service manager or a CI system.
     Terminate,
     /// The terminal is gone.
     Hangup,

@@ -1,14 +1,14 @@
 //! Watching a run that another program runs.
 
 use multibeam_model::status::RunStatus;
-use multibeam_results::layout::RunDirectory;
 use multibeam_rt::drain::Signals;
-use multibeam_runner::runs::conclusion::{is_under_way, written};
-use multibeam_runner::runs::find::Found;
+use multibeam_runner::runs::access::{RunAccess, wait_while};
+use multibeam_runner::runs::conclusion::written;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::services::served::Served;
 use multibeam_runner::{Conclusion, Notice, Notices, await_tries};
+use multibeam_state::{Activity, Phase, observe};
 use multibeam_view::layout::status_text;
 use multibeam_view::summary::findings;
 
@@ -16,44 +16,83 @@ use super::follow::look_on;
 use super::last_line::LastLine;
 use crate::args::ColorChoice;
 use crate::error::{CliError, Exit, OrFail as _};
+use crate::notices::notices;
 use crate::terminal::{columns, now, print_text, say, style, warn};
 use crate::view::Look;
 
 /// Follows a run until it has ended and its files are written, and gives the last status that was seen. `None` if the
-/// user leaves. `directory` is that of a run on this machine.
+/// user leaves.
 ///
 /// # Errors
 /// When the run cannot be watched or is stopped, or the output cannot be written.
 pub(crate) async fn to_the_end(
-    found: &Found,
-    directory: &RunDirectory,
+    access: &RunAccess,
     look: Look,
     last: &mut LastLine,
 ) -> Result<Option<RunStatus>, CliError> {
-    let watched = match found {
-        Found::Served(served) => match watch(served, look, last).await {
-            Ok(status) if status.verdict.is_none() => return Ok(None),
-            watched if served.is_service() => return after_tries(served, watched?).await,
-            // The program of the run may have closed its socket just now.
-            Err(error) if error.exit() != Exit::INCOMPLETE && current(served).await.is_ok() => {
-                return Err(error);
+    access.noting_suspension(&notices(), Box::pin(through_phases(access.clone(), look, last))).await
+}
+
+async fn through_phases(
+    mut access: RunAccess,
+    look: Look,
+    last: &mut LastLine,
+) -> Result<Option<RunStatus>, CliError> {
+    let (directory, watched) = loop {
+        match access {
+            RunAccess::Service(served) => {
+                let status = watch(&served, look, last).await?;
+                return if status.verdict.is_some() {
+                    after_tries(&served, status).await
+                } else {
+                    Ok(None)
+                };
             }
-            watched => watched,
-        },
-        Found::Left(_) => {
-            if is_under_way(directory) {
-                say("waiting for the last steps of the run, such as its plugins");
+            RunAccess::Starting(directory) => {
+                say("waiting for the run, which is starting");
+                let is_starting = |phase: &Phase| {
+                    matches!(phase, Phase::Active(Activity::Starting | Activity::Resuming))
+                };
+                if !unless_left(wait_while(&directory, is_starting)).await? {
+                    return Ok(None);
+                }
+                access = RunAccess::at(directory, &notices()).await?;
             }
-            Ok(RunStatus::default())
+            RunAccess::Running(directory, served) => match watch(&served, look, last).await {
+                Ok(status) if status.verdict.is_none() => return Ok(None),
+                // Otherwise its coordinator has ended just now.
+                Err(error)
+                    if error.exit() != Exit::INCOMPLETE && current(&served).await.is_ok() =>
+                {
+                    return Err(error);
+                }
+                watched => break (directory, watched),
+            },
+            RunAccess::Finishing(directory, step) => {
+                say(format_args!("waiting for the run, which is {step}"));
+                break (directory, Ok(RunStatus::default()));
+            }
+            RunAccess::Idle(_) => return Ok(Some(RunStatus::default())),
         }
     };
-    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
-    tokio::select! {
-        () = written(directory) => {}
-        _ = signals.asked() => return Ok(None),
+    if !unless_left(written(&directory)).await? {
+        return Ok(None);
     }
+    let is_only_stopped = |error: &CliError| {
+        error.exit() != Exit::INCOMPLETE && observe(&directory) == Phase::Stopped
+    };
     let has_ended = RunResults::of(directory.path()).is_some_and(|run| run.summary.ended.is_some());
-    if has_ended { Ok(Some(watched.unwrap_or_default())) } else { watched.map(Some) }
+    if has_ended || watched.as_ref().is_err_and(is_only_stopped) {
+        Ok(Some(watched.unwrap_or_default()))
+    } else {
+        watched.map(Some)
+    }
+}
+
+/// Waits for something. Returns `false` if the user leaves before.
+async fn unless_left(wait: impl Future<Output = ()>) -> Result<bool, CliError> {
+    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    Ok(tokio::select! { () = wait => true, _ = signals.asked() => false })
 }
 
 /// Waits while the failed specs of a run on services run again. `None` if the user leaves.

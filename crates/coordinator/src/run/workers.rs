@@ -60,6 +60,12 @@ impl ActiveRun {
         self.schedule(Input::Tick, now);
     }
 
+    /// Kills the processes of workers that are shutting down.
+    pub(crate) fn cut_teardown_short(&mut self, now: Moment) {
+        self.scheduler.cut_teardown_short();
+        self.schedule(Input::Tick, now);
+    }
+
     /// The names of the clusters that the run needs, and that have no worker although it is overdue.
     pub(crate) fn absent_clusters(&self) -> Vec<&str> {
         let present: BTreeSet<ClusterId> = self.workers.values().copied().collect();

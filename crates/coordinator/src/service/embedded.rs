@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use multibeam_history::History;
+use multibeam_model::RunId;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 
 use super::CoordinatorService;
+use crate::messages::ToHub;
 
 impl CoordinatorService {
     /// This service, for a coordinator that need not wait for suite processes of an earlier one, because none can be
@@ -34,6 +36,15 @@ impl CoordinatorService {
             target.suite.clone_from(suite);
         }
         spec
+    }
+
+    /// Kills the suite processes of a stopped run that are still cleaning up. The run stays open.
+    #[doc(hidden)]
+    pub async fn cut_teardown_short(&self, run: RunId) {
+        if let Ok(hub) = self.hub.active() {
+            // Without a hub, the processes end with their lease.
+            let _ = hub.tell(ToHub::CutTeardownShort { run }).await;
+        }
     }
 
     /// Says whether the last program of the run has ended before it had written everything. The run is then resumed

@@ -49,7 +49,7 @@ pub(crate) static LIMITS: Object = Object {
         optional(
             "grace",
             Ty::Duration { min: SECOND, max: HOUR },
-            "Time between interrupting a spec and killing its process, so that it can clean up. Default 30s.",
+            "Time that a hung spec gets to clean up before its process is killed. After a stop, the whole suite gets four times as long. Default 30s.",
         ),
         optional(
             "attempts",

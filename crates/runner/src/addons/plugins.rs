@@ -12,5 +12,6 @@ mod wanted;
 pub use plan::check;
 #[expect(deprecated, reason = "it was released")]
 pub use stage::last_status;
-pub use stage::{are_running, socket};
 pub use wanted::{PluginVariable, Plugins};
+
+pub use crate::results::runs::compat::without_phase::{are_running, socket};

@@ -1,7 +1,7 @@
 //! `--report-dir` and `--report-prefix`, as Kubernetes' suite has them: a fixed place for the JUnit file, and for
 //! everything else that the suite's processes write.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::results::runs::report_file::ReportFile;
 use crate::setup::suites::questions::has_flag;
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::{unwritten, write_beside, write_with};
+use crate::support::files::{copy_file, replaceable, unwritten, write_with};
 
 /// The suite's flag. Each process gets a directory of its own in place of its value.
 const FLAG: &str = "report-dir";
@@ -87,33 +87,52 @@ impl ReportDir {
         }
     }
 
+    /// Removes the reports that a run is going to write, so that those of an earlier run are not taken for its own.
+    /// Without `spec`, the targets are not known.
+    pub(crate) fn clear(&self, spec: Option<&RunSpec>) -> Result<(), Error> {
+        let junit = junit_name(&self.prefix);
+        let mut paths = Vec::from_iter(spec.is_none().then(|| self.path.join(&junit)));
+        let targets = spec.map_or(&[][..], |spec| &spec.targets);
+        for target in targets {
+            let folder = self.folder(&target.dir_name, targets.len());
+            paths.push(folder.join(&junit));
+            if wants_complete_reports(&target.suite.args) {
+                paths.extend([COMPLETE_JSON, COMPLETE_JUNIT].map(|name| folder.join(name)));
+            }
+        }
+        // A link stays, and a file that is mounted into a container can only be emptied.
+        let files = paths.iter().filter_map(|path| replaceable(path)).filter(|path| path.is_file());
+        for path in files.filter(|_| !self.prefix.contains('/')) {
+            fs::remove_file(&path)
+                .or_else(|_| fs::write(&path, ""))
+                .map_err(|error| unwritten(&path, error))?;
+        }
+        Ok(())
+    }
+
+    fn folder(&self, target: &str, targets: usize) -> PathBuf {
+        if targets == 1 { self.path.clone() } else { self.path.join(target) }
+    }
+
     /// Copies the files of a run into the report directory.
     pub(crate) fn fill(&self, run: &RunDirectory, summary: &RunJson) -> Result<(), Error> {
         let run = run.path();
         for target in &summary.targets {
             let Some(suite) = &target.suite else { continue };
             let from = run.join(&target.dir);
-            let to = match summary.targets.len() {
-                1 => self.path.clone(),
-                _ => self.path.join(&target.dir),
-            };
-            copy(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
+            let to = self.folder(&target.dir, summary.targets.len());
+            copy_file(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
             if wants_complete_reports(&suite.arguments) {
-                copy(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
+                copy_file(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
                 let (report, path) = (ReportFile::of(run, target)?, to.join(COMPLETE_JUNIT));
                 write_with(&path, |out| {
                     junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
                 })?;
             }
             let files = from.join(SUITE_FILES);
-            files_below(&files).try_for_each(|name| copy(&files.join(&name), &to.join(&name)))?;
+            files_below(&files)
+                .try_for_each(|name| copy_file(&files.join(&name), &to.join(&name)))?;
         }
         Ok(())
     }
-}
-
-fn copy(from: &Path, to: &Path) -> Result<(), Error> {
-    fs::create_dir_all(to.parent().unwrap_or(to))
-        .and_then(|()| write_beside(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))
-        .map_err(|error| unwritten(to, error))
 }

@@ -8,21 +8,23 @@ mod written;
 
 use std::path::{Path, PathBuf};
 
-use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::own::is_foreign;
 #[doc(hidden)]
 pub use multibeam_report::clusters::ByCluster;
 use multibeam_report::page::render;
 use multibeam_results::Conclusion;
-use multibeam_results::layout::{PAGE, RUN_JSON};
+use multibeam_results::layout::PAGE;
 use multibeam_results::triage::Triage;
+use multibeam_state::Owner;
 pub use written::{KnownCause, Written};
 
 use crate::results::runs::checksums::{is_sealed, seal};
+pub use crate::results::runs::compat::without_phase::add;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::read::RunResults;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, write_file};
+use crate::results::runs::summary::add_causes;
+use crate::support::error::Error;
+use crate::support::files::write_file;
 use crate::support::notice::Notices;
 
 /// Writes the page of a run, or of another tool's results; without a name, of the newest run. Gives its path.
@@ -43,11 +45,7 @@ pub fn write(
         }
         None => {
             let found = RunResults::open(results, run)?;
-            let usual = found.directory.join(PAGE);
-            // A run that is named by its directory may lie elsewhere.
-            let at = found.directory.parent().filter(|at| !at.as_os_str().is_empty());
-            let place = at.unwrap_or(Path::new(".")).to_owned();
-            (text(&found.directory, &place, RunAt::Here(&place))?, usual)
+            (text_in_place(&found.directory)?, found.directory.join(PAGE))
         }
     };
     let path = output.map_or(usual, Path::to_owned);
@@ -58,7 +56,13 @@ pub fn write(
 /// Writes the page of a run that has just ended, and the checksums of its files. The run is not worse without them,
 /// so the user only gets a note if that fails. `place` is where commands find the run, and `results` has earlier
 /// runs.
-pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices) -> Written {
+pub(crate) fn finish(
+    owner: &Owner,
+    results: &Path,
+    place: RunAt<'_>,
+    notices: &Notices,
+) -> Written {
+    let directory = owner.path();
     let path = directory.join(PAGE);
     let Some(found) = RunResults::of(directory) else { return Written::default() };
     let input = own::input(found.clone(), results, place).and_then(|input| {
@@ -68,7 +72,7 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
     let written = match input {
         Ok((run, omissions)) => {
             let written = Written::new(run, omissions, path);
-            if !is_sealed && let Err(error) = add_causes(&directory.join(RUN_JSON), &written) {
+            if !is_sealed && let Err(error) = add_causes(owner, &written) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
             written
@@ -81,18 +85,23 @@ pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices
     };
     if !is_sealed
         && found.summary.ended.is_some()
-        && let Err(error) = seal(&found)
+        && let Err(error) = seal(owner, &found)
     {
         notices.note(format_args!("the files of the run have no checksums: {error}"));
     }
     written
 }
 
-/// Adds the causes and clusters of failures to `run.json`. They are read from the run's files.
-fn add_causes(summary: &Path, written: &Written) -> Result<(), Error> {
-    let text = read(summary, SUMMARY as usize).or_fail(ErrorKind::Environment)?;
-    let whole = written.with_causes(&String::from_utf8_lossy(&text));
-    if whole.as_bytes() == text { Ok(()) } else { write_file(summary, whole.as_bytes()) }
+/// Writes only the page of a run.
+pub(crate) fn refresh(owner: &Owner) -> Result<(), Error> {
+    write_file(&owner.path().join(PAGE), text_in_place(owner.path())?.as_bytes())
+}
+
+/// The page of a run that may lie outside of the usual results directory.
+fn text_in_place(directory: &Path) -> Result<String, Error> {
+    let place =
+        directory.parent().filter(|at| !at.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    text(directory, place, RunAt::Here(place))
 }
 
 /// Reads the page's path, the causes, and the failures of a run that another program has finished.

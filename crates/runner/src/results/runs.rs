@@ -1,7 +1,9 @@
 //! Runs and their results: finding who serves a run, fetching, and exporting. The crate `reader` reads the files.
 
+#[doc(hidden)]
+pub mod access;
 pub(crate) mod checksums;
-mod compat;
+pub(crate) mod compat;
 pub mod conclusion;
 pub(crate) mod earlier;
 pub mod export;
@@ -12,14 +14,16 @@ pub mod list;
 pub mod log;
 pub mod past;
 pub mod paste;
+mod process;
 pub mod read;
 pub mod report_file;
 pub mod scrub;
 pub mod status;
 pub mod stop;
 pub mod stored;
+pub(crate) mod summary;
 pub mod timeline;
 #[doc(hidden)]
-pub mod turn;
+pub mod write;
 
 pub use compat::rerun;

@@ -160,6 +160,9 @@ impl<'a> Again<'a> {
                     notices.info(format_args!("{why}: the specs that run again are stopped"));
                     cut_short = Some(why);
                     handle.control().stop();
+                    if control.is_cut_short() {
+                        handle.control().cut_short();
+                    }
                 }
                 () = control.next_request(), if cut_short.is_some() => handle.control().leave(),
                 event = handle.next_event() => match event {
@@ -167,6 +170,9 @@ impl<'a> Again<'a> {
                         if let What::TargetEnded { target, verdict, .. } = event.what {
                             ended(target.0 as usize, verdict);
                         }
+                    }
+                    Some(Event::Stopping { elapsed, limit }) if elapsed.as_secs() == 2 => {
+                        notices.info(format_args!("the suite is cleaning up, for at most {} s", limit.as_secs()));
                     }
                     Some(_) => has_started = true,
                     None => break,

@@ -14,6 +14,7 @@ use super::request::Request;
 use crate::addons::report_dir::ReportDir;
 use crate::addons::triage::examine::is_certified;
 use crate::results::runs::find;
+use crate::setup::suites::selection::Selection;
 use crate::support::files::{MAX_TEXT, read};
 
 /// The version of `report-dir.json`.
@@ -80,4 +81,9 @@ pub(super) fn take_dry_run(run: &mut Run) -> bool {
         run.location.results = Some(dry_runs(&run.notices));
     }
     is_dry
+}
+
+/// Whether a selection still has the switch for a dry run, which is then refused.
+pub(super) fn asks_for_dry_run(selection: &Selection) -> bool {
+    take_switch(&mut selection.args.clone(), &DRY_RUN_FLAGS) == Some(true)
 }

@@ -237,10 +237,10 @@ fn elsewhere(
     tries.filter(is_usable).collect()
 }
 
-/// Whether a try was ended by a cancel, as those on services are. What that has interrupted says nothing.
+/// Whether a try was ended by a stop or a cancel. What that has interrupted says nothing.
 fn is_cut_short(found: &RunResults, reported: &Reported<'_>) -> bool {
     let mut all = reported.nodes.iter().chain(reported.specs.iter().map(|spec| &spec.report));
-    found.summary.cancelled_by.is_some() && all.any(|report| Fate::read(report) == Fate::CutShort)
+    found.summary.is_cut_short() && all.any(|report| Fate::read(report) == Fate::CutShort)
 }
 
 /// Counts the tries, which are the targets of `found` in the order of [`Plan::targets`].

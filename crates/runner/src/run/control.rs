@@ -2,7 +2,7 @@
 
 use tokio::sync::watch;
 
-use crate::services::served::Served;
+use crate::services::served::{Served, user_name};
 use crate::support::error::{Error, ErrorKind};
 
 /// Asks a run to end, from any task. The run obeys while its [`Handle`](super::Handle) is polled.
@@ -12,17 +12,25 @@ pub struct Control(watch::Sender<Requests>);
 #[derive(Debug, Default)]
 struct Requests {
     stop: bool,
-    cancel: bool,
+    /// Who has cancelled the run.
+    cancel: Option<String>,
+    cut_short: bool,
     leave: bool,
     /// The run, once its coordinator has it.
     served: Option<Served>,
 }
 
 impl Control {
-    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, clean up in their
-    /// cluster, and have no result yet. A run on a coordinator service cannot be stopped, and is left.
+    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, the suite is
+    /// torn down, and a resume runs them again. A run on a coordinator service cannot be stopped, and is left.
     pub fn stop(&self) {
         self.0.send_modify(|requests| requests.stop = true);
+    }
+
+    /// Kills what is still cleaning up after a stop. The results are written, and the run can be resumed.
+    #[doc(hidden)]
+    pub fn cut_short(&self) {
+        self.0.send_modify(|requests| requests.cut_short = true);
     }
 
     /// Cancels the run for good, as soon as it has started. With `force`, running specs are killed. This returns when
@@ -31,13 +39,24 @@ impl Control {
     /// # Errors
     /// When the coordinator refuses, or does not answer.
     pub fn cancel(&self, force: bool) -> impl Future<Output = Result<(), Error>> + Send + use<> {
-        self.0.send_modify(|requests| requests.cancel = true);
+        self.cancel_as(user_name(), force)
+    }
+
+    pub(crate) fn cancel_as(
+        &self,
+        by: String,
+        force: bool,
+    ) -> impl Future<Output = Result<(), Error>> + Send + use<> {
+        self.0.send_modify(|requests| {
+            requests.cancel = Some(by.clone());
+            requests.cut_short |= force;
+        });
         let mut requests = self.0.subscribe();
         async move {
             let started = requests.wait_for(|requests| requests.served.is_some()).await;
             let served = started.ok().and_then(|requests| requests.served.clone());
             let mut served = served.ok_or_else(|| Error::input("the run has not started"))?;
-            served.cancel(force).await?;
+            served.cancel_as(by, force).await?;
             Ok(())
         }
     }
@@ -53,7 +72,19 @@ impl Control {
     }
 
     pub(super) fn is_cancelled(&self) -> bool {
-        self.0.borrow().cancel
+        self.cancelled_by().is_some()
+    }
+
+    pub(super) fn cancelled_by(&self) -> Option<String> {
+        self.0.borrow().cancel.clone()
+    }
+
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.0.borrow().cut_short
+    }
+
+    pub(super) async fn cut_short_requested(&self) {
+        self.until(|requests| requests.cut_short).await;
     }
 
     pub(super) async fn stop_requested(&self) {
@@ -68,7 +99,7 @@ impl Control {
 
     /// Waits until the run is asked to end in any way.
     pub(super) async fn end_requested(&self) {
-        self.until(|requests| requests.stop || requests.cancel || requests.leave).await;
+        self.until(|requests| requests.stop || requests.cancel.is_some() || requests.leave).await;
     }
 
     /// Waits for the next request of any kind.

@@ -18,11 +18,12 @@ use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_results::layout::{JUNIT, LOG, REPORT, RunDirectory};
 use multibeam_results::run_json::{SpecsJson, SuiteJson};
 use multibeam_results::{RunJson, TargetJson};
+use multibeam_state::Owner;
 use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 
-use crate::addons::plugins::records::concluded;
 use crate::results::runs::report_file::ReportFile;
+use crate::results::runs::summary::update;
 use crate::setup::suites::cache;
 use crate::support::clock::go_now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -44,9 +45,10 @@ pub fn dry_runs(notices: &Notices) -> PathBuf {
 /// Writes the files of the targets and the summary. The run has ended then, unless it has plugins.
 pub(super) async fn write(
     spec: &RunSpec,
-    directory: &RunDirectory,
+    owner: &Owner,
     notices: &Notices,
 ) -> Result<RunJson, Error> {
+    let directory = owner.directory();
     let (started, seed) = (go_now(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
     let mut targets = Vec::new();
     for target in &spec.targets {
@@ -64,8 +66,7 @@ pub(super) async fn write(
         targets,
         ..RunJson::new(directory.name(), started)
     };
-    let (summary, path) = (concluded(summary, directory.path()), directory.summary());
-    write_with(&path, |out| summary.write(out))?;
+    let summary = update(owner, summary)?;
     notices.warn(format_args!(
         "this is a dry run: no spec runs, and {} shows the selected ones as passed",
         directory.path().display()

@@ -11,7 +11,7 @@ use tonic::{Code, Status, Streaming};
 use super::handle::{Event, FrontEnd, Handle};
 use crate::results::runs::status::current;
 use crate::services::connect;
-use crate::services::own_workers::Workers;
+use crate::services::embedded::Embedded;
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::notice::Notices;
@@ -28,18 +28,18 @@ pub fn watch(served: Served) -> Handle<RunStatus> {
     })
 }
 
-/// Follows a run until it ends, is stopped, or is left, and gives its last status. `workers` are those of a run in
+/// Follows a run until it ends, is stopped, or is left, and gives its last status. `embedded` has the parts of a run in
 /// this process.
 pub(super) async fn follow(
     served: &Served,
-    workers: Option<&Workers>,
+    embedded: Option<&Embedded>,
     front: &FrontEnd,
 ) -> Result<RunStatus, Error> {
     let control = &front.control;
     let stopped = async {
-        let Some(workers) = workers else { return std::future::pending().await };
+        let Some(embedded) = embedded else { return std::future::pending().await };
         control.stop_requested().await;
-        workers.stop().await;
+        stop(embedded, front).await;
         if control.is_cancelled() {
             // The run comes to its own end.
             std::future::pending().await
@@ -54,11 +54,36 @@ pub(super) async fn follow(
     };
     front.send(Event::Following).await;
     tokio::select! {
-        relayed = relay(served, workers.is_none(), updates, &mut status, front) => relayed?,
+        relayed = relay(served, embedded.is_none(), updates, &mut status, front) => relayed?,
         () = stopped => front.send(Event::Stopped).await,
-        left = control.left(workers.is_none()) => return Err(left),
+        left = control.left(embedded.is_none()) => return Err(left),
     }
     Ok(status)
+}
+
+/// Stops the workers, and shows that their suites are cleaning up.
+async fn stop(embedded: &Embedded, front: &FrontEnd) {
+    let limit = embedded.spec().map(|spec| spec.limits).unwrap_or_default().teardown();
+    let progress = async {
+        for elapsed in (0..).map(Duration::from_secs) {
+            front.send(Event::Stopping { elapsed, limit }).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    let cut_short = async {
+        front.control.cut_short_requested().await;
+        // A worker in a pod may not have heard of the stop yet.
+        loop {
+            embedded.cut_teardown_short().await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = progress => {}
+        () = embedded.workers.stop() => {}
+        () = cut_short => {}
+    }
 }
 
 /// Passes updates on until the run has ended.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures::{Stream, StreamExt as _};
 use multibeam_aggregator::render::Feed;
@@ -38,6 +39,14 @@ pub enum Event {
     Stopped,
     /// No event follows. The results are written next.
     Ended,
+    /// The run was asked to stop, and its suite is cleaning up. This comes again every second.
+    #[doc(hidden)]
+    Stopping {
+        /// How long that has taken.
+        elapsed: Duration,
+        /// How long it may take.
+        limit: Duration,
+    },
 }
 
 /// A run that is under way, and a stream of its events.

@@ -1,7 +1,7 @@
-//! Looks behind known failures.
+//! Looks behind known failures and stops.
 //!
-//! A process with a failed spec exits with 1, whatever its `TestMain` finds afterwards, such as a leak. So if notes
-//! would let such a suite pass, the specs that shared a process with a failure have to pass once more without it.
+//! A process with a failed or interrupted spec exits with 1, whatever its `TestMain` finds afterwards, such as a leak.
+//! So before notes or a resume let such a suite pass, the passed specs of those processes have to pass once more.
 //! Those of an Ordered container run in their order, without the rest of it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,11 +11,13 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::argv::quote_meta;
 use multibeam_ginkgo::compat::Fate;
+use multibeam_model::SessionId;
+use multibeam_model::compat::Round;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::record::RunRecord;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::squeeze;
-use multibeam_results::RunJson;
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_text::count;
 use multibeam_worker::agent::host::directory_of;
@@ -26,9 +28,8 @@ use multibeam_worker::suite::process::{GuardProgram, Launch, spawn};
 use super::again::{Again, focus_on};
 use crate::addons::triage::reported::{Reported, Spec};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::notice::Notices;
 
-/// Whether a failed spec may hide a failure of one of these suites.
+/// Whether a stop may hide a failure of one of these suites.
 pub(super) async fn is_possible(spec: &RunSpec) -> bool {
     for target in &spec.targets {
         if may_fail_in_main(Path::new(&target.suite.binary)).await {
@@ -38,38 +39,44 @@ pub(super) async fn is_possible(spec: &RunSpec) -> bool {
     false
 }
 
-/// Says that nobody can look behind the failures of a suite in pods or on services. Kubernetes'
-/// suite, which tells its version, hides nothing.
-pub(super) fn note_unseen(run: &RunJson, notices: &Notices) {
-    let failed = run.targets.iter().filter(|target| !target.failures.is_empty());
-    if failed.filter_map(|target| target.suite.as_ref()).any(|suite| suite.version.is_none()) {
-        notices.note(
-            "cannot tell whether a known failure hides one of TestMain, because the suite is not \
-             on this host",
-        );
+/// Removes the targets whose suite has no `TestMain` that could fail.
+pub(super) async fn keep_possible(targets: &mut BTreeSet<String>, spec: &RunSpec) {
+    for target in &spec.targets {
+        if !may_fail_in_main(Path::new(&target.suite.binary)).await {
+            targets.remove(Round::read(spec.mode.as_ref(), &target.name).target);
+        }
     }
 }
 
-/// What the failures of a run have hidden. An interrupt leaves the run [`Kind::Unexamined`].
-pub(super) async fn uncover(again: Again<'_>) -> Result<Vec<Problem>, Error> {
+/// What failures and stops have hidden in some targets. An interrupt leaves the run [`Kind::Unexamined`].
+pub(super) async fn uncover(
+    again: Again<'_>,
+    wanted: &BTreeSet<String>,
+    record: &RunRecord,
+) -> Result<Vec<Problem>, Error> {
+    let (kind, cause, folder) = if again.first.summary.verdict == Some(Verdict::Passed) {
+        (Kind::MaskedByStop, "a stop", "after-stop")
+    } else {
+        (Kind::Masked, "a known failure", "without-known")
+    };
     let masked = |target: &TargetSpec, how: String| Problem {
         target: target.name.clone(),
-        ..Problem::new(Kind::Masked).about(how)
+        ..Problem::new(kind).about(how)
     };
     let mut problems = Vec::new();
     let mut targets = Vec::new();
-    for result in again.first.summary.targets.iter().filter(|result| !result.failures.is_empty()) {
+    for result in &again.first.summary.targets {
         let target = again.target(result)?;
-        if !may_fail_in_main(Path::new(&target.suite.binary)).await {
+        if !wanted.contains(&target.name) {
             continue;
         }
         let reported = Reported::read(again.first, result)?;
-        let Neighbours { by_filter, inseparable } = Neighbours::find(&reported);
+        let Neighbours { by_filter, inseparable } = Neighbours::find(&reported, record);
         problems.extend(inseparable.into_iter().map(|text| Problem {
             kind: Kind::Inseparable,
             ..masked(target, format!("{:?}", squeeze(text)))
         }));
-        if by_filter.is_empty() {
+        if by_filter.is_empty() && !result.failures.is_empty() {
             let has_passed = tokio::select! {
                 has_passed = passes_without_tests(&again, target) => has_passed?,
                 () = again.control.end_requested() => return Ok(vec![Problem::new(Kind::Unexamined)]),
@@ -94,7 +101,7 @@ pub(super) async fn uncover(again: Again<'_>) -> Result<Vec<Problem>, Error> {
         }
         if specs > 0 {
             again.notices.info(format_args!(
-                "{}: running {} again, because a known failure hides the status of TestMain",
+                "{}: running {} again, because {cause} hides the status of TestMain",
                 target.name,
                 count(specs, "spec")
             ));
@@ -109,14 +116,14 @@ pub(super) async fn uncover(again: Again<'_>) -> Result<Vec<Problem>, Error> {
     let found = found?;
     for ((target, result), number) in targets.iter().zip(&found.summary.targets).zip(1..) {
         if result.verdict != Some(Verdict::Passed) {
-            let dir = again.keep(&found, result, &format!("without-known-{number}"))?;
+            let dir = again.keep(&found, result, &format!("{folder}-{number}"))?;
             problems.push(masked(target, format!("see {dir}")));
         }
     }
     Ok(problems)
 }
 
-/// The texts of the specs that have passed in a process with a failure.
+/// The texts of the specs that have passed in a process with a failure, or in one that did not come to its end.
 #[derive(Default)]
 struct Neighbours<'a> {
     /// By the label filter that keeps a failed spec with the same text out. Most need none.
@@ -126,7 +133,7 @@ struct Neighbours<'a> {
 }
 
 impl<'a> Neighbours<'a> {
-    fn find(reported: &'a Reported<'_>) -> Self {
+    fn find(reported: &'a Reported<'_>, record: &RunRecord) -> Self {
         let process =
             |spec: &Spec<'_>| (spec.session.map(|own| own.session), spec.report.parallel_process);
         let specs = || reported.specs.iter();
@@ -138,7 +145,9 @@ impl<'a> Neighbours<'a> {
         let unwanted_texts: BTreeSet<_> = unwanted.iter().map(|id| id.text()).collect();
         let mut found = Self::default();
         for spec in specs() {
-            if spec.fate != Fate::Passed || !processes.contains(&process(spec)) {
+            if spec.fate != Fate::Passed
+                || !processes.contains(&process(spec)) && !was_cut_off(spec, record)
+            {
                 continue;
             }
             let text = spec.id.text();
@@ -155,6 +164,14 @@ impl<'a> Neighbours<'a> {
         }
         found
     }
+}
+
+/// Whether the process of a spec was stopped, cancelled, or lost.
+fn was_cut_off(spec: &Spec<'_>, record: &RunRecord) -> bool {
+    let session = spec.session.and_then(|own| record.sessions.get(&SessionId(own.session)));
+    session.into_iter().flat_map(|session| &session.processes).any(|(id, process)| {
+        i64::from(id.number.0) == spec.report.parallel_process && process.ended != Some(true)
+    })
 }
 
 fn labels(spec: &SpecId) -> BTreeSet<&str> {

@@ -4,17 +4,19 @@ use std::path::Path;
 
 use multibeam_model::run::RunSpec;
 use multibeam_proto::coordinator::v1::SubmitRequest;
-use multibeam_results::layout::RunDirectory;
+use multibeam_state::Owner;
 
 use super::compat;
+use super::control::Control;
 use super::options::Options;
 use super::request::Request;
 use super::resolve::Resolved;
-use crate::addons::plugins::plan::Plan;
-use crate::addons::plugins::stage::{self, Stage};
+use crate::addons::plugins::stage;
 use crate::addons::shards::Job;
+use crate::results::runs::access::own;
 use crate::results::runs::find;
-use crate::services::directory::{self, Claim};
+use crate::services::claim::Claim;
+use crate::services::directory;
 use crate::services::embedded::Start;
 use crate::services::limits::Limit;
 use crate::services::served::Served;
@@ -22,37 +24,27 @@ use crate::support::error::Error;
 
 /// Where a run is about to start.
 pub(super) enum Prepared {
-    InThisProcess(Start, RunDirectory, Claim),
+    InThisProcess(Box<Claim>),
     OnService(Box<Served>, SubmitRequest),
 }
 
-impl Prepared {
-    /// The plugins of the run: those of a `new` one, or those that were saved with it.
-    pub(super) fn plugins(&self, new: Option<Plan>) -> Result<Option<Stage>, Error> {
-        match self {
-            Self::InThisProcess(_, directory, claim) => Stage::new(new, directory, claim),
-            Self::OnService(..) => Ok(None),
-        }
-    }
-}
-
-pub(super) async fn prepare(run: &mut Resolved) -> Result<Prepared, Error> {
+pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Prepared, Error> {
     let Resolved { location, resumes, notices, .. } = &*run;
     Ok(match (&run.start, &location.endpoint) {
         (Start::New(spec), None) => {
-            let (directory, claim) = directory::create(location.results(), &spec.name)?;
-            save(run, spec, &directory).inspect_err(|_| directory::remove(&directory))?;
-            Prepared::InThisProcess(run.start.clone(), directory, claim)
+            let claim = Claim::create(location.results(), &spec.name, control).await?;
+            save(run, spec, &claim.owner).inspect_err(|_| directory::remove(claim.directory()))?;
+            Prepared::InThisProcess(Box::new(claim))
         }
-        (Start::Resume { .. }, None) => {
-            let (directory, claim) =
-                find::claim_open(location.results(), resumes.as_deref()).await?;
+        (&Start::Resume { force }, None) => {
+            let directory = find::resumable(location.results(), resumes.as_deref())?;
+            let owner = own(&directory, notices).await?;
             Job::ensure_same_shard(run.shards.shard, &directory)?;
             let stored = Request::load(&directory)?;
             let is_whole = stored.is_some();
             run.continue_with(stored.unwrap_or_else(|| compat::request(&directory)), is_whole)?;
             run.request.save(&directory)?;
-            Prepared::InThisProcess(run.start.clone(), directory, claim)
+            Prepared::InThisProcess(Box::new(Claim::resume(owner, force, control).await?))
         }
         (Start::New(spec), Some(urls)) => {
             // The run has no id yet.
@@ -100,13 +92,14 @@ fn continue_on_service(run: &mut Resolved, stored: Option<Request>) -> Result<()
 }
 
 /// Saves the options, and the plans that were made of them, for the program that resumes the run.
-fn save(run: &Resolved, spec: &RunSpec, directory: &RunDirectory) -> Result<(), Error> {
+fn save(run: &Resolved, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
+    let directory = owner.directory();
     run.request.save(directory)?;
     save_coverage_sources(run, directory.path())?;
     run.shards.save(spec, directory)?;
     run.changing_names.save(directory)?;
     run.contexts.save(directory)?;
-    stage::save(run.plugins.as_ref(), spec, directory, &run.notices)?;
+    stage::save(run.plugins.as_ref(), spec, owner, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }
 

@@ -26,6 +26,7 @@ use crate::services::embedded::Start;
 use crate::services::limits::Limit;
 use crate::setup::run_file::cell::Cell;
 use crate::setup::run_file::disk::Extent;
+use crate::setup::run_file::load::load as load_file;
 use crate::setup::run_file::load::{Loaded, load_cell};
 use crate::setup::suites::selection::{self, Purpose, Selection};
 use crate::setup::suites::{releases, repo_list};
@@ -358,7 +359,21 @@ async fn load(
     let suites = is_here && in_cluster.is_none();
     let results = location.results.is_none() && (is_here || !run.is_detached);
     let extent = Extent { suites, kubeconfigs: is_here, results };
-    let mut loaded = run.read(path, wanted, purpose, extent).await?;
+    let loaded = run.read(path, wanted, purpose, extent).await;
+    if matches!(run.source, Source::Described(..)) && !compat::asks_for_dry_run(wanted) {
+        // This comes before all else that can fail or take long. For that, the targets are read without their files.
+        let unchecked = match (&loaded, path) {
+            (Err(_), Some(path)) => {
+                load_file(path, options.mode, Extent::NOTHING, &Notices::default()).ok()
+            }
+            _ => None,
+        };
+        let file = loaded.as_ref().ok().or(unchecked.as_ref());
+        let reports = file.map_or(Ok(options.clone()), |file| options.or(&file.options))?.reports();
+        let spec = file.filter(|_| loaded.is_ok() || run.target.is_none()).map(|file| &file.run);
+        reports.map_or(Ok(()), |reports| reports.clear(spec))?;
+    }
+    let mut loaded = loaded?;
     if !is_here || loaded.plugins.is_alone {
         return Ok(loaded);
     }

@@ -1,19 +1,21 @@
-//! A run that has started, and the steps after its end: its files are written, and its parts are shut down.
+//! A run that has started, and the files that are written when its suite has ended.
 
 use std::time::Duration;
 
 use multibeam_model::status::RunStatus;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
+use multibeam_state::{Activity, Owner, Phase, Step};
 
 use super::handle::FrontEnd;
 use super::resolve::Resolved;
 use crate::addons::coverage::spool::Spool;
 use crate::addons::snapshot;
 use crate::results::history::LocalHistory;
-use crate::results::runs::fetch::{fetch_all, mark_stopped};
+use crate::results::runs::fetch::{FetchError, write_all};
+use crate::results::runs::summary::compose;
 use crate::results::runs::{files, timeline};
-use crate::services::directory::Claim;
+use crate::services::directory::enter;
 use crate::services::embedded::Embedded;
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind};
@@ -26,13 +28,13 @@ pub(super) struct Started {
     pub(super) served: Served,
     pub(super) directory: RunDirectory,
     /// The coordinator, ledger, and workers in this process; `None` if services run the run.
-    pub(super) embedded: Option<(Embedded, Claim)>,
+    pub(super) embedded: Option<Embedded>,
     pub(super) spool: Spool,
 }
 
 /// A run whose suite has ended or was stopped, and whose files are written.
 pub(super) struct Ended {
-    pub(super) directory: RunDirectory,
+    pub(super) owner: Owner,
     pub(super) status: RunStatus,
     pub(super) summary: RunJson,
     /// Whether its report directory was filled. If not, the run still gets its plugins and its page.
@@ -42,16 +44,20 @@ pub(super) struct Ended {
 pub(super) async fn collect(
     run: &Resolved,
     started: &mut Started,
+    owner: Owner,
     followed: Result<RunStatus, Error>,
     front: &FrontEnd,
 ) -> Result<Ended, Error> {
     let notices = &run.notices;
     let served = started.served.clone();
     let (id, path) = (&served.run, started.directory.path().to_owned());
-    let reports = fetch_all(&served.results, id, &path);
+    let reports = async {
+        let suite = write_all(&served.results, id, &owner.phase(), &owner).await?.suite;
+        // For the next steps and the caller, a target that was stopped has no verdict.
+        Ok::<_, FetchError>(compose(suite, &Phase::Active(Activity::Running), &path))
+    };
     let mut status = match followed {
         Ok(status) => status,
-        Err(error) if started.embedded.is_none() => return Err(error),
         Err(error) => {
             let is_left = error.kind() == ErrorKind::Interrupted;
             let error = if is_left { error } else { notices.announce(error) };
@@ -60,13 +66,14 @@ pub(super) async fn collect(
             return Err(error);
         }
     };
+    enter(&owner, Step::Reports.into());
     timeline::fetch(&served, &path).await;
     let written = started.unless_a_part_fails(reports).await.map_err(|error| {
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
     // The many rounds of one run would push all other runs out of the history.
-    if let Some((embedded, _)) = &started.embedded
+    if let Some(embedded) = &started.embedded
         && !written.as_ref().is_ok_and(RunJson::is_repeated)
     {
         LocalHistory::new(started.directory.results()).keep(&embedded.durations().await, notices);
@@ -75,11 +82,7 @@ pub(super) async fn collect(
     if let Ok(RunJson { ended: Some(_), verdict, .. }) = &written {
         status.verdict = status.verdict.or(*verdict);
     }
-    let marked = written.and_then(|summary| match status.verdict {
-        None => mark_stopped(&summary, &path).map(|_| summary),
-        Some(_) => Ok(summary),
-    });
-    let summary = marked.map_err(|error| {
+    let summary = written.map_err(|error| {
         Error::from_source(ErrorKind::Environment, error).hint(format!(
             "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
         ))
@@ -92,17 +95,9 @@ pub(super) async fn collect(
     crate::addons::coverage::collect::collect(&path, notices);
     // A run with plugins has not ended yet, and takes its snapshots after them.
     snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
-    let directory = started.directory.clone();
     let reports = run.request.options.reports();
-    let report_dir_filled = reports.map_or(Ok(()), |to| to.fill(&directory, &summary));
-    Ok(Ended { directory, status, summary, report_dir_filled })
-}
-
-pub(super) async fn clean_up(started: Started) -> Result<(), Error> {
-    match started.embedded {
-        Some((embedded, _claim)) => embedded.end().await,
-        None => Ok(()),
-    }
+    let report_dir_filled = reports.map_or(Ok(()), |to| to.fill(&started.directory, &summary));
+    Ok(Ended { owner, status, summary, report_dir_filled })
 }
 
 impl Started {
@@ -111,7 +106,7 @@ impl Started {
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
         match &self.embedded {
-            Some((embedded, _)) => embedded.unless_it_fails(work).await,
+            Some(embedded) => embedded.unless_it_fails(work).await,
             None => Ok(work.await),
         }
     }

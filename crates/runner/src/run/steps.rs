@@ -3,29 +3,32 @@
 //! 1. [`resolve`] reads what to run, and downloads Kubernetes' suite if that is needed.
 //! 2. [`check`] looks at the clusters and into the suites. It creates nothing but the user's report directory.
 //! 3. [`prepare`] makes or locks the run's directory, or connects to a coordinator service.
-//! 4. [`start`] starts a coordinator, a ledger (the store of results), and workers in this process, or submits the run
-//!    to the service.
+//! 4. [`start`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
+//!    is submitted instead.
 //! 5. [`follow`] passes the events on until the suite ends or is stopped.
 //! 6. [`collect`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
-//! 7. [`clean_up`] removes worker pods and closes the ledger, also after an error.
+//! 7. [`Embedded::end`] removes worker pods and closes the ledger, also after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
 //! 9. [`examine_results`] compares the results with known and earlier failures.
 //! 10. [`add_page`] makes the page of the run from its files.
 //! 11. [`confirm_failures`] runs failed specs again, if that is wanted.
 //!
-//! [`execute`] calls steps 2 and 3, and [`perform`] the others.
-//! What happens to a test during step 5 is in docs/architecture.md.
+//! [`execute`] calls steps 2 and 3, and [`in_this_process`] or [`on_service`] the others.
+//! docs/architecture.md has the phases of these steps, and what happens to a test during step 5.
 
-use std::future::pending;
-use std::path::Path;
+use std::future::{pending, ready};
 
 use futures::future::OptionFuture;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
+use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARK;
+use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
+use multibeam_results::problem::Kind;
 use multibeam_results::status::status_of;
+use multibeam_state::{Activity, Owner, Phase, Step};
 
 use super::context::Contexts;
 use super::control::Control;
@@ -34,10 +37,10 @@ use super::handle::{Event, FrontEnd, Handle};
 use super::outcome::{Detached, Outcome};
 use super::prepare::{Prepared, prepare, save_coverage_sources};
 use super::resolve::{Resolved, resolve};
-use super::started::{Ended, Started, clean_up, collect};
+use super::started::{Ended, Started, collect};
 use super::submit::submit;
 use super::triage::{confirm_failures, examine_results};
-use super::{checks, dry, follow};
+use super::{checks, dry, follow, masked};
 use crate::addons::coverage::sources::Sources;
 use crate::addons::coverage::spool::Spool;
 use crate::addons::plugins::stage::Stage;
@@ -47,18 +50,19 @@ use crate::addons::triage::{repeat, stored};
 use crate::results::history::LocalHistory;
 use crate::results::page;
 use crate::results::runs::checksums::{reopen, write_listed};
-use crate::results::runs::fetch::unmark_stopped;
-use crate::results::runs::find;
 use crate::results::runs::paste::{RunAt, command};
-use crate::results::runs::turn::Turn;
-use crate::services::directory::{self, unfinished_mark};
+use crate::results::runs::write::{Writer, own_copy};
+use crate::results::runs::{fetch, find, summary};
+use crate::services::claim::Claim;
+use crate::services::directory::enter;
 use crate::services::embedded::{self, Embedded, Start};
 use crate::services::served::Served;
 use crate::services::site;
 use crate::setup::run_file::origin::Origin;
-use crate::support::error::{Error, both};
-use crate::support::files::write_file;
+use crate::support::clock::now;
+use crate::support::error::{Error, ErrorKind, both};
 use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 impl Run {
     /// Starts the run.
@@ -87,9 +91,20 @@ impl Resolved {
         Handle::new(|front| execute(self, front))
     }
 
-    /// Waits until no command writes into the run's directory.
-    pub(super) async fn turn(&self, directory: &Path, control: &Control) -> Option<Turn> {
-        Turn::of_run(directory, control.next_request(), &self.notices).await
+    /// Owns the directory of a run on services, unless the user ends the wait for another command.
+    pub(super) async fn own_copy(
+        &self,
+        directory: &RunDirectory,
+        control: &Control,
+    ) -> Result<Owner, Error> {
+        tokio::select! {
+            biased;
+            owner = own_copy(directory.path(), &self.notices) => owner,
+            () = control.next_request() => {
+                let results = command(&["results", &directory.name()], place(self));
+                Err(Error::new(ErrorKind::Interrupted, "interrupted before the files were written").hint(format!("`{results}` writes them")))
+            }
+        }
     }
 
     /// Checks the run. Then saves it for a later resume, or submits it to the service without following it.
@@ -98,22 +113,12 @@ impl Resolved {
     /// When it cannot start.
     pub async fn detach(mut self) -> Result<Detached, Error> {
         check(&mut self).await?;
-        match prepare(&mut self).await? {
-            Prepared::InThisProcess(Start::New(spec), directory, _claim) if self.is_dry => {
-                let written = dry::write(&spec, &directory, &self.notices).await;
-                let summary = written.inspect_err(|_| directory::remove(&directory))?;
-                if self.plugins.is_some() {
-                    return Ok(Detached::Saved(directory));
-                }
-                snapshot::after_run(&directory, &summary, pending(), &self.notices).await;
-                Ok(Detached::Submitted(summary.run))
+        match prepare(&mut self, &Control::default()).await? {
+            Prepared::InThisProcess(claim) => {
+                let saved = save(&self, &claim.owner).await;
+                claim.release().await;
+                saved
             }
-            Prepared::InThisProcess(Start::New(spec), directory, _claim) => {
-                let saved = embedded::save(&directory, &spec, &self.notices);
-                saved.inspect_err(|_| directory::remove(&directory))?;
-                Ok(Detached::Saved(directory))
-            }
-            Prepared::InThisProcess(_, directory, _claim) => Ok(Detached::Saved(directory)),
             Prepared::OnService(served, request) => {
                 let (served, _) = start_on_service(&self, *served, request).await?;
                 Ok(Detached::Submitted(served.run))
@@ -122,26 +127,40 @@ impl Resolved {
     }
 }
 
+/// Saves a run for a process in the background. A dry run without plugins needs none.
+async fn save(run: &Resolved, owner: &Owner) -> Result<Detached, Error> {
+    let (directory, notices) = (owner.directory(), &run.notices);
+    if let Start::New(spec) = &run.start {
+        if !run.is_dry {
+            embedded::save(directory, spec, notices)?;
+        } else if let (summary, None) = (dry::write(spec, owner, notices).await?, &run.plugins) {
+            snapshot::after_run(directory, &summary, pending(), notices).await;
+            enter(owner, Phase::Ended);
+            return Ok(Detached::Submitted(summary.run));
+        }
+        enter(owner, Phase::Prepared);
+    }
+    Ok(Detached::Saved(directory.clone()))
+}
+
 async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     if run.is_dry {
         return Err(Error::input("a dry run can only be detached"));
     }
     check(&mut run).await?;
-    let prepared = prepare(&mut run).await?;
-    let Prepared::InThisProcess(_, directory, claim) = &prepared else {
-        return perform(run, prepared, front).await;
+    let claim = match prepare(&mut run, &front.control).await? {
+        Prepared::InThisProcess(claim) => claim,
+        Prepared::OnService(served, request) => {
+            return Box::pin(on_service(&run, *served, request, &front)).await;
+        }
     };
-    // Other programs take the end of the claim as the sign that all is written.
-    let _claim = claim.clone();
-    let directory = directory.clone();
-    let resumes_whole_run = is_whole(&directory) && !directory::is_unfinished(&directory);
-    let outcome = perform(run, prepared, front).await;
+    let outcome = Box::pin(in_this_process(run, &claim, &front)).await;
+    let has_begun = claim.owner.phase() != Phase::Active(Activity::Resuming);
     // The summary shows at most failed specs, which notes may cover, and the job fails all the same.
-    if outcome.is_err() && !resumes_whole_run && is_whole(&directory) {
-        let _ = write_listed(directory.path(), ERROR_MARK, b"");
-    } else if outcome.as_ref().is_ok_and(|outcome| outcome.status.verdict.is_some()) {
-        let _ = std::fs::remove_file(unfinished_mark(&directory));
+    if outcome.is_err() && has_begun && is_whole(claim.directory()) {
+        let _ = write_listed(&claim.owner, ERROR_MARK, b"");
     }
+    claim.release().await;
     outcome
 }
 
@@ -150,49 +169,127 @@ fn is_whole(directory: &RunDirectory) -> bool {
         .is_some_and(|summary| matches!(summary.verdict, Some(Verdict::Passed | Verdict::Failed)))
 }
 
-async fn perform(mut run: Resolved, prepared: Prepared, front: FrontEnd) -> Result<Outcome, Error> {
-    let mut plugins = prepared.plugins(run.plugins.take())?;
-    let ended = match earlier_results(&run, plugins.as_ref(), &front).await? {
-        // There is no suite, or it had ended before this run was resumed.
-        Some(ended) => ended,
-        None => {
-            let mut started = start(&run, prepared, &front).await?;
-            let begun =
-                started.embedded.as_ref().map_or(Ok(()), |_| begin(&run, &started.directory));
-            let followed = match begun {
-                Ok(()) => follow(&run, &started, &front).await,
-                Err(error) => Err(error),
-            };
-            let directory = started.directory.clone();
-            // The turn lasts until the ledger is closed, so no other writer loses its source halfway.
-            let _turn = if followed.is_ok() {
-                // A run on services may have no directory yet. Writing its files shows why it cannot be made.
-                let _ = std::fs::create_dir_all(directory.path());
-                run.turn(directory.path(), &front.control).await
-            } else {
-                None
-            };
-            let collected = collect(&run, &mut started, followed, &front).await;
-            if collected.is_ok() {
-                directory::begin_last_steps(&directory);
-            }
-            // If both fail, the error has both messages.
-            both(collected, clean_up(started).await)?
-        }
-    };
-    let mut ended = run_plugins(&run, plugins.as_mut(), ended, &front).await?;
-    // Another command may have taken checksums while the snapshots were still written.
-    reopen(ended.directory.path());
-    let examined = examine_results(&run, &mut ended, &front.control).await;
-    let outcome = both(add_page(&run, ended, &front.control).await, examined)?;
-    confirm_failures(&run, &outcome, &front.control).await;
+async fn on_service(
+    run: &Resolved,
+    served: Served,
+    request: SubmitRequest,
+    front: &FrontEnd,
+) -> Result<Outcome, Error> {
+    let (served, directory) = start_on_service(run, served, request).await?;
+    let spool = Spool::start(directory.path(), &run.notices).await?;
+    let mut started = Started { served, directory, embedded: None, spool };
+    let status = follow(run, &started, front).await?;
+    let owner = run.own_copy(&started.directory, &front.control).await?;
+    let mut ended = collect(run, &mut started, owner, Ok(status), front).await?;
+    let examined = examine_results(run, &mut ended, &front.control).await;
+    let outcome = both(add_page(run, ended), examined)?;
+    confirm_failures(run, &outcome, None, &front.control).await;
     Ok(outcome)
 }
 
-/// Notes in the directory of a run that it is under way, whatever an earlier end has left there.
-fn begin(run: &Resolved, directory: &RunDirectory) -> Result<(), Error> {
-    write_file(&unfinished_mark(directory), b"")?;
-    stored::reset(directory.path(), &run.request.criteria)
+async fn in_this_process(
+    mut run: Resolved,
+    claim: &Claim,
+    front: &FrontEnd,
+) -> Result<Outcome, Error> {
+    let (owner, control) = (&claim.owner, &front.control);
+    let (plugins, run) = (Stage::new(run.plugins.take(), owner)?, &run);
+    let earlier = plugins.as_ref().map(|plugins| plugins.after_suite(&claim.before)).transpose()?;
+    front.send(Event::Starting { resume: resume_command(run, claim.directory()) }).await;
+    let (collected, embedded) = match earlier.flatten() {
+        Some(summary) => (skip_suite(run, owner, summary, front).await, None),
+        None => {
+            let mut started = start(run, claim, front).await?;
+            (run_suite(run, &mut started, claim, front).await, started.embedded)
+        }
+    };
+    let last_steps = async {
+        if collected.is_ok() {
+            enter(owner, Step::CleanUp.into());
+        }
+        let closed = OptionFuture::from(embedded.map(|parts| parts.end(claim))).await;
+        // If both fail, the error has both messages.
+        let ended = both(collected, closed.unwrap_or(Ok(())))?;
+        let mut ended = run_plugins(run, plugins.as_ref(), ended, front).await?;
+        let examined = examine_results(run, &mut ended, control).await;
+        let last = last_phase(&mut ended, control)?;
+        let outcome = both(add_page(run, ended), examined)?;
+        confirm_failures(run, &outcome, Some(owner), control).await;
+        enter(owner, last);
+        Ok(outcome)
+    };
+    claim.socket.writing_during(Box::pin(last_steps), || ready(page::refresh(owner))).await
+}
+
+/// Steps 5 and 6.
+async fn run_suite(
+    run: &Resolved,
+    started: &mut Started,
+    claim: &Claim,
+    front: &FrontEnd,
+) -> Result<Ended, Error> {
+    let (owner, served) = (&claim.owner, &started.served);
+    let followed = async {
+        let resumed = started
+            .embedded
+            .as_ref()
+            .filter(|_| claim.before != Phase::Prepared)
+            .and_then(Embedded::spec);
+        let may_mask = OptionFuture::from(resumed.as_ref().map(masked::is_possible)).await;
+        begin(run, owner, Phase::Active(Activity::Running), may_mask == Some(true))?;
+        // An earlier summary says that the run was stopped. If this fails, the end of the run replaces it.
+        if claim.directory().summary().exists()
+            && let Ok(suite) = fetch::summary(&served.results, &served.run).await
+        {
+            let _ = summary::update(owner, suite);
+        }
+        let writer = Writer { location: &run.location, notices: &Notices::default() };
+        let write = || async { Box::pin(writer.fetch(served, owner)).await.map(drop) };
+        claim.socket.writing_during(follow(run, started, front), write).await
+    };
+    let followed = followed.await;
+    collect(run, started, owner.clone(), followed, front).await
+}
+
+/// Takes the results so far of a run that has no suite, or whose suite had ended before the resume.
+async fn skip_suite(
+    run: &Resolved,
+    owner: &Owner,
+    summary: RunJson,
+    front: &FrontEnd,
+) -> Result<Ended, Error> {
+    let problems = stored::read(owner.path()).unwrap_or_default().problems;
+    let is_unexamined = problems.iter().any(|problem| problem.kind == Kind::Unexamined);
+    begin(run, owner, Step::CleanUp.into(), is_unexamined)?;
+    front.send(Event::Ended).await;
+    Ok(Ended {
+        owner: owner.clone(),
+        status: status_of(&summary),
+        summary,
+        report_dir_filled: Ok(()),
+    })
+}
+
+/// Removes what an earlier end of the run has left. `may_mask`: whether a stop may hide a failure of `TestMain`.
+fn begin(run: &Resolved, owner: &Owner, phase: Phase, may_mask: bool) -> Result<(), Error> {
+    enter(owner, phase);
+    reopen(owner);
+    stored::reset(owner, may_mask || !run.request.criteria.is_empty())
+}
+
+/// The phase in which a run is left. A cancel that the ledger has not seen goes into the summary here.
+fn last_phase(ended: &mut Ended, control: &Control) -> Result<Phase, Error> {
+    if ended.status.verdict.is_some() {
+        return Ok(Phase::Ended);
+    }
+    let Some(by) = control.cancelled_by() else { return Ok(Phase::Stopped) };
+    let phase = Phase::Cancelled { by, at: now().0 };
+    let mut found = RunResults::in_directory(ended.owner.path().to_owned())?;
+    found.summary = summary::compose(found.summary, &phase, &found.directory);
+    summary::write(&ended.owner, &found.summary)?;
+    ended.summary = found.with_plugins().summary;
+    ended.status.verdict = ended.summary.verdict;
+    Ok(phase)
 }
 
 async fn check(run: &mut Resolved) -> Result<(), Error> {
@@ -201,7 +298,11 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     // A resumed run was checked when it began, and plugins alone have no suite to check.
     let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
     let (Start::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
-    if options.report_dir.is_some() {
+    if let Some(reports) = options.reports() {
+        // A rerun may be made from these very reports, which a mistake in its flags must not remove.
+        if run.rerun.is_none() {
+            reports.clear(Some(spec))?;
+        }
         ReportDir::pass_to_suites(spec).await;
     }
     let is_here = run.location.endpoint.is_none();
@@ -240,41 +341,18 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     if let Some(rounds) = options.repeat {
         repeat::expand(spec, rounds);
     }
-    Ok(())
+    options.reports().map_or(Ok(()), |reports| reports.clear(Some(spec)))
 }
 
-async fn start(run: &Resolved, prepared: Prepared, front: &FrontEnd) -> Result<Started, Error> {
-    let notices = &run.notices;
-    match prepared {
-        Prepared::InThisProcess(start, directory, claim) => {
-            front.send(Event::Starting { resume: resume_command(run, &directory) }).await;
-            let is_new = matches!(start, Start::New(_));
-            let parts = async {
-                let spool = Spool::start(directory.path(), notices).await?;
-                let durations = LocalHistory::new(directory.results()).recall(notices);
-                let interrupted = front.control.left(true);
-                Ok((
-                    spool,
-                    Embedded::start(start, &directory, durations, interrupted, notices).await?,
-                ))
-            };
-            // If a new run does not start, there is nothing to resume or to show.
-            let (spool, embedded) = parts.await.inspect_err(|_: &Error| {
-                if is_new {
-                    directory::remove(&directory);
-                }
-            })?;
-            let served = embedded.served.clone();
-            front.send(Event::Reports(embedded.feeds())).await;
-            unmark_stopped(&served.results, &directory).await;
-            Ok(Started { served, directory, embedded: Some((embedded, claim)), spool })
-        }
-        Prepared::OnService(served, request) => {
-            let (served, directory) = start_on_service(run, *served, request).await?;
-            let spool = Spool::start(directory.path(), notices).await?;
-            Ok(Started { served, directory, embedded: None, spool })
-        }
-    }
+async fn start(run: &Resolved, claim: &Claim, front: &FrontEnd) -> Result<Started, Error> {
+    let (directory, notices) = (claim.directory().clone(), &run.notices);
+    let spool = Spool::start(directory.path(), notices).await?;
+    let durations = LocalHistory::new(directory.results()).recall(notices);
+    let interrupted = front.control.left(true);
+    let embedded =
+        Embedded::start(run.start.clone(), claim, durations, interrupted, notices).await?;
+    front.send(Event::Reports(embedded.feeds())).await;
+    Ok(Started { served: embedded.served.clone(), directory, embedded: Some(embedded), spool })
 }
 
 async fn start_on_service(
@@ -289,35 +367,18 @@ async fn start_on_service(
 }
 
 async fn follow(run: &Resolved, started: &Started, front: &FrontEnd) -> Result<RunStatus, Error> {
-    let workers = started.embedded.as_ref().map(|(embedded, _)| &embedded.workers);
-    let followed =
-        started.unless_a_part_fails(follow::follow(&started.served, workers, front)).await;
+    let followed = started
+        .unless_a_part_fails(follow::follow(&started.served, started.embedded.as_ref(), front))
+        .await;
     front.send(Event::Ended).await;
     let resume = resume_command(run, &started.directory);
     // The outer error is that of the coordinator, the ledger, or a worker in this process.
     followed.map_err(|error| error.hint(format!("fix this, then continue with `{resume}`")))?
 }
 
-/// The results so far of a run that has only its plugins left to do; `None` if its suite has to run.
-async fn earlier_results(
-    run: &Resolved,
-    plugins: Option<&Stage>,
-    front: &FrontEnd,
-) -> Result<Option<Ended>, Error> {
-    let Some((directory, summary)) = plugins.map(Stage::after_suite).transpose()?.flatten() else {
-        return Ok(None);
-    };
-    reopen(directory.path());
-    begin(run, &directory)?;
-    directory::begin_last_steps(&directory);
-    front.send(Event::Starting { resume: resume_command(run, &directory) }).await;
-    front.send(Event::Ended).await;
-    Ok(Some(Ended { directory, status: status_of(&summary), summary, report_dir_filled: Ok(()) }))
-}
-
 async fn run_plugins(
     run: &Resolved,
-    plugins: Option<&mut Stage>,
+    plugins: Option<&Stage>,
     ended: Ended,
     front: &FrontEnd,
 ) -> Result<Ended, Error> {
@@ -325,14 +386,14 @@ async fn run_plugins(
     let (control, notices) = (&front.control, &run.notices);
     let (status, summary) =
         plugins.run((ended.status, ended.summary), control.end_requested(), notices).await?;
-    snapshot::after_run(&ended.directory, &summary, control.next_request(), notices).await;
+    snapshot::after_run(ended.owner.directory(), &summary, control.next_request(), notices).await;
     Ok(Ended { status, summary, ..ended })
 }
 
-async fn add_page(run: &Resolved, ended: Ended, control: &Control) -> Result<Outcome, Error> {
-    let Ended { directory, status, summary, report_dir_filled } = ended;
-    let _turn = run.turn(directory.path(), control).await;
-    let page = page::add(directory.path(), directory.results(), place(run), &run.notices);
+fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
+    let Ended { owner, status, summary, report_dir_filled } = ended;
+    let directory = owner.directory().clone();
+    let page = page::finish(&owner, directory.results(), place(run), &run.notices);
     // This error comes last, so that the page is written in any case.
     report_dir_filled.map(|()| Outcome { status, summary, directory, page })
 }

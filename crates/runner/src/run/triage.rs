@@ -1,10 +1,14 @@
 //! The last steps of a run: its results are examined, and failed specs run again. The reports are written before, so a
 //! job that is killed loses none.
 
+use std::sync::Arc;
+
+use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
 use multibeam_results::Conclusion;
 use multibeam_results::problem::Kind;
+use multibeam_state::{Owner, Step};
 
 use super::again::Again;
 use super::confirm::{confirm, has_suspects};
@@ -19,10 +23,14 @@ use super::tries::Tries;
 use crate::addons::triage::examine::{examine, is_certified};
 use crate::addons::triage::stored;
 use crate::results::page;
+use crate::results::runs::checksums::reopen;
 use crate::results::runs::conclusion::add_findings;
-use crate::results::runs::earlier;
+use crate::results::runs::fetch;
 use crate::results::runs::paste::RunAt;
+use crate::results::runs::stored::Stored;
+use crate::services::directory::enter;
 use crate::services::embedded::Start;
+use crate::services::secrets::decrypted;
 use crate::services::served::Served;
 use crate::support::error::Error;
 
@@ -32,46 +40,64 @@ pub(super) async fn examine_results(
     ended: &mut Ended,
     control: &Control,
 ) -> Result<(), Error> {
-    let criteria = &run.request.criteria;
-    let found = RunResults::in_directory(ended.directory.path().to_owned())?;
+    let (criteria, owner) = (&run.request.criteria, &ended.owner);
+    enter(owner, Step::Conclusion.into());
+    // A command may have had the files written, with checksums, at the very end of the suite.
+    reopen(owner);
+    let found = RunResults::in_directory(owner.path().to_owned())?;
     if ended.status.verdict.is_none() {
-        return add_findings(&found, None).await;
+        return add_findings(owner, &found, None).await;
     }
     // Of a run that an earlier release has begun, this may not have been known.
     if criteria.notes.is_some() && is_certified(&found.summary) {
         return Err(notes_in_certified_run());
     }
     let mut triage = examine(&found, criteria, &run.notices)?;
-    if Conclusion::new(&found.summary, triage.clone()).has_only_known_failures() {
-        let is_here = run.location.endpoint.is_none();
-        let spec = if is_here { Some(submitted(run, &found, control).await?) } else { None };
-        match spec.filter(|spec| spec.pods.is_none()) {
-            Some(spec) if masked::is_possible(&spec).await => {
-                triage.problems =
-                    masked::uncover(Again::new(spec, &found, control, &run.notices)?).await?;
+    if !triage.test_main_unchecked.is_empty() && run.location.endpoint.is_none() {
+        let (spec, record) = submitted(run, owner).await?;
+        if spec.pods.is_none() {
+            masked::keep_possible(&mut triage.test_main_unchecked, &spec).await;
+            let conclusion = Conclusion::new(&found.summary, triage.clone());
+            let is_resumed = conclusion.has_passed() && !found.summary.resumed.is_empty();
+            if !triage.test_main_unchecked.is_empty()
+                && (is_resumed || conclusion.has_only_known_failures())
+            {
+                let again = Again::new(spec, &found, control, &run.notices)?;
+                let targets = std::mem::take(&mut triage.test_main_unchecked);
+                triage.problems = masked::uncover(again, &targets, &record).await?;
             }
-            Some(_) => {}
-            None => masked::note_unseen(&found.summary, &run.notices),
         }
     }
     if triage.problems.iter().any(|problem| problem.kind == Kind::Unexamined) {
         ended.status.verdict = None;
     }
-    stored::write(&found, triage)
+    stored::write(owner, &found.summary, triage)
 }
 
-/// Applies `--confirm-failures`. Nothing that goes wrong here changes the conclusion.
-pub(super) async fn confirm_failures(run: &Resolved, outcome: &Outcome, control: &Control) {
+/// Applies `--confirm-failures`. Nothing that goes wrong here changes the conclusion. A run on services has no `owner`
+/// while it waits, so that commands can write its files.
+pub(super) async fn confirm_failures(
+    run: &Resolved,
+    outcome: &Outcome,
+    owner: Option<&Owner>,
+    control: &Control,
+) {
     let Outcome { summary, status, directory, .. } = outcome;
-    let options = &run.request.options;
+    let (options, notices) = (&run.request.options, &run.notices);
     if !(options.confirm_failures && status.verdict.is_some() && has_suspects(summary)) {
         return;
     }
     let confirmed = async {
         let found = RunResults::in_directory(directory.path().to_owned())?;
         let mut triage = stored::read(&found.directory)?;
-        let notices = &run.notices;
-        triage.alone = if let Some(urls) = &run.location.endpoint {
+        let owner = if let Some(owner) = owner {
+            enter(owner, Step::Tries.into());
+            let again = Again::new(submitted(run, owner).await?.0, &found, control, notices)?;
+            let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
+            triage.alone = confirm(again, options, known).await?;
+            owner.clone()
+        } else {
+            let urls = run.location.endpoint.as_deref().unwrap_or_default();
             let served =
                 &Served::at(urls, &run.location.tls, Some(&summary.run), false, notices).await?;
             // The coordinator starts the tries that the run began with, whatever a resume says.
@@ -79,34 +105,27 @@ pub(super) async fn confirm_failures(run: &Resolved, outcome: &Outcome, control:
             let request = stored.as_ref().filter(|stored| stored.options.confirm_failures);
             let tries = Tries { served, first: &found, request: request.unwrap_or(&run.request) };
             tries.drive(control, notices).await?;
-            tries.findings(notices).await?
-        } else {
-            let again =
-                Again::new(submitted(run, &found, control).await?, &found, control, notices)?;
-            let known = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
-            confirm(again, options, known).await?
+            let owner = run.own_copy(directory, control).await?;
+            triage.alone = tries.findings(notices).await?;
+            owner
         };
-        stored::write(&found, triage)
+        stored::write(&owner, &found.summary, triage)?;
+        page::finish(&owner, directory.results(), RunAt::of(&run.location), notices);
+        Ok::<_, Error>(())
     };
     if let Err(error) = confirmed.await {
-        run.notices.warn(format_args!("cannot confirm the failures: {error}"));
+        notices.warn(format_args!("cannot confirm the failures: {error}"));
     }
-    let _turn = run.turn(directory.path(), control).await;
-    page::add(directory.path(), directory.results(), RunAt::of(&run.location), &run.notices);
 }
 
-async fn submitted(
-    run: &Resolved,
-    found: &RunResults,
-    control: &Control,
-) -> Result<RunSpec, Error> {
+/// A run in this process as it was submitted, with its secrets, and its record.
+async fn submitted(run: &Resolved, owner: &Owner) -> Result<(RunSpec, Arc<RunRecord>), Error> {
+    let ledger = Stored::of(owner).await?;
+    let record = Arc::clone(&ledger.record);
+    let stored = fetch::submitted(&ledger.results, &record.run.0).await;
+    ledger.close().await;
     match &run.start {
-        Start::New(spec) => Ok((**spec).clone()),
-        Start::Resume { .. } => {
-            let name = run.resumes.as_deref().unwrap_or(&found.summary.run);
-            // `multibeam results --to` may have the ledger open.
-            let _turn = run.turn(&found.directory, control).await;
-            Ok(earlier::submitted(&run.location, name, &run.notices).await?.0)
-        }
+        Start::New(spec) => Ok(((**spec).clone(), record)),
+        Start::Resume { .. } => Ok((decrypted(&stored?)?, record)),
     }
 }

@@ -19,8 +19,9 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
+use multibeam_state::Phase;
 
-use super::directory::is_unfinished;
+use super::claim::Claim;
 use super::own_workers::{Workers, alive_file, start_workers};
 use super::pods::Pods;
 use super::roles;
@@ -44,8 +45,7 @@ pub(crate) struct Embedded {
     pub(crate) served: Served,
     /// The workers of the run.
     pub(crate) workers: Workers,
-    /// The control socket. It is removed when this is dropped.
-    _socket: uds::SocketFile,
+    coordinator: CoordinatorService,
 }
 
 /// What to run.
@@ -70,25 +70,25 @@ impl Embedded {
     /// When a part cannot start, or the run is refused.
     pub(crate) async fn start(
         start: Start,
-        directory: &RunDirectory,
+        claim: &Claim,
         known: History,
         interrupted: impl Future<Output = Error>,
         notices: &Notices,
     ) -> Result<Self, Error> {
+        let directory = claim.directory();
         let store = Store::open(directory.ledger()).or_fail(ErrorKind::Environment)?;
         let ledger = Aggregator::alone(store).or_fail(ErrorKind::Environment)?;
         let tasks = TaskGroup::new();
         let spawner = tasks.spawner();
-        match begin(start, directory, known, &ledger, &spawner, interrupted, notices).await {
-            Ok((served, workers, socket)) => {
+        match begin(start, claim, known, &ledger, &spawner, interrupted, notices).await {
+            Ok((served, workers, coordinator)) => {
                 // The ledger has the run now.
-                for file in [directory.starting(), directory.prepared()] {
-                    let _ = std::fs::remove_file(file);
-                }
-                Ok(Self { tasks, ledger, served, workers, _socket: socket })
+                let _ = std::fs::remove_file(directory.prepared());
+                Ok(Self { tasks, ledger, served, workers, coordinator })
             }
             Err(error) => {
                 let error = notices.announce(error);
+                claim.socket.take_back();
                 // The ledger must be closed, or it panics.
                 let _ = end(tasks, ledger).await.map_err(|error| notices.announce(error));
                 Err(error)
@@ -121,11 +121,20 @@ impl Embedded {
         }
     }
 
+    /// Kills the suite processes that are cleaning up after a stop.
+    pub(crate) async fn cut_teardown_short(&self) {
+        self.coordinator.cut_teardown_short(RunId(self.served.run.clone())).await;
+    }
+
+    /// The run as it was submitted, without its secrets.
+    pub(crate) fn spec(&self) -> Option<RunSpec> {
+        serde_json::from_slice(&self.ledger.record(&RunId(self.served.run.clone()))?.spec).ok()
+    }
+
     /// The reports of each target, as they come.
     pub(crate) fn feeds(&self) -> Vec<Feed> {
         let run = RunId(self.served.run.clone());
-        let record = self.ledger.record(&run);
-        let spec = record.and_then(|record| serde_json::from_slice::<RunSpec>(&record.spec).ok());
+        let spec = self.spec();
         let targets = (0..).map(TargetId).take(spec.map_or(0, |spec| spec.targets.len()));
         targets.map(|target| Feed::new(&self.ledger, run.clone(), target)).collect()
     }
@@ -144,11 +153,13 @@ impl Embedded {
     ///
     /// # Errors
     /// When a part panicked or the ledger could not be closed.
-    pub(crate) async fn end(self) -> Result<(), Error> {
+    pub(crate) async fn end(self, claim: &Claim) -> Result<(), Error> {
         // First, because their workers say goodbye.
         if let Workers::InPods(pods) = &self.workers {
             pods.remove().await;
         }
+        claim.socket.take_back();
+        drop(self.coordinator);
         end(self.tasks, self.ledger).await
     }
 }
@@ -156,13 +167,14 @@ impl Embedded {
 /// Starts the servers, submits the run, and starts its workers.
 async fn begin(
     start: Start,
-    directory: &RunDirectory,
+    claim: &Claim,
     known: History,
     ledger: &Handle,
     spawner: &Spawner,
     interrupted: impl Future<Output = Error>,
     notices: &Notices,
-) -> Result<(Served, Workers, uds::SocketFile), Error> {
+) -> Result<(Served, Workers, CoordinatorService), Error> {
+    let directory = claim.directory();
     tokio::pin!(interrupted);
     let alive = directory.alive();
     let alive = tokio::select! {
@@ -207,7 +219,7 @@ async fn begin(
     let hub = hub.or_fail(ErrorKind::Environment)?;
     let service = CoordinatorService::new(hub, host.clone()).remembering(known).narrowing(shard);
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
-    let service = service.finishing(is_unfinished(directory));
+    let service = service.finishing(claim.before != Phase::Ended);
     let service = match spec.pods {
         // The lock on `alive` shows that no suite process of an earlier program is left on this host.
         None => service.alone(),
@@ -215,6 +227,7 @@ async fn begin(
     };
     let targets = spec.targets.iter().map(|target| directory.path().join(&target.dir_name));
     let files = FilesService::into_results(service.clone(), targets.collect());
+    let coordinator = service.clone();
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -226,10 +239,10 @@ async fn begin(
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(spawner, "coordinator", (), served);
 
-    let listener = uds::listen(&directory.socket()).await.or_fail(ErrorKind::Environment)?;
-    let (connections, socket) = listener.into_incoming();
+    let (connections, control) = claim.socket.lend();
     let router = uds::server()
-        .layer(roles::coordinator())
+        .layer(roles::control_socket())
+        .add_service(control)
         .add_service(files.clone())
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
@@ -251,7 +264,7 @@ async fn begin(
         served.run = served.coordinator.submit(request).await?.into_inner().run;
         let workers =
             start_workers(&spec, directory, &alive, spawner, &channel, &aggregator, notices)?;
-        return Ok((served, workers, socket));
+        return Ok((served, workers, coordinator));
     };
     let (opener, opened) = reverse::connections();
     let router = reverse::server()
@@ -267,7 +280,7 @@ async fn begin(
     let pods =
         Pods::start(&spec, settings, &served, &opener, spawner, interrupted, notices).await?;
     match served.coordinator.submit(request).await {
-        Ok(_) => Ok((served, Workers::InPods(pods), socket)),
+        Ok(_) => Ok((served, Workers::InPods(pods), coordinator)),
         Err(status) => {
             let error = notices.announce(status.into());
             pods.remove().await;

@@ -38,8 +38,8 @@ pub(crate) enum Workers {
 // === impl Workers ===
 
 impl Workers {
-    /// Interrupts all specs, so that they clean up, and waits until the workers have ended. The specs have no
-    /// result then, and a resumed run runs them again.
+    /// Interrupts all specs, so that they clean up, and waits until the workers have ended. A resumed run
+    /// runs these specs again.
     pub(crate) async fn stop(&self) {
         match self {
             Self::Here { asked, tasks } => {

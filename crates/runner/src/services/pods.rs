@@ -103,7 +103,7 @@ impl Pods {
     ) -> Result<Self, Error> {
         let named = settings.program.as_deref().map(Path::new);
         let program = named.map_or_else(Program::running, Program::at).or_fail(ErrorKind::Input)?;
-        let grace = spec.limits.grace;
+        let grace = spec.limits.teardown();
         let common = Arc::new(Common {
             run: served.run.clone(),
             settings: settings.clone(),

@@ -29,6 +29,11 @@ pub fn coordinator() -> RequireRole {
     rules
 }
 
+/// The rules of a coordinator on the control socket of a run.
+pub(super) fn control_socket() -> RequireRole {
+    coordinator().allow("/multibeam.control.v1.Control", &[Role::User])
+}
+
 /// The rules of the server for workers in pods, which has what a worker needs of both services.
 pub fn pods() -> RequireRole {
     let calls = [

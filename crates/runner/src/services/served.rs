@@ -29,6 +29,13 @@ pub struct Served {
     pub endpoints: Endpoints,
 }
 
+/// The name in which this process cancels runs.
+#[doc(hidden)]
+#[must_use]
+pub fn user_name() -> String {
+    std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned())
+}
+
 // === impl Served ===
 
 impl Served {
@@ -123,8 +130,7 @@ impl Served {
     /// # Errors
     /// When the coordinator refuses, or does not answer.
     pub async fn cancel(&mut self, force: bool) -> Result<CancelResponse, Status> {
-        let by = std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned());
-        self.cancel_as(by, force).await
+        self.cancel_as(user_name(), force).await
     }
 
     /// Cancels the run in the name of `by`, whom the results then name.

@@ -191,7 +191,7 @@ fn in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Resul
 }
 
 /// The file that a path leads to, unless it is no ordinary file.
-fn replaceable(path: &Path) -> Option<PathBuf> {
+pub(crate) fn replaceable(path: &Path) -> Option<PathBuf> {
     let mut path = std::path::absolute(path).ok()?;
     for _ in 0..MAX_LINKS {
         // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
@@ -221,4 +221,11 @@ pub fn private_scratch(parent: &Path) -> Result<tempfile::TempDir, Error> {
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     let made = tempfile::Builder::new().permissions(private).tempdir_in(parent);
     made.map_err(|error| unwritten(parent, error))
+}
+
+/// Copies a file [beside its place](write_beside), and creates the directories above it.
+pub(crate) fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
+    fs::create_dir_all(to.parent().unwrap_or(to))
+        .and_then(|()| write_beside(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))
+        .map_err(|error| unwritten(to, error))
 }

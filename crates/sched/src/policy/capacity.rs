@@ -102,7 +102,7 @@ impl Run {
                 self.target(target).is_some_and(|of| of.is_done() || of.health.admits_worker(id));
             let can =
                 worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0 && is_fit;
-            can.then(|| (free, id.clone()))
+            (can && !worker.is_leaving).then(|| (free, id.clone()))
         };
         workers().filter_map(free).collect()
     }

@@ -63,6 +63,8 @@ pub(crate) struct Worker {
     pub(crate) reserved: Option<(TargetId, GroupId)>,
     /// An attempt that must run alone, and runs here.
     pub(crate) alone: Option<AttemptId>,
+    /// Whether it is shutting down.
+    pub(crate) is_leaving: bool,
 }
 
 impl Cluster {
@@ -99,7 +101,7 @@ impl Cluster {
 impl Worker {
     pub(crate) fn new(cluster: ClusterId, slots: u32, since: Moment) -> Self {
         let prepared = BTreeSet::new();
-        Self { cluster, slots, since, prepared, reserved: None, alone: None }
+        Self { cluster, slots, since, prepared, reserved: None, alone: None, is_leaving: false }
     }
 
     /// Whether an attempt runs alone on it, or is about to.

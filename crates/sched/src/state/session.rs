@@ -41,7 +41,7 @@ pub(crate) struct Session {
     pub(crate) useless_ends: u32,
     /// What the last of them wrote.
     pub(crate) last_output: String,
-    /// Too many did: no further process is started in it.
+    /// Too many did, or its workers are leaving: no further process is started in it.
     pub(crate) closing: bool,
     /// How the before-suite of one of its processes failed, if it did.
     pub(crate) failure: Option<String>,
@@ -61,6 +61,17 @@ pub(crate) struct Session {
     pub(crate) has_stalled: bool,
     /// The same for its after-suite.
     pub(crate) is_late_to_end: bool,
+    /// What process 1 was told since all workers of the session began to shut down.
+    pub(crate) teardown: Option<Teardown>,
+}
+
+/// Whether the process 1 of a worker that shuts down may tear its suite down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Teardown {
+    /// Not before the other workers have left.
+    Awaited,
+    /// No other worker has a process.
+    Allowed,
 }
 
 /// What is known of the before-suite that process 1 runs for its session.
@@ -107,6 +118,7 @@ impl Session {
             failure: None,
             skipped: None,
             left_pool: false,
+            teardown: None,
             has_prefetched: false,
             start_up: None,
             pace: Pace::default(),

@@ -86,7 +86,12 @@ impl Run {
             self.lose(running.attempt, cause);
         }
         self.return_not_begun(&process);
-        self.commit(vec![Decision::EndProcess { process: id, complete }]);
+        // The exit status of a cancelled process says nothing about its suite, and a resume has to know that.
+        let is_cancelled = self.cancelled.is_some() && process.stopping().is_some();
+        self.commit(vec![Decision::EndProcess {
+            process: id,
+            complete: complete && !is_cancelled,
+        }]);
         // That a worker was cut off from its coordinator says nothing about the suite.
         if end != ProcessEnd::LeaseExpired {
             self.judge_end(&process, complete, last_output);

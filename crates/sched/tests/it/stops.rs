@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use multibeam_model::link::ProcessNews;
+use multibeam_model::remark::Finding;
 use multibeam_sched::Input;
 
 use crate::rig::{Rig, parallel, serial};
@@ -149,4 +150,33 @@ fn a_hung_spec_has_begun_whatever_its_process_reports() {
     rig.skip();
     rig.news("s1p1", ProcessNews::NotRun { attempt: crate::rig::attempt("g0#1") });
     rig.wants(["lose g0#1", "give up 0"]);
+}
+
+#[test]
+fn process_1_may_tear_down_only_after_the_other_workers_have_left() {
+    let mut rig = Rig::new(&[&[0]], 1);
+    rig.no_cleanup();
+    rig.worker("v", 0, 1);
+    rig.worker("w", 0, 1);
+    rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
+    for (process, attempt) in [("s1p1", "g0#1"), ("s1p2", "g1#1")] {
+        rig.ask(process);
+        rig.started(process, attempt);
+    }
+    let to_first =
+        |rig: &mut Rig| {
+            let orders = rig.take().into_iter();
+            Vec::from_iter(orders.filter(|order| {
+                ["stop", "serial", "start"].iter().any(|kind| order.starts_with(kind))
+            }))
+        };
+    rig.skip();
+    rig.found(0, Finding::Leaving("v".into()));
+    assert_eq!(to_first(&mut rig), [""; 0], "the session goes on at w");
+    rig.found(0, Finding::Leaving("w".into()));
+    assert_eq!(to_first(&mut rig), ["stop s1p1 Interrupt"]);
+    rig.tell(Input::WorkerStopped { worker: "w".into() });
+    assert_eq!(to_first(&mut rig)[0], "serial s1p1 []");
+    rig.worker("x", 0, 1);
+    assert_eq!(to_first(&mut rig), [""; 0], "nothing starts beside the teardown");
 }

@@ -17,15 +17,15 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
 use multibeam_runner::files::{read, read_text, unwritten, write_file};
 use multibeam_runner::run_file::clusters::without_cluster;
+use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::conclusion::{is_under_way, written};
 use multibeam_runner::runs::export::sonobuoy_archive_with;
-use multibeam_runner::runs::find::{Found, look};
 use multibeam_runner::runs::paste::{RunAt, command};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status;
 use multibeam_runner::snapshot::SNAPSHOTS;
 use multibeam_runner::suites::cache;
-use multibeam_runner::{Error, Location, Notices};
+use multibeam_runner::{Error, Notices};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -214,11 +214,15 @@ impl Run {
 
     /// The status of the run's suite, as long as its program serves that.
     pub(super) async fn status(&self) -> Option<RunStatus> {
-        let results = Some(self.directory.results().to_owned());
-        let location = Location { results, ..Location::default() };
-        match look(&location, Some(&self.directory.name()), &self.notices).await.ok()? {
-            Found::Served(served) => status::current(&served).await.ok(),
-            Found::Left(_) => None,
+        match RunAccess::at(self.directory.clone(), &self.notices)
+            .await
+            .map_err(|error| self.notices.warn(error))
+            .ok()?
+        {
+            RunAccess::Service(served) | RunAccess::Running(_, served) => {
+                status::current(&served).await.ok()
+            }
+            RunAccess::Starting(_) | RunAccess::Finishing(..) | RunAccess::Idle(_) => None,
         }
     }
 

@@ -8,7 +8,7 @@ use multibeam_kubernetes::{Cluster, ClusterError};
 use multibeam_results::layout::is_plain_name;
 use multibeam_runner::{Error, Notices, dry_runs};
 use multibeam_text::list;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::call::{call, say};
 use super::current::{Current, Run, connect, unanswered};
@@ -17,11 +17,6 @@ use crate::request::{Place, Tool, Wait};
 
 /// How often to look whether namespaces are gone.
 const POLL: Duration = Duration::from_millis(500);
-
-/// How often a run is asked to end, and the pause between the tries. Its program takes no request while it closes its
-/// ledger, or writes its page.
-const END_TRIES: u32 = 6;
-const END_PAUSE: Duration = Duration::from_secs(5);
 
 /// Ends the current run, deletes its namespaces, and forgets it. With `all`, also cleans the cluster.
 pub(super) async fn delete(
@@ -96,21 +91,12 @@ pub(super) async fn preview(place: &Place, all: bool, notices: &Notices) -> Resu
     Ok(!all || clean(place, true, notices).await?)
 }
 
-/// Cancels or stops a run, and returns whether it is over.
+/// Cancels a run, and returns whether it is over.
 async fn end(run: &Run, notices: &Notices) -> Result<bool, Error> {
-    for _ in 0..END_TRIES {
-        // After the suite, the plugins and the snapshot can only be stopped.
-        let is_testing = run.status().await.is_some_and(|status| status.verdict.is_none());
-        let end = run.native(if is_testing { "cancel" } else { "stop" });
-        if call(&end, notices).await? {
-            run.until_over().await;
-            return Ok(true);
-        }
-        if timeout(END_PAUSE, run.until_over()).await.is_ok() {
-            return Ok(true);
-        }
+    if call(&run.native("cancel"), notices).await? {
+        run.until_over().await;
     }
-    Ok(false)
+    Ok(!run.is_under_way())
 }
 
 /// Deletes the namespaces that a run has left. It deletes them itself unless it is killed.

@@ -2,20 +2,29 @@
 //! groups. When all its processes have ended, it tells the coordinator, which then need not wait for the
 //! lease.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_model::link::{
     CoordinatorMessage, ProcessNews, ProcessOrder, StopHow, WorkerMessage,
 };
+use multibeam_model::outcome::ProcessEnd;
+use multibeam_model::{ProcessId, RunId};
+use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::link::Received;
 use super::runs::Runs;
+use super::starts::ToProcess;
+use super::teardown::Teardowns;
 use super::{Agent, lease};
 
 /// How much longer than their grace period processes may take, for reports on their way to the ledger.
 const SHIPPING: Duration = Duration::from_secs(5);
+
+/// How long process 1 waits to hear that the other workers of its session are leaving too.
+const OTHERS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the worker waits for an answer after it has told the coordinator that it leaves.
 const LEAVE_ANSWER: Duration = Duration::from_millis(500);
@@ -86,11 +95,22 @@ impl Agent {
         received: &mut mpsc::Receiver<Received>,
     ) -> bool {
         let mut beat = tokio::time::interval(self.runs.heartbeat());
-        let Self { runs, news, .. } = self;
+        let Self { runs, news, config, .. } = self;
+        let mut teardowns = Teardowns::new(runs.processes());
+        // The workers inside of `multibeam run` only ever leave together.
+        let late = if config.alive.is_some() { end } else { Instant::now() + OTHERS_TIMEOUT };
+        let mut is_late = false;
+        let mut killed = BTreeSet::new();
         loop {
+            while let Some((process, teardown)) = teardowns.decide(is_late) {
+                runs.give(&process, ToProcess::Teardown(teardown));
+            }
             tokio::select! {
                 message = received.recv() => match message {
                     Some(Received::Message { message, contexts }) => {
+                        if let CoordinatorMessage::Process { run, process, order } = &message {
+                            teardowns.note_order(&(run.clone(), *process), order);
+                        }
                         hear(runs, outgoing, message, contexts).await;
                     }
                     Some(Received::Refused(_)) | None => return false,
@@ -98,22 +118,31 @@ impl Agent {
                 Some((permit, notice)) = async {
                     let permit = outgoing.reserve().await.ok()?;
                     Some((permit, news.recv().await?))
-                } => if counts(&notice) {
-                    permit.send(notice);
+                } => match ended(&notice, &mut killed) {
+                    Some(process) => teardowns.note_end(&process),
+                    None => permit.send(notice),
                 },
                 () = runs.all_ended() => break,
                 _ = beat.tick() => {
                     let beat = WorkerMessage::Heartbeat { sent_at: lease::now(), leaves: false };
                     let _ = outgoing.try_send(beat);
                 }
+                () = tokio::time::sleep_until(late), if !is_late => is_late = true,
                 () = tokio::time::sleep_until(end) => return false,
             }
         }
         // Their last news comes before the message that the worker leaves.
         while let Ok(notice) = news.try_recv() {
-            if counts(&notice) && outgoing.send(notice).await.is_err() {
+            if ended(&notice, &mut killed).is_none() && outgoing.send(notice).await.is_err() {
                 return false;
             }
+        }
+        for remarks in killed.iter().filter_map(|run| runs.remarks(run)) {
+            let warning = format!(
+                "the suite was killed during its clean-up on {}, and may have left things behind (hint: `limits.grace` sets the time limit)",
+                config.cluster
+            );
+            let _ = tokio::time::timeout(SHIPPING, remarks.warn(warning)).await;
         }
         true
     }
@@ -140,8 +169,16 @@ async fn hear(
     }
 }
 
-/// Whether news is still sent. The ends of interrupted processes are left out: they say nothing about the
-/// suite, and the coordinator would start other processes here.
-fn counts(notice: &WorkerMessage) -> bool {
-    !matches!(notice, WorkerMessage::Process { news: ProcessNews::Ended { .. }, .. })
+/// The process, if the news is about its end. If it was killed, its run is added to `killed`.
+///
+/// Such news is not sent: the end of an interrupted process says nothing about the suite.
+fn ended(notice: &WorkerMessage, killed: &mut BTreeSet<RunId>) -> Option<(RunId, ProcessId)> {
+    let WorkerMessage::Process { run, process, news: ProcessNews::Ended { end, .. } } = notice
+    else {
+        return None;
+    };
+    if *end == ProcessEnd::Signal(Signal::SIGKILL as i32) {
+        killed.insert(run.clone());
+    }
+    Some((run.clone(), *process))
 }

@@ -5,6 +5,7 @@ pub(super) mod extra;
 mod gather;
 mod hung;
 pub(super) mod idle_waits;
+mod interrupt;
 mod observe;
 mod polls;
 mod stop;
@@ -44,6 +45,8 @@ pub(super) enum Done {
     Input(Input),
     /// The grace period of an interrupted process is over.
     GraceOver,
+    /// A stage of the interrupt is over.
+    InterruptTimer,
     /// A process that was held before a spec with an idle wait may go on.
     HoldOver,
     /// The aggregators refuse this worker's reports.
@@ -85,6 +88,7 @@ pub(super) async fn run(
     let mut driver = Driver::new(context.process, map, cluster)
         .started_with(&context.start.serial_share, context.target.admission.clone());
     driver.detects_races = context.target.detects_races;
+    driver.may_have_old_ledger = context.is_service;
     driver.knows_disruptive = context.target.knows_disruptive();
     if is_first {
         let catalog = &context.target.catalog;
@@ -110,7 +114,8 @@ pub(super) async fn run(
         greedy: None,
         loss_told: None,
         waits: JoinSet::new(),
-        grace: context.target.limits.grace,
+        signal: interrupt::Interrupt::default(),
+        is_leaving: false,
         executions: Executions::default(),
         starting: None,
         patience: None,
@@ -162,7 +167,9 @@ pub(super) struct Shell {
     /// Tasks that are pointless once the process is gone.
     waits: JoinSet<Done>,
     executions: Executions,
-    grace: Duration,
+    signal: interrupt::Interrupt,
+    /// Whether the worker shuts down.
+    is_leaving: bool,
     /// Holds the process's turn to start until its first request.
     starting: Option<AbortHandle>,
     /// Dropping this ends the wait for the specs of other clusters.
@@ -186,15 +193,22 @@ impl Shell {
                     let Some(incoming) = self.polls.filter(incoming) else { continue };
                     match &incoming.request {
                         Request::DidRun(report) => self.observe(report),
-                        Request::SuiteWillBegin(_) => self.begin().await,
+                        Request::SuiteWillBegin(_) => self.begin(),
                         Request::Abort => self.context.target.is_aborted.store(true, Relaxed),
                         Request::ProgressReport(report) => progress::publish(report.clone()),
                         // Ginkgo asks before each node.
                         Request::ShouldAbort => self.errors.follow(started.handle.pid()),
                         _ => {}
                     }
-                    if self.aborts && matches!(incoming.request, Request::ShouldAbort) {
-                        let _ = incoming.reply.send(Answer::Gone);
+                    if self.watch_for_interrupt(&incoming.request, &mut driver, inbox).await {
+                        let leave = self.leave(&mut driver);
+                        driver.handle(leave, &mut out);
+                    }
+                    // Ginkgo asks this at the start of a node, which a signal would hit if it were held.
+                    if (self.aborts || self.signal.is_on_its_way())
+                        && matches!(incoming.request, Request::ShouldAbort)
+                    {
+                        let _ = incoming.reply.send(if self.aborts { Answer::Gone } else { Answer::Ok });
                         continue;
                     }
                     if self.waits_for_probe(&incoming.request) {
@@ -234,10 +248,10 @@ impl Shell {
                         Input::Order(order)
                     }
                     Some(ToProcess::Fact(fact)) => Input::Fact(fact),
-                    Some(ToProcess::Leave) => {
-                        self.interrupt().await;
-                        self.kill_after_grace();
-                        Input::Leave
+                    Some(ToProcess::Leave) => self.leave(&mut driver),
+                    Some(ToProcess::Teardown(teardown)) => {
+                        driver.set_teardown(teardown);
+                        continue;
                     }
                     None => {
                         // The worker has forgotten the run.
@@ -251,10 +265,11 @@ impl Shell {
                     self.perform(&mut out).await;
                     continue;
                 }
-                _ = ticks.tick() => match self.stop_if_hung(&driver).await {
-                    Some(input) => input,
-                    None => continue,
-                },
+                _ = ticks.tick() => {
+                    self.check_assumed_interrupt(&driver).await;
+                    let Some(input) = self.stop_if_hung(&driver).await else { continue };
+                    input
+                }
                 Ok(()) = self.context.lease.changed() => {
                     let lease = *self.context.lease.borrow();
                     self.control.renew(lease).await;
@@ -333,6 +348,10 @@ impl Shell {
                 self.perform(&mut Vec::from_iter(answer)).await;
                 None
             }
+            Ok(Done::InterruptTimer) => {
+                self.advance_interrupt().await;
+                None
+            }
             Ok(Done::Answered) => None,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => None,
@@ -342,6 +361,9 @@ impl Shell {
     pub(super) async fn perform(&mut self, out: &mut Vec<Output>) {
         for output in out.drain(..) {
             match output {
+                Output::Answer(ticket, answer) if self.signal.is_on_its_way() => {
+                    self.signal.hold(ticket, answer)
+                }
                 Output::Answer(ticket, answer) => {
                     self.hung.answered(ticket);
                     self.polls.answered(ticket);

@@ -14,6 +14,7 @@ use multibeam_model::link::{
     WorkerMessage,
 };
 use multibeam_model::load::{AUTO, Load};
+use multibeam_model::remark::Finding;
 use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -34,6 +35,7 @@ use super::holds::{Holds, directories_of_processes};
 use super::prepare::DiscoveryTools;
 use super::shared::Shared;
 use super::starts::ToProcess;
+use super::tell::RemarkSender;
 use super::uploads::Uploads;
 use super::{AgentConfig, Setup, lease};
 use crate::guard::clock::BootMillis;
@@ -216,13 +218,25 @@ impl Runs {
         WorkerMessage::Inventory { epoch, processes: self.inventory.processes(lease::now()) }
     }
 
-    /// Interrupts every process. Returns how long they may take to end.
-    pub(super) fn interrupt_all(&self) -> Duration {
+    /// Interrupts every process, and tells the schedulers. Returns how long the processes may take to end.
+    pub(super) fn interrupt_all(&mut self) -> Duration {
         for inbox in self.processes.values() {
             // A process that takes no more orders is killed in the end.
             let _ = inbox.try_send(ToProcess::Leave);
         }
-        self.pace().grace
+        for run in self.paces.keys() {
+            let Some(remarks) = self.remarks(run) else { continue };
+            let AgentConfig { worker, cluster, .. } = self.shared.config.clone();
+            self.tasks
+                .spawn(async move { remarks.found(&cluster, Finding::Leaving(worker)).await });
+        }
+        Limits { grace: self.pace().grace, ..Limits::default() }.teardown()
+    }
+
+    /// A sender for what concerns a whole run, if one of its targets is prepared.
+    pub(super) fn remarks(&self, run: &RunId) -> Option<RemarkSender> {
+        let target = self.shared.targets().keys().find(|(of, _)| of == run)?.1;
+        Some(RemarkSender::new(self.shared.coordinator.clone(), run.clone(), target))
     }
 
     /// Waits until all processes are gone.
@@ -249,7 +263,7 @@ impl Runs {
         }
     }
 
-    fn give(&mut self, to: &(RunId, ProcessId), message: ToProcess) {
+    pub(super) fn give(&mut self, to: &(RunId, ProcessId), message: ToProcess) {
         let Some(inbox) = self.processes.get(to) else { return };
         if inbox.try_send(message).is_err() {
             // An order may cross the news that its process has ended.

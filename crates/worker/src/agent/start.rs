@@ -65,6 +65,8 @@ pub(super) struct Context {
     pub(super) cluster: Option<Arc<ClusterLink>>,
     /// The mark that the process puts on everything that it creates in the cluster.
     pub(super) mark: Option<SuiteMark>,
+    /// Whether the worker is a service.
+    pub(super) is_service: bool,
     pub(super) observer: Option<Observer>,
     /// See [`crate::suite::process::Launch::alive`].
     pub(super) alive: Option<Arc<File>>,

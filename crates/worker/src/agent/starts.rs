@@ -17,6 +17,8 @@ use multibeam_model::link::{ProcessOrder, SessionFact, StopHow};
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
+use crate::driver::Teardown;
+
 /// How many processes start at once, per CPU. While one reads its binary, another can use the CPU.
 const PER_CPU: usize = 2;
 
@@ -50,6 +52,8 @@ pub(super) enum ToProcess {
     Fact(SessionFact),
     /// The worker shuts down.
     Leave,
+    /// For process 1 after that.
+    Teardown(Teardown),
 }
 
 /// The messages to a process, in order, including those from before it was started.
@@ -140,6 +144,16 @@ impl Inbox {
                     Some(message) => self.early.push_back(message),
                 },
                 done = &mut needed => return Some(done),
+            }
+        }
+    }
+
+    /// Waits until the worker shuts down. Other messages are kept.
+    pub(super) async fn leave(&mut self) {
+        loop {
+            match self.messages.recv().await {
+                None | Some(ToProcess::Leave) => return,
+                Some(message) => self.early.push_back(message),
             }
         }
     }

@@ -110,7 +110,7 @@ pub(crate) struct Traits {
 
 impl Traits {
     pub(crate) async fn read(path: &Path) -> Self {
-        static FOUND: LastRead<[bool; 5]> = LastRead::new();
+        static FOUND: LastRead<[bool; 6]> = LastRead::new();
         let words = [
             ".TestMain\0",
             KUBERNETES_SUITE,
@@ -118,9 +118,10 @@ impl Traits {
             // A part of the type that Ginkgo before 2.33.1 makes the JSON of a spec report from.
             "LeafNodeText string; State types.SpecState",
             "\nbuild\t-race=true\n",
+            "testing.(*M).Run\0",
         ];
         let search = move |file| FOUND.get(file, SystemTime::now(), |file| find(file, words));
-        let [has_main, is_kubernetes, has_version_flag, has_old_json, detects_races] =
+        let [has_main, is_kubernetes, has_version_flag, has_old_json, detects_races, is_go_test] =
             search_file(path, search).await;
         let wants_http = std::env::var_os(Protocol::VARIABLE).is_some_and(|name| name == "HTTP");
         let wants_version = std::env::var_os(ASK_VERSION).is_some_and(|value| value == "1");
@@ -129,7 +130,8 @@ impl Traits {
             may_be_asked: !has_main || is_kubernetes || has_version_flag || wants_version,
             is_kubernetes,
             detects_races,
-            may_fail_in_main: has_main && !is_kubernetes,
+            // A script may start any suite.
+            may_fail_in_main: (has_main || !is_go_test) && !is_kubernetes,
             protocol: if is_kubernetes || wants_http {
                 Protocol::Http
             } else {

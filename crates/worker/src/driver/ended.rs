@@ -62,6 +62,8 @@ impl Driver {
             for attempt in not_begun.into_iter().filter(|_| has_crashed) {
                 self.journal.tell(ProcessNews::NotRun { attempt }, out);
             }
+        } else if self.leaving && !self.refused && self.suite.is_none() {
+            self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
         }
         let last_output = last_lines(&output, OUTPUT_BYTES).to_owned();
         let complete = self.suite.is_some();

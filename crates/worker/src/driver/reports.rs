@@ -13,9 +13,6 @@ use super::convert::{first_lines, is_own_failure, may_be_the_cluster, state_of};
 use super::suite_map::SAME_SPECS;
 use super::{Driver, Expected, Output, Shipment, Ticket, Waiting};
 
-/// Ginkgo's message for a suite node that is told not to wait for the other processes.
-const TURNED_AWAY: &str = "gone";
-
 /// Where a spec report belongs.
 #[derive(Debug)]
 pub(super) enum Placed {
@@ -72,12 +69,12 @@ impl Driver {
 
     pub(super) fn did_run(&mut self, ticket: Ticket, report: SpecReport, out: &mut Vec<Output>) {
         self.failed |= report.header.state.is_failure();
-        if self.refused
-            || (self.leaving && !report.header.is_spec() && !self.outlasts_stop(&report.header))
-        {
+        if self.refused {
             return out.push(Output::Answer(ticket, Answer::Ok));
         }
-        if !report.header.is_spec() {
+        if !report.header.is_spec() && self.leaving {
+            return self.node_while_leaving(ticket, report, out);
+        } else if !report.header.is_spec() {
             return self.suite_node(ticket, report, out);
         }
         self.look_for_race(&report, out);
@@ -92,8 +89,7 @@ impl Driver {
             matches!(state_of(report.header.state), SpecState::Interrupted | SpecState::Aborted)
                 || report.header.was_passed_over();
         if self.leaving && (interrupted || matches!(placed, Placed::Mismatch(_))) {
-            self.give_back(&placed, out);
-            return out.push(Output::Answer(ticket, Answer::Ok));
+            return self.give_back(ticket, &placed, &report, out);
         }
         self.retirement.note_report(self.is_between_groups());
         match placed {
@@ -125,15 +121,6 @@ impl Driver {
         }
     }
 
-    /// Whether a suite node of a process that is stopped has failed by itself after specs. No later process would see what
-    /// these have left behind. A `ReportAfterSuite` sees the stop itself, and runs again later.
-    fn outlasts_stop(&self, node: &SpecHeader) -> bool {
-        self.parallel.has_begun()
-            && node.leaf_node_type != "ReportAfterSuite"
-            && is_own_failure(node)
-            && node.failure_message() != Some(TURNED_AWAY)
-    }
-
     /// The ledger has no place for a spec that does not run. So the failure of its reporting node is one of the process.
     fn reporting_node_failed(&mut self, ticket: Ticket, spec: &SpecHeader, out: &mut Vec<Output>) {
         let (process, message) = (self.process, spec.failure_message().unwrap_or_default());
@@ -148,21 +135,6 @@ impl Driver {
         };
         let report = SpecReport::parse(failed.report().into()).expect("it is a spec report");
         self.suite_node(ticket, report, out);
-    }
-
-    /// Returns the attempt of an interrupted spec, so that it does not count as one of its group's. If earlier
-    /// specs of the group have results, these are only taken back when the attempt is lost with the worker.
-    fn give_back(&mut self, placed: &Placed, out: &mut Vec<Output>) {
-        let (Placed::Report { attempt, ordinal, .. } | Placed::NotRun { attempt, ordinal }) =
-            *placed
-        else {
-            return;
-        };
-        self.parallel.lose_current(attempt);
-        self.serial.lose(attempt);
-        if ordinal == 0 {
-            self.journal.tell(ProcessNews::NotRun { attempt }, out);
-        }
     }
 
     pub(super) fn spec(
@@ -321,6 +293,7 @@ impl Driver {
                 self.journal.shipped(ticket, [ProcessNews::Fact(fact)], out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
+            Some(Waiting::Provisional) => self.journal.shipped(ticket, [], out),
             Some(Waiting::Check { .. } | Waiting::Cluster | Waiting::Stop) | None => {}
         }
     }

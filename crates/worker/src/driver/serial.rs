@@ -81,6 +81,11 @@ impl Serial {
         self.begun
     }
 
+    /// Whether the process is going through the serial list.
+    pub(super) fn is_in_list(&self) -> bool {
+        self.begun && self.cursor.0 < self.map.serial.len()
+    }
+
     /// Whether a group of the share is still to come.
     pub(super) fn is_running(&self) -> bool {
         let share = self.share.as_ref().filter(|_| self.begun);

@@ -32,6 +32,7 @@ pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infal
     let name = args.next().ok_or_else(missing)?;
     let program = args.next().ok_or_else(missing)?;
     set_pdeathsig(Signal::SIGKILL)?;
+    super::signals::blocked().thread_unblock()?;
     // The guard may have died before the kernel was asked.
     if getppid().as_raw() != guard {
         return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the guard is gone"));

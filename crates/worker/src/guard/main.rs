@@ -92,6 +92,7 @@ impl Setup {
         // This only fails for the leader of a process group, which the terminal does not reach anyway.
         let _ = setsid();
         let prepared = nix::sys::prctl::set_child_subreaper(true)
+            .and_then(|()| super::signals::blocked().thread_block())
             .map_err(io::Error::from)
             .and_then(|()| Spool::create(&self.spool, self.spool_limit))
             .and_then(|spool| Ok((spool, io::pipe()?)));

@@ -143,9 +143,16 @@ pub struct Handle {
 #[derive(Debug, Clone)]
 pub struct Control {
     orders: mpsc::Sender<Order>,
+    /// The process id of the guard.
+    guard: Option<u32>,
 }
 
 impl Control {
+    /// Whether somebody has sent SIGINT or SIGTERM to the guard.
+    pub(crate) fn is_guard_interrupted(&self) -> bool {
+        self.guard.is_some_and(crate::guard::signals::has_interrupt)
+    }
+
     /// Renews the lease. Orders to a process that has ended are lost without harm.
     pub async fn renew(&self, lease: BootMillis) {
         let _ = self.orders.send(Order::Lease(lease)).await;
@@ -267,6 +274,7 @@ pub(crate) async fn spawn_without(
     };
 
     let (orders_tx, orders_rx) = mpsc::channel(ORDER_QUEUE);
+    let control = Control { orders: orders_tx, guard: child.id() };
     let (exit_tx, exit_rx) = watch::channel(None);
     let (loss_tx, loss_rx) = watch::channel(None);
     #[expect(
@@ -281,7 +289,6 @@ pub(crate) async fn spawn_without(
         orders_rx,
         Senders { exit: exit_tx, loss: loss_tx },
     ));
-    let control = Control { orders: orders_tx };
     Ok(Handle { control, exit: exit_rx, loss: loss_rx, pid, spool: launch.spool })
 }
 

@@ -205,10 +205,10 @@ fn ctrl_c_stops_then_cancels_and_then_kills() {
     run.signal(Signal::SIGINT);
     run.wait_for_output("stopping; `multibeam run --resume ");
     assert_eq!(status(&scratch).unwrap()["cancelling"], false);
-    run.signal(Signal::SIGINT);
+    run.signal_again(Signal::SIGINT);
     run.wait_for_output("cancelling");
     wait_for("the cancel", || status(&scratch)?["cancelling"].as_bool()?.then_some(()));
-    run.signal(Signal::SIGINT);
+    run.signal_again(Signal::SIGINT);
     let ended = run.wait().expect(2);
     assert!(ended.stdout.contains("stopped by force"), "{}", ended.stdout);
 

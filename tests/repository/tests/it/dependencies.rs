@@ -23,7 +23,8 @@ const TABLE: &[(&str, &[&str])] = &[
     ("multibeam-results", &["model", "ginkgo"]),
     ("multibeam-shards", &["model", "ginkgo", "results"]),
     ("multibeam-pages", &[]),
-    ("multibeam-reader", &["model", "ginkgo", "results", "conformance"]),
+    ("multibeam-state", &["results", "conformance"]),
+    ("multibeam-reader", &["model", "ginkgo", "results", "conformance", "state"]),
     ("multibeam-compare", &["model", "text", "reader", "pages"]),
     ("multibeam-grid", &["model", "text", "reader", "compare", "pages"]),
     (
@@ -76,6 +77,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "report",
             "evidence",
             "results",
+            "state",
             "shards",
             "conformance",
             "images",
@@ -94,7 +96,10 @@ const TABLE: &[(&str, &[&str])] = &[
     ),
     ("multibeam-deploy", &["rt", "runfile", "images", "kubernetes", "runner"]),
     ("multibeam-view", &["model", "ginkgo", "results", "pages", "reader", "runner"]),
-    ("multibeam-web", &["model", "proto", "rt", "results", "pages", "grid", "runner", "view"]),
+    (
+        "multibeam-web",
+        &["model", "proto", "rt", "results", "state", "pages", "grid", "runner", "view"],
+    ),
     (
         "multibeam-ginkgo-cli",
         &[
@@ -102,6 +107,8 @@ const TABLE: &[(&str, &[&str])] = &[
             "ginkgo",
             "runfile",
             "results",
+            "state",
+            "rt",
             "report",
             "redact",
             "kubernetes",
@@ -130,6 +137,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "grid",
             "reader",
             "results",
+            "state",
             "conformance",
             "bundle",
             "images",

@@ -20,7 +20,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("notices", &["error", "terminal", "view"]),
     ("default_results", &["args", "error", "notices"]),
     ("product", &["notices", "terminal"]),
-    ("running", &["args", "error", "terminal", "view"]),
+    ("running", &["args", "error", "notices", "terminal", "view"]),
     (
         "commands",
         &[

@@ -1,53 +1,37 @@
-//! Runs the Sonobuoy plugins of a run after its suite, and keeps `run.json` up to date. No coordinator serves the run
-//! meanwhile, so a socket shows commands such as `status` and `stop` that it is still under way.
+//! Runs the Sonobuoy plugins of a run after its suite, and keeps `run.json` up to date.
 
 use std::future::pending;
-use std::path::PathBuf;
 
 use futures::future::join_all;
-use futures::{FutureExt as _, StreamExt as _};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::records;
 use multibeam_results::RunJson;
-use multibeam_results::layout::{RUN_JSON, RunDirectory};
+use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{
     Driver, ONLY_PLUGINS, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
 };
 use multibeam_results::run_json::TargetJson;
-use multibeam_rt::uds;
+use multibeam_state::{Owner, Phase, Step};
 use tokio::sync::{Mutex, watch};
 
 use super::plan::{self, Plan};
-use super::records::{all as records_of_run, concluded, write, write_json};
+use super::records::{all as records_of_run, write};
 use super::target::{self, Shared};
 use crate::results::runs::conclusion::written;
-use crate::services::directory::{Claim, is_unfinished};
+use crate::results::runs::summary::update;
+use crate::services::directory::enter;
 use crate::support::clock::go_now;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// The plugins of a run that this program has claimed.
 #[derive(Debug)]
 pub(crate) struct Stage {
     plan: Plan,
-    directory: RunDirectory,
-    /// The [`socket`], while the plugins run. It is removed when this is dropped.
-    socket: Option<uds::SocketFile>,
-    _claim: Claim,
-}
-
-/// The socket that a program has while it runs the plugins of a run, and until it has written the page.
-#[must_use]
-pub fn socket(directory: &RunDirectory) -> PathBuf {
-    directory.hidden().join("plugins.sock")
-}
-
-/// Whether a program runs the plugins of this run. No coordinator serves the run then.
-pub async fn are_running(directory: &RunDirectory) -> bool {
-    uds::connect(&socket(directory)).await.is_ok()
+    owner: Owner,
 }
 
 /// Waits until another program has finished the plugins of a run. Returns `watched`, the last status of the suite,
@@ -69,9 +53,10 @@ pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result
 pub(crate) fn save(
     plan: Option<&Plan>,
     spec: &RunSpec,
-    directory: &RunDirectory,
+    owner: &Owner,
     notices: &Notices,
 ) -> Result<(), Error> {
+    let directory = owner.directory();
     let Some(plan) = plan else { return Ok(()) };
     plan.save(directory, notices)?;
     for target in &plan.targets {
@@ -107,35 +92,34 @@ pub(crate) fn save(
         targets: targets.collect(),
         ..RunJson::new(directory.name(), go_now())
     };
-    Ok(write_json(directory.path(), RUN_JSON, &summary)?)
+    Ok(update(owner, summary).map(drop)?)
 }
 
 impl Stage {
     /// Prepares the plugins of a run; `None` if it has none. A resumed run has no `new_plan`, and uses the saved one.
-    pub(crate) fn new(
-        new_plan: Option<Plan>,
-        directory: &RunDirectory,
-        claim: &Claim,
-    ) -> Result<Option<Self>, Error> {
-        let (directory, _claim) = (directory.clone(), claim.clone());
-        let plan = if new_plan.is_some() { new_plan } else { Plan::saved(&directory)? };
-        Ok(plan.map(|plan| Self { plan, directory, socket: None, _claim }))
+    pub(crate) fn new(new_plan: Option<Plan>, owner: &Owner) -> Result<Option<Self>, Error> {
+        let plan = if new_plan.is_some() { new_plan } else { Plan::saved(owner.directory())? };
+        Ok(plan.map(|plan| Self { plan, owner: owner.clone() }))
     }
 
-    /// The directory and the summary of the run, if its plugins come next; `None` if its suite has to run first.
+    /// The summary of the run, if its plugins come next; `None` if its suite has to run first. `before` is the
+    /// phase in which this process has found the run.
     ///
     /// # Errors
     /// When the run has no suite, and all its plugins have their results.
-    pub(crate) fn after_suite(&self) -> Result<Option<(RunDirectory, RunJson)>, Error> {
-        let found = RunResults::in_directory(self.directory.path().to_owned());
+    pub(crate) fn after_suite(&self, before: &Phase) -> Result<Option<RunJson>, Error> {
+        let found = RunResults::in_directory(self.owner.path().to_owned());
         if self.plan.has_suite && found.is_err() {
             return Ok(None);
         }
-        let summary = found?.summary;
-        let plugins = records_of_run(&summary, self.directory.path());
+        let mut summary = found?.summary;
+        if matches!(before, Phase::Cancelled { .. }) {
+            summary.cancelled_by = None;
+        }
+        let plugins = records_of_run(&summary, self.owner.path());
         let is_open = summary.ended.is_none()
             || !plugins.iter().all(PluginJson::is_whole)
-            || is_unfinished(&self.directory);
+            || *before != Phase::Ended;
         if !self.plan.has_suite && !is_open {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
@@ -146,34 +130,27 @@ impl Stage {
         let plugins_are_next = !self.plan.has_suite
             || has_pods
             || suite_is_complete && is_open && summary.cancelled_by.is_none();
-        Ok(plugins_are_next.then(|| (self.directory.clone(), summary)))
+        Ok(plugins_are_next.then_some(summary))
     }
 
     /// Runs the plugins that do not have all of their results, until they have ended or `stopped` is ready. None runs
     /// after a suite that was stopped or cancelled. Returns the run's status and summary, including the plugins.
     pub(crate) async fn run(
-        &mut self,
+        &self,
         (status, mut summary): (RunStatus, RunJson),
         stopped: impl Future<Output = ()>,
         notices: &Notices,
     ) -> Result<(RunStatus, RunJson), Error> {
-        let path = self.directory.path().to_owned();
+        let path = self.owner.path().to_owned();
         let was_stopped =
             self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
         if !was_stopped && summary.cancelled_by.is_none() {
-            let listener =
-                uds::listen(&socket(&self.directory)).await.or_fail(ErrorKind::Environment)?;
-            let (connections, socket) = listener.into_incoming();
-            self.socket = Some(socket);
+            enter(&self.owner, Step::Plugins.into());
             self.reset_unfinished()?;
-            summary = self.write_summary(summary, false)?;
-            // Programs that connect only want to know whether somebody listens.
-            let accepting = connections.for_each(|_| async {}).then(|()| pending());
-            tokio::select! {
-                ended = self.run_targets(&summary.run, stopped, notices) => ended?,
-                never = accepting => never,
-            }
-            summary = self.write_summary(summary, true)?;
+            summary = self.write_summary(summary)?;
+            self.run_targets(&summary.run, stopped, notices).await?;
+            enter(&self.owner, Step::Conclusion.into());
+            summary = self.write_summary(summary)?;
         }
         let status =
             RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
@@ -183,7 +160,7 @@ impl Stage {
     /// Lets the plugins that lack results wait for another try. Those with running pods go on as they are.
     fn reset_unfinished(&self) -> Result<(), Error> {
         for target in &self.plan.targets {
-            let target = self.directory.path().join(&target.dir);
+            let target = self.owner.path().join(&target.dir);
             for record in records(&target)? {
                 if !record.is_whole() && record.state != State::Running {
                     let open = PluginJson { ended: None, verdict: None, cause: None, ..record };
@@ -204,7 +181,7 @@ impl Stage {
         let (request_stop, stop) = watch::channel(false);
         let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
         let turns = clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
-        let (run, directory) = (run.to_owned(), self.directory.path().to_owned());
+        let (run, directory) = (run.to_owned(), self.owner.path().to_owned());
         let shared = Shared { plan: &self.plan, run, directory, turns, stop, notices };
         let numbered = (1..).zip(&self.plan.targets);
         let targets =
@@ -219,9 +196,9 @@ impl Stage {
         ended.into_iter().collect()
     }
 
-    /// Brings `run.json` up to date. The run cannot end before the plugins' objects are `removed`.
-    fn write_summary(&self, mut summary: RunJson, removed: bool) -> Result<RunJson, Error> {
-        let path = self.directory.path();
+    /// Brings `run.json` up to date.
+    fn write_summary(&self, mut summary: RunJson) -> Result<RunJson, Error> {
+        let path = self.owner.path();
         summary.resumable = false;
         // Without a suite, the plugins give each target its verdict and its times.
         let without_suite = if self.plan.has_suite { 0 } else { summary.targets.len() };
@@ -233,11 +210,6 @@ impl Stage {
             (target.verdict, target.ended) =
                 (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
         }
-        let mut summary = concluded(summary, path);
-        if !removed {
-            (summary.verdict, summary.ended) = (None, None);
-        }
-        write_json(path, RUN_JSON, &summary)?;
-        Ok(summary)
+        Ok(update(&self.owner, summary)?)
     }
 }

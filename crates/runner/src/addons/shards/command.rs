@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 
 use multibeam_reader::checksums::{COMMAND, sha256};
 use multibeam_reader::limits::SUMMARY;
+use multibeam_results::layout::RunDirectory;
 use multibeam_shards::command::CommandRecord;
 use multibeam_shards::{FORMAT, RecordError, Shard};
+use multibeam_state::Owner;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -75,7 +77,7 @@ impl Recorder {
     /// When the file cannot be written.
     pub fn add_profile(&mut self, profile: &str) -> Result<(), Error> {
         if let Some(run) = &self.last_run {
-            return write_listed(&self.results.join(run), COVER_PROFILE, profile.as_bytes());
+            return write_listed(&self.own(run)?, COVER_PROFILE, profile.as_bytes());
         }
         self.record.profile = Some(sha256(profile.as_bytes()).or_fail(ErrorKind::Environment)?);
         write_file(&profile_beside(&self.path()), profile.as_bytes())
@@ -105,9 +107,13 @@ impl Recorder {
     fn write<'a>(&self, runs: impl IntoIterator<Item = &'a String>) -> Result<(), Error> {
         let bytes = encode(&self.record).or_fail(ErrorKind::Environment)?;
         for run in runs {
-            write_listed(&self.results.join(run), COMMAND, &bytes)?;
+            write_listed(&self.own(run)?, COMMAND, &bytes)?;
         }
         write_whole(&self.path(), |out| Ok(out.write_all(&bytes)?))
+    }
+
+    fn own(&self, run: &str) -> Result<Owner, Error> {
+        Owner::claim(&RunDirectory::new(&self.results, run)).or_fail(ErrorKind::Environment)
     }
 
     fn path(&self) -> PathBuf {

@@ -7,13 +7,15 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_history::{History, Labels, file};
+use multibeam_model::outcome::Verdict;
 use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
-use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::layout::{PAGE, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
 use multibeam_results::triage::Triage;
 use multibeam_shards::merge::{Summary, into_targets};
 use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
+use multibeam_state::Owner;
 
 use super::cover::{COVER_PROFILE, merge_profiles};
 use super::find::{Found, find};
@@ -21,12 +23,13 @@ use super::job::invocation;
 use super::scratch::Scratch;
 use super::settings::{Settings, read_durations};
 use super::write::{self, DURATIONS};
-use crate::addons::triage::examine::{Criteria, examine, is_certified};
+use crate::addons::triage::examine::{Criteria, examine, is_certified, own_suites};
 use crate::addons::triage::stored;
 use crate::results::history::import;
 use crate::results::page;
 use crate::results::runs::past;
 use crate::results::runs::paste::RunAt;
+use crate::results::runs::summary::write as write_summary;
 use crate::run::Outcome;
 use crate::run::conflicts::notes_in_certified_run;
 use crate::setup::run_file::disk::Extent;
@@ -97,16 +100,20 @@ impl Merge {
         }
         let (summary, of_jobs, warnings) =
             write_run(&found, &directory.name(), *targets, &names, &staged)?;
+        let owner = Owner::unlocked(&staged);
+        write_summary(&owner, &summary)?;
         let merged = RunResults::in_directory(staged.clone())?;
         let mut triage = examine(&merged, &Criteria { notes, rerun: None }, notices)?;
         triage.alone = of_jobs.alone;
-        if triage.notes.is_some() {
+        if triage.notes.is_some() || summary.verdict == Some(Verdict::Passed) {
+            triage.test_main_unchecked =
+                own_suites(&merged, |target| of_jobs.test_main_unchecked.contains(&target.name))?;
             triage.problems.extend(of_jobs.problems);
         }
-        stored::write(&merged, triage)?;
+        stored::write(&owner, &merged.summary, triage)?;
         let measured = import(std::slice::from_ref(&staged), &Labels::new()).history();
         write_durations(&staged.join(DURATIONS), &measured)?;
-        let mut page = page::add(&staged, results, RunAt::Here(results), notices);
+        let mut page = page::finish(&owner, results, RunAt::Here(results), notices);
         page.page = page.page.map(|_| directory.path().join(PAGE));
         fs::rename(&staged, directory.path()).map_err(failed)?;
         if let Some(path) = durations {
@@ -181,7 +188,6 @@ fn write_run(
     let runs = BTreeSet::from_iter(runs).into_iter().collect();
     write_json(&to.join(MERGED_JSON), &Merged { format: FORMAT, runs })?;
     write_json(&to.join(TIMELINE), &summary.timeline)?;
-    write_whole(&to.join(RUN_JSON), |out| Ok(summary.run.write(out)?))?;
     Ok((summary.run, triage, warnings))
 }
 

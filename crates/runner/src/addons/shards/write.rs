@@ -103,11 +103,19 @@ pub(super) fn add_findings(
     directories: &[PathBuf],
 ) -> Result<(), Error> {
     let part = &target.parts[part];
-    let Triage { mut alone, mut problems, .. } = triage::read(&directories[part.job])?;
+    let Triage { mut alone, mut problems, notes, test_main_unchecked, .. } =
+        triage::read(&directories[part.job])?;
     let is_own = |name: &str| part.target().is_some_and(|own| own.name == name);
+    // A job looks behind its failures only if it has the notes itself.
+    let has_not_looked =
+        notes.is_none() && part.target().is_some_and(|own| !own.failures.is_empty());
+    if has_not_looked || test_main_unchecked.iter().any(|name| is_own(name)) {
+        merged.test_main_unchecked.insert(target.name.clone());
+    }
     problems.retain(|problem| {
         problem.kind == Kind::Unexamined
-            || matches!(problem.kind, Kind::Masked | Kind::Inseparable) && is_own(&problem.target)
+            || matches!(problem.kind, Kind::Masked | Kind::MaskedByStop | Kind::Inseparable)
+                && is_own(&problem.target)
     });
     merged.problems.extend(problems.into_iter().map(|problem| Problem {
         target: target.name.clone(),

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::compat::{Fate, is_own_reason};
 use multibeam_grid::{Note, Notes};
 use multibeam_model::outcome::Verdict;
@@ -77,7 +78,35 @@ pub(crate) fn examine(
         }
         triage.notes = Some(noted);
     }
+    let has_notes = criteria.notes.is_some();
+    triage.test_main_unchecked =
+        own_suites(found, |target| may_hide_test_main(&found.summary, target, has_notes))?;
     Ok(triage)
+}
+
+/// Whether a job may pass although the exit status of one of a target's processes says nothing about its `TestMain`.
+pub(crate) fn may_hide_test_main(run: &RunJson, target: &TargetJson, has_notes: bool) -> bool {
+    let may_pass =
+        run.verdict == Some(Verdict::Passed) || has_notes && run.verdict == Some(Verdict::Failed);
+    let is_undisturbed =
+        run.resumed.is_empty() && target.lost_attempts.is_empty() && target.failures.is_empty();
+    may_pass && !is_undisturbed
+}
+
+/// The names of the wanted targets, except those with Kubernetes' suite. Its `TestMain` checks nothing.
+pub(crate) fn own_suites(
+    found: &RunResults,
+    is_wanted: impl Fn(&TargetJson) -> bool,
+) -> Result<BTreeSet<String>, Error> {
+    let mut names = BTreeSet::new();
+    for target in
+        found.summary.targets.iter().filter(|target| target.suite.is_some() && is_wanted(target))
+    {
+        if Reported::read(found, target)?.suite.suite_description != KUBERNETES_SUITE {
+            names.insert(found.summary.round(target).target.to_owned());
+        }
+    }
+    Ok(names)
 }
 
 fn compare(found: &RunResults, notes: &Notes, problems: &mut Vec<Problem>) -> Result<Noted, Error> {

@@ -76,8 +76,7 @@ pub(crate) fn rates(found: &RunResults) -> Result<Vec<Tally>, Error> {
     for target in found.summary.targets.iter().filter(|_| found.summary.is_repeated()) {
         let round = found.summary.round(target);
         let mut reported = Reported::read(found, target)?;
-        if found.summary.cancelled_by.is_some() {
-            // That a cancel has interrupted a spec says nothing about it.
+        if found.summary.is_cut_short() {
             reported.specs.retain(|spec| spec.fate != Fate::CutShort);
         }
         let has_failed_outside = failure_outside(&reported).is_some();

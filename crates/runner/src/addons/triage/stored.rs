@@ -1,17 +1,18 @@
 //! Reads and writes `triage.json`, which says which failures of a run are flaky, steady, or known.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_reader::checksums::Checksums;
 use multibeam_reader::limits::SUMMARY;
-use multibeam_reader::{RunResults, read_small};
+use multibeam_reader::read_small;
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::{Noted, TRIAGE_FORMAT, TRIAGE_JSON, Tally, Triage};
-use multibeam_results::{Conclusion, compat};
+use multibeam_results::{Conclusion, RunJson, compat};
+use multibeam_state::Owner;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::examine::Criteria;
 use crate::results::runs::checksums::write_listed;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
@@ -23,6 +24,7 @@ struct Head {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Stored {
     format: u32,
     alone: Vec<Tally>,
@@ -31,6 +33,8 @@ struct Stored {
     /// Left out if the file means the same without it, so that it stays as scripts know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     problems: Option<Vec<Problem>>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    test_main_unchecked: BTreeSet<String>,
 }
 
 /// The triage of the run in a directory; an empty one if the run has none.
@@ -57,29 +61,29 @@ pub fn read(run: &Path) -> Result<Triage, Error> {
 }
 
 /// Replaces the triage of a run. A run that has nothing to say gets no file.
-pub(crate) fn write(found: &RunResults, mut triage: Triage) -> Result<(), Error> {
-    if triage == Triage::default() && !found.directory.join(TRIAGE_JSON).exists() {
+pub(crate) fn write(owner: &Owner, run: &RunJson, mut triage: Triage) -> Result<(), Error> {
+    if triage == Triage::default() && !owner.path().join(TRIAGE_JSON).exists() {
         return Ok(());
     }
-    let conclusion = Conclusion::new(&found.summary, triage.clone());
-    compat::state(&mut triage, &conclusion);
-    save(&found.directory, triage)
+    triage.notes = Conclusion::new(run, triage.clone()).triage().notes.clone();
+    save(owner, triage)
 }
 
-/// Drops the triage of a run that begins or goes on. With criteria, it cannot pass before it is examined.
-pub(crate) fn reset(run: &Path, criteria: &Criteria) -> Result<(), Error> {
-    if criteria.is_empty() {
-        let _ = std::fs::remove_file(run.join(TRIAGE_JSON));
+/// Drops the triage of a run that begins or goes on. One that `needs_examination` cannot pass before that.
+pub(crate) fn reset(owner: &Owner, needs_examination: bool) -> Result<(), Error> {
+    if !needs_examination {
+        let _ = std::fs::remove_file(owner.path().join(TRIAGE_JSON));
         return Ok(());
     }
-    save(run, Triage { problems: vec![Problem::new(Kind::Unexamined)], ..Triage::default() })
+    save(owner, Triage { problems: vec![Problem::new(Kind::Unexamined)], ..Triage::default() })
 }
 
-fn save(run: &Path, triage: Triage) -> Result<(), Error> {
-    let Triage { alone, repeated, notes, problems } = triage;
+fn save(owner: &Owner, triage: Triage) -> Result<(), Error> {
+    let Triage { alone, repeated, notes, problems, test_main_unchecked } = triage;
     let is_needed = !problems.is_empty() || !compat::stated_problems(notes.as_ref()).is_empty();
     let problems = is_needed.then_some(problems);
-    let stored = Stored { format: TRIAGE_FORMAT, alone, repeated, notes, problems };
+    let stored =
+        Stored { format: TRIAGE_FORMAT, alone, repeated, notes, problems, test_main_unchecked };
     let json = serde_json::to_string_pretty(&stored).or_fail(ErrorKind::Environment)?;
-    write_listed(run, TRIAGE_JSON, (json + "\n").as_bytes())
+    write_listed(owner, TRIAGE_JSON, (json + "\n").as_bytes())
 }

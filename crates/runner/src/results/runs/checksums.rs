@@ -9,6 +9,7 @@ use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
+use multibeam_state::Owner;
 
 use crate::addons::snapshot::SNAPSHOTS;
 use crate::support::error::Error;
@@ -43,8 +44,8 @@ pub(crate) fn check_plugins(run: &Path) -> Result<(), ReadError> {
 }
 
 /// Gives a checksum to each file of a run that has none.
-pub(crate) fn seal(found: &RunResults) -> io::Result<()> {
-    let run = &found.directory;
+pub(crate) fn seal(owner: &Owner, found: &RunResults) -> io::Result<()> {
+    let run = owner.path();
     let mut checksums = Checksums::read(run).map_err(io::Error::other)?;
     let targets = found.summary.targets.iter().map(|target| target.dir.as_str());
     let mut open = Vec::from_iter(LISTED.into_iter().chain(targets).map(str::to_owned));
@@ -70,7 +71,8 @@ fn is_portable(name: &str) -> bool {
 
 /// Takes back the checksums in a directory that is about to get the files of the run `id` from its ledger. The ledger
 /// has nothing of plugins, jobs, and snapshots, so damage to their files must still show afterwards.
-pub(crate) fn unseal(run: &Path, id: &str) -> io::Result<()> {
+pub(crate) fn unseal(owner: &Owner, id: &str) -> io::Result<()> {
+    let run = owner.path();
     match Checksums::read(run) {
         Ok(mut checksums) if run.ends_with(id) && !checksums.files.is_empty() => {
             let stays = |name: &str| {
@@ -87,14 +89,15 @@ pub(crate) fn unseal(run: &Path, id: &str) -> io::Result<()> {
 }
 
 /// Removes what says how a run has ended, because it goes on. If that fails, the run cannot write its results either.
-pub(crate) fn reopen(run: &Path) {
+pub(crate) fn reopen(owner: &Owner) {
     for name in [CHECKSUMS, ERROR_MARK] {
-        let _ = fs::remove_file(run.join(name));
+        let _ = fs::remove_file(owner.path().join(name));
     }
 }
 
 /// Writes a file of a run, and its checksum if the run has any.
-pub(crate) fn write_listed(run: &Path, name: &str, bytes: &[u8]) -> Result<(), Error> {
+pub(crate) fn write_listed(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
+    let run = owner.path();
     let mut checksums = Checksums::read(run)?;
     write_file(&run.join(name), bytes)?;
     if checksums.files.is_empty() {

@@ -1,17 +1,16 @@
 //! The conclusion of a run, for a program that has not run it.
 
-use std::fs::File;
-use std::time::Duration;
-
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARK;
 use multibeam_results::Conclusion;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::Triage;
+use multibeam_state::{Owner, Phase, observe};
 
+use super::access::wait_while;
 use super::fetch::{fetch_all, summary};
-use crate::addons::triage::examine::examine;
+use crate::addons::triage::examine::{examine, may_hide_test_main};
 use crate::addons::triage::{repeat, stored};
 use crate::run::request::Request;
 use crate::run::tries::Tries;
@@ -19,9 +18,6 @@ use crate::services::served::Served;
 use crate::support::error::Error;
 use crate::support::files::private_scratch;
 use crate::support::notice::Notices;
-
-/// How often to look whether the program of a run has ended.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The conclusion from the files of a run.
 ///
@@ -42,7 +38,13 @@ pub fn conclude(found: &RunResults) -> Result<Conclusion, Error> {
 pub async fn of_service(served: &Served) -> Result<Conclusion, Error> {
     let request = Request::fetch(served).await?.unwrap_or_else(|| Request::new(Default::default()));
     let summary = summary(&served.results, &served.run).await?;
-    if request.criteria.is_empty() && !request.options.confirm_failures && !summary.is_repeated() {
+    let is_in_doubt =
+        summary.targets.iter().any(|target| may_hide_test_main(&summary, target, false));
+    if !is_in_doubt
+        && request.criteria.is_empty()
+        && !request.options.confirm_failures
+        && !summary.is_repeated()
+    {
         return Ok(Conclusion::new(&summary, Triage::default()));
     }
     let scratch = private_scratch(&std::env::temp_dir())?;
@@ -61,7 +63,11 @@ pub async fn of_service(served: &Served) -> Result<Conclusion, Error> {
 /// # Errors
 /// When the reports cannot be read, or the file cannot be written.
 #[doc(hidden)]
-pub async fn add_findings(found: &RunResults, service: Option<&Served>) -> Result<(), Error> {
+pub async fn add_findings(
+    owner: &Owner,
+    found: &RunResults,
+    service: Option<&Served>,
+) -> Result<(), Error> {
     let before = stored::read(&found.directory)?;
     let request = match service {
         Some(served) if found.summary.ended.is_some() => Request::fetch(served).await?,
@@ -75,7 +81,7 @@ pub async fn add_findings(found: &RunResults, service: Option<&Served>) -> Resul
         triage.alone.clone_from(&before.alone);
         add_tries(&mut triage, served, found, request).await;
     }
-    if triage == before { Ok(()) } else { stored::write(found, triage) }
+    if triage == before { Ok(()) } else { stored::write(owner, &found.summary, triage) }
 }
 
 /// Adds what `--confirm-failures` has found. Nothing that goes wrong there changes the conclusion.
@@ -91,19 +97,10 @@ async fn add_tries(triage: &mut Triage, served: &Served, first: &RunResults, req
 /// Whether a program on this machine still works on a run.
 #[must_use]
 pub fn is_under_way(directory: &RunDirectory) -> bool {
-    File::open(directory.owner()).is_ok_and(|owner| owner.try_lock_shared().is_err())
-}
-
-/// Whether that program has written the reports. What is left to do, such as plugins, may need the ledger.
-#[doc(hidden)]
-#[must_use]
-pub fn is_at_last_steps(directory: &RunDirectory) -> bool {
-    is_under_way(directory) && directory.owner().metadata().is_ok_and(|mark| mark.len() > 0)
+    observe(directory).is_active()
 }
 
 /// Waits until the program of a run has written all of its files.
 pub async fn written(directory: &RunDirectory) {
-    while is_under_way(directory) {
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    wait_while(directory, Phase::is_active).await;
 }

@@ -12,8 +12,9 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::REPORT;
 use multibeam_rt::endpoints::Endpoints;
 
+use super::access::{RunAccess, own, still_starting};
+use super::conclusion::written;
 use super::fetch;
-use super::find::{Found, look};
 use super::read::read;
 use super::stored::Stored;
 use crate::services::secrets::decrypted;
@@ -31,19 +32,20 @@ struct Ledger {
 
 impl Ledger {
     async fn open(location: &Location, run: &str, notices: &Notices) -> Result<Self, Error> {
-        Ok(match look(location, Some(run), notices).await? {
-            Found::Served(served) => {
-                Self { results: served.results, run: served.run, stored: None }
+        let directory = match RunAccess::find(location, Some(run), notices).await? {
+            RunAccess::Service(served) | RunAccess::Running(_, served) => {
+                return Ok(Self { results: served.results, run: served.run, stored: None });
             }
-            Found::Left(directory) => {
-                let stored = Stored::open(&directory).await?;
-                Self {
-                    results: stored.results.clone(),
-                    run: directory.name(),
-                    stored: Some(stored),
-                }
+            RunAccess::Starting(directory) => return Err(still_starting(&directory)),
+            RunAccess::Finishing(directory, step) => {
+                notices.info(format_args!("waiting for run {}, which is {step}", directory.name()));
+                written(&directory).await;
+                directory
             }
-        })
+            RunAccess::Idle(directory) => directory,
+        };
+        let stored = Stored::of(&own(&directory, notices).await?).await?;
+        Ok(Self { results: stored.results.clone(), run: directory.name(), stored: Some(stored) })
     }
 
     async fn submitted(&self) -> Result<(RunSpec, RunJson), Error> {

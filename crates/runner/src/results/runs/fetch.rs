@@ -10,17 +10,16 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
-use multibeam_results::layout::{
-    MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, RunDirectory, SPEC_JSON, TARGET_FILES,
-};
+use multibeam_results::layout::{MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, SPEC_JSON, TARGET_FILES};
 use multibeam_results::run_json::{RunJson, RunJsonError};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_state::{Activity, Owner, Phase};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
-use super::checksums::{reopen, unseal};
-use crate::addons::plugins::records::{amend, concluded};
+use super::checksums::unseal;
+use super::summary::{compose, write};
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
@@ -80,8 +79,27 @@ pub async fn fetch_all(
     run: &str,
     directory: &Path,
 ) -> Result<RunJson, FetchError> {
-    let summary = summary(results, run).await?;
-    unseal(directory, run).map_err(|source| WriteError { path: directory.to_owned(), source })?;
+    let (phase, owner) = (Phase::Active(Activity::Running), Owner::unlocked(directory));
+    Ok(write_all(results, run, &phase, &owner).await?.whole)
+}
+
+/// The summary of a run.
+pub(crate) struct Summaries {
+    /// As the ledger has it.
+    pub(crate) suite: RunJson,
+    /// As in `run.json`.
+    pub(crate) whole: RunJson,
+}
+
+/// Like [`fetch_all`], for a run in this phase, and a directory that other processes know.
+pub(crate) async fn write_all(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+    phase: &Phase,
+    owner: &Owner,
+) -> Result<Summaries, FetchError> {
+    let (summary, directory) = (summary(results, run).await?, owner.path());
+    unseal(owner, run).map_err(|source| WriteError { path: directory.to_owned(), source })?;
     let mut first_error = None;
     let mut keep = |result: Result<(), FetchError>| {
         if let Err(error) = result {
@@ -105,28 +123,9 @@ pub async fn fetch_all(
         keep(fetch(results, run, None, MATRIX_JUNIT, &directory.join(MATRIX_JUNIT)).await);
     }
     // Written last: when it is there, all other files are, too.
-    keep(fetch(results, run, None, RUN_JSON, &directory.join(RUN_JSON)).await);
-    let summary = amend(summary, directory);
-    first_error.map_or_else(|| Ok(summary?), Err)
-}
-
-/// Writes the summary of a run that was stopped into `directory`, and gives it.
-pub(crate) fn mark_stopped(summary: &RunJson, directory: &Path) -> Result<RunJson, FetchError> {
-    let (stopped, path) =
-        (concluded(summary.clone().stopped(), directory), directory.join(RUN_JSON));
-    let (file, mut json) = (AtomicFile::unique(&path), Vec::new());
-    let written = stopped.write(&mut json).and_then(|()| file.write(json));
-    written.map_err(|source| WriteError { path, source })?;
-    Ok(stopped)
-}
-
-/// Replaces the summary of a stopped run that goes on again. If that fails, the end of the run does it.
-pub(crate) async fn unmark_stopped(results: &ResultsClient<Endpoints>, directory: &RunDirectory) {
-    reopen(directory.path());
-    let path = directory.summary();
-    if path.exists() {
-        let _ = fetch(results, &directory.name(), None, RUN_JSON, &path).await;
-    }
+    let whole = compose(summary.clone(), phase, directory);
+    keep(write(owner, &whole).map_err(FetchError::from));
+    first_error.map_or(Ok(Summaries { suite: summary, whole }), Err)
 }
 
 /// The summary of a run.
@@ -228,7 +227,7 @@ async fn fetch(
     let incoming = Incoming::open(results, run, target, file, path).await?;
     let failed = |source| WriteError { path: path.to_owned(), source };
     fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(failed)?;
-    // Programs take turns, and the next one replaces what a killed one has left.
+    // The next owner replaces what a killed one has left.
     let mut pending = AtomicFile::new(path, path.with_extension("part")).begin().map_err(failed)?;
     let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(failed)?);
     let mut out = tokio::io::BufWriter::new(out);

@@ -1,27 +1,16 @@
 //! Finding a run: by its id in a results directory, or on a coordinator service.
 
 use std::path::Path;
-use std::time::Duration;
 use std::{fs, io};
 
 use multibeam_reader::{RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_rt::uds;
+use multibeam_state::{has_run_here, observe};
 
-use crate::services::directory::{Claim, claim, is_unfinished};
-use crate::services::served::Served;
-use crate::support::error::{Error, ErrorKind};
-use crate::support::files::unwritten;
+pub use super::compat::without_phase::{Found, look};
+use crate::support::error::Error;
 use crate::support::location::Location;
-use crate::support::notice::Notices;
-
-/// How often to try to claim a run, and the pause between the tries.
-const CLAIM_TRIES: u32 = 4;
-const CLAIM_PAUSE: Duration = Duration::from_millis(200);
-
-/// How often the program of a run is asked the same question.
-const ASK_TRIES: u32 = 3;
 
 /// The summary of a run, if this version can read it.
 pub(crate) fn summary(run: &RunDirectory) -> Option<RunJson> {
@@ -41,40 +30,19 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
 /// # Errors
 /// When there is none.
 pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
-    let has_ended = |run: &RunDirectory| summary(run).is_some_and(|json| json.ended.is_some());
-    own::runs_in(results).into_iter().rfind(|run| !has_ended(run) || is_unfinished(run)).ok_or_else(
-        || {
-            Error::input(format!("every run in {} has ended", results.display())).hint(
-                "to resume an incomplete run, give its id; a cancelled run also needs --force",
-            )
-        },
-    )
+    own::runs_in(results).into_iter().rfind(|run| !observe(run).is_final()).ok_or_else(|| {
+        Error::input(format!("every run in {} has ended", results.display()))
+            .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
+    })
 }
 
-/// Claims a run that no program works on; without an id, the newest one that has not ended.
-pub(crate) async fn claim_open(
-    results: &Path,
-    run: Option<&str>,
-) -> Result<(RunDirectory, Claim), Error> {
+/// The run to resume; without an id, the newest one that has not ended.
+pub(crate) fn resumable(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
     let directory = run.map_or_else(|| newest_open(results), |run| find(results, Some(run)))?;
-    if !directory.prepared().exists() {
-        require_ledger(&directory)
-            .or_else(|error| directory.owner().exists().then_some(()).ok_or(error))?;
+    if !has_run_here(&directory) {
+        require_ledger(&directory)?;
     }
-    // A program that was just killed may still hold its lock and its socket.
-    for _ in 0..CLAIM_TRIES {
-        let claim = claim(&directory).map_err(|error| unwritten(directory.path(), error))?;
-        // Programs of earlier versions do not claim their runs.
-        if let Some(claim) = claim
-            && uds::connect(&directory.socket()).await.is_err()
-        {
-            return Ok((directory, claim));
-        }
-        tokio::time::sleep(CLAIM_PAUSE).await;
-    }
-    let run = directory.name();
-    Err(Error::input(format!("run {run} is under way"))
-        .hint(format!("`multibeam attach {run}` follows it")))
+    Ok(directory)
 }
 
 /// Checks that a run has its ledger in its directory.
@@ -115,91 +83,6 @@ pub fn has_only_files(location: &Location, run: Option<&str>) -> bool {
     }
 }
 
-/// Where a run was found.
-#[derive(Clone, Debug)]
-pub enum Found {
-    /// A coordinator, or the program that runs it, answers questions about the run.
-    Served(Box<Served>),
-    /// No program serves the run: it has ended, or its program was killed. This is its directory.
-    Left(RunDirectory),
-}
-
-impl Found {
-    /// The directory that the run has, or would get, in a results directory.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn directory(&self, results: &Path) -> RunDirectory {
-        match self {
-            Self::Served(served) => RunDirectory::new(results, &served.run),
-            Self::Left(directory) => directory.clone(),
-        }
-    }
-}
-
-/// Finds a run and whoever serves it; without an id, the newest run.
-///
-/// # Errors
-/// When there is no such run, or the coordinator cannot be reached.
-pub async fn look(
-    location: &Location,
-    run: Option<&str>,
-    notices: &Notices,
-) -> Result<Found, Error> {
-    if let Some(endpoint) = &location.endpoint {
-        let served = Served::at(endpoint, &location.tls, run, false, notices).await?;
-        return Ok(Found::Served(Box::new(served)));
-    }
-    let directory = find(location.results(), run)?;
-    match uds::connect(&directory.socket()).await {
-        Ok(channel) => Ok(Found::Served(Box::new(Served::over(channel.into(), directory.name())))),
-        Err(uds::SocketError::NotServed { .. }) => Ok(Found::Left(directory)),
-        // The results are read-only, or somebody else's.
-        Err(uds::SocketError::Io { source, .. }) if is_refusal(&source) => {
-            Ok(Found::Left(directory))
-        }
-        Err(error) => Err(Error::from_source(ErrorKind::Environment, error)),
-    }
-}
-
-/// What [`ask`] has found.
-#[doc(hidden)]
-#[derive(Debug)]
-pub enum Asked<T> {
-    /// The answer, and who gave it.
-    Served(Box<Served>, T),
-    /// No program serves the run. This is its directory.
-    Left(RunDirectory),
-}
-
-/// Finds a run as [`look`] does, and asks whoever serves it. The program of a run closes its socket when the suite has
-/// ended, which may be just now. So after an error, this looks for the run again.
-///
-/// # Errors
-/// As [`look`], and those of `question`.
-#[doc(hidden)]
-pub async fn ask<T, E: From<Error>>(
-    location: &Location,
-    run: Option<&str>,
-    notices: &Notices,
-    question: impl AsyncFn(&mut Served) -> Result<T, E>,
-) -> Result<Asked<T>, E> {
-    let (mut run, mut tries) = (run.map(str::to_owned), 1);
-    loop {
-        let mut served = match look(location, run.as_deref(), notices).await? {
-            Found::Served(served) => served,
-            Found::Left(directory) => return Ok(Asked::Left(directory)),
-        };
-        match question(&mut served).await {
-            Err(_) if !served.is_service() && tries < ASK_TRIES => {
-                // A newer run may begin meanwhile.
-                run.get_or_insert(served.run);
-                tries += 1;
-            }
-            answer => return Ok(Asked::Served(served, answer?)),
-        }
-    }
-}
-
 /// Whether this user may not change a file, or nobody may.
 pub(super) fn is_refusal(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
@@ -208,6 +91,7 @@ pub(super) fn is_refusal(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::support::error::ErrorKind;
 
     #[test]
     fn a_run_is_found_by_the_beginning_of_its_name() {

@@ -9,7 +9,7 @@ use multibeam_reader::own::runs_in;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::uds;
+use multibeam_state::{Phase, observe};
 use serde::{Serialize, Serializer};
 
 use super::find::summary;
@@ -55,11 +55,7 @@ fn in_words<S: Serializer>(verdict: &Option<Verdict>, to: S) -> Result<S::Ok, S:
 /// When the coordinator refuses.
 pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Error> {
     let Some(endpoint) = &location.endpoint else {
-        let mut rows = Vec::new();
-        for directory in runs_in(location.results()) {
-            rows.push(here(&directory).await);
-        }
-        return Ok(rows);
+        return Ok(runs_in(location.results()).iter().map(here).collect());
     };
     list_served(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
@@ -88,20 +84,19 @@ fn there(run: RunRow) -> Row {
     Row { run: run.run, name: run.name, state, verdict, waits_for: run.waits_for, status: None }
 }
 
-async fn here(directory: &RunDirectory) -> Row {
+fn here(directory: &RunDirectory) -> Row {
     let summary = summary(directory);
-    let state = match &summary {
-        Some(summary) if summary.ended.is_some() => "ended",
-        _ if uds::connect(&directory.socket()).await.is_ok() => "running",
-        _ if crate::addons::plugins::are_running(directory).await => "running",
-        _ => "left",
+    let state = match observe(directory) {
+        Phase::Active(_) => "running",
+        Phase::Prepared | Phase::Died(_) | Phase::Stopped => "left",
+        Phase::Cancelled { .. } | Phase::Ended => "ended",
     };
     Row {
         run: directory.name(),
         name: summary.as_ref().map_or_else(|| title(directory), |run| run.name.clone()),
         state,
         status: summary.as_ref().filter(|_| state == "ended").map(status_of),
-        verdict: summary.and_then(|summary| summary.verdict),
+        verdict: summary.and_then(|summary| summary.verdict).filter(|_| state != "running"),
         waits_for: None,
     }
 }
@@ -115,16 +110,16 @@ fn title(directory: &RunDirectory) -> String {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn a_run_without_a_summary_has_its_name() {
+    #[test]
+    fn a_run_without_a_summary_has_its_name() {
         let results = tempfile::tempdir().unwrap();
         let directory = RunDirectory::new(results.path(), "20260101-000000-aaaa");
         std::fs::create_dir_all(directory.hidden()).unwrap();
         std::fs::write(directory.title(), "nightly / cilium").unwrap();
-        let row = here(&directory).await;
+        let row = here(&directory);
         assert_eq!((row.name.as_str(), row.state, row.verdict), ("nightly / cilium", "left", None));
         // The file may be missing.
         std::fs::remove_file(directory.title()).unwrap();
-        assert_eq!(here(&directory).await.name, "");
+        assert_eq!(here(&directory).name, "");
     }
 }

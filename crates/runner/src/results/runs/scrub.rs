@@ -8,6 +8,7 @@ use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::own::{is_run, runs_in};
 use multibeam_results::RunJson;
 use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory};
+use multibeam_state::Owner;
 
 use super::checksums::write_listed;
 use super::find::summary;
@@ -77,8 +78,9 @@ fn scrub_run(run: &RunDirectory) -> Found {
         workers.filter(|path| is_real(path)).flat_map(|dir| COPIES.map(|name| dir.join(name)));
     let copies: Vec<PathBuf> = copies.filter(|copy| copy.is_file()).collect();
     // A run that goes on still needs them.
-    let goes_on = || fs::File::open(run.alive()).is_ok_and(|alive| alive.try_lock().is_err());
-    if !copies.is_empty() && !goes_on() {
+    if !copies.is_empty()
+        && let Ok(Some(_owner)) = Owner::try_claim(run)
+    {
         for copy in copies {
             found.note(fs::remove_file(&copy).is_ok(), copy);
         }
@@ -106,6 +108,7 @@ fn redact_summary(run: &RunDirectory, found: &mut Found) {
     if lines.is_empty() {
         return;
     }
+    let Ok(Some(owner)) = Owner::try_claim(run) else { return found.note(false, run.summary()) };
     let page = run.path().join(PAGE);
     match read(&page, MAX_PAGE).map(String::from_utf8) {
         Ok(Ok(old)) => {
@@ -120,12 +123,12 @@ fn redact_summary(run: &RunDirectory, found: &mut Found) {
     let (file, mut json) = (run.summary(), Vec::new());
     let written = !file.is_symlink()
         && summary.write(&mut json).is_ok()
-        && write(run.path(), RUN_JSON, &json).is_ok();
+        && write(&owner, RUN_JSON, &json).is_ok();
     found.note(written, file);
 }
 
-fn write_unlisted(run: &Path, name: &str, bytes: &[u8]) -> Result<(), Error> {
-    write_file(&run.join(name), bytes)
+fn write_unlisted(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
+    write_file(&owner.path().join(name), bytes)
 }
 
 impl Found {

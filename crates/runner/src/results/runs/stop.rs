@@ -1,15 +1,12 @@
-//! Stopping a run that another program on this machine runs.
+//! Stopping and cancelling a run that another process runs.
 
-use multibeam_rt::uds::{self, SocketError};
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use multibeam_proto::control::{CancelRequest, Empty};
 
-use super::find::{Found, find, look};
-use crate::addons::plugins;
-use crate::services::directory::tries;
+use super::access::RunAccess;
+use super::compat::old_process;
+use super::process::call;
 use crate::services::limits::Limit;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
@@ -18,26 +15,64 @@ use crate::support::notice::Notices;
 /// # Errors
 /// When the run is not under way, belongs to a coordinator service, or its program cannot be reached.
 pub async fn stop(at: &Location, run: Option<&str>, notices: &Notices) -> Result<String, Error> {
-    let over = || Error::input("the run is not under way");
-    let (run, socket) = match look(at, run, notices).await? {
-        Found::Served(served) if served.is_service() => return Err(Limit::Stop.refusal()),
-        Found::Served(served) => {
-            (served.run.clone(), find(at.results(), Some(&served.run))?.socket())
+    let stop = |access| async move {
+        match access {
+            RunAccess::Service(_) => Err(Limit::Stop.refusal()),
+            RunAccess::Starting(run)
+            | RunAccess::Running(run, _)
+            | RunAccess::Finishing(run, _) => {
+                if !call(&run, |mut process| async move { process.stop(Empty {}).await }).await? {
+                    old_process::stop(&run).await?;
+                }
+                Ok(run.name())
+            }
+            RunAccess::Idle(_) => Err(not_under_way()),
         }
-        Found::Left(left) if plugins::are_running(&left).await => {
-            (left.name(), plugins::socket(&left))
-        }
-        Found::Left(left) => (left.name(), find(&tries(&left), None).map_err(|_| over())?.socket()),
     };
-    // Its program may be ending just now.
-    let program = match uds::process_at(&socket).await {
-        Err(SocketError::NotServed { .. }) => return Err(over()),
-        program => program.or_fail(ErrorKind::Environment)?,
+    RunAccess::find(at, run, notices).await?.visit(notices, stop).await
+}
+
+/// The answer to a cancel.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Cancelled {
+    /// The id of the run.
+    pub run: String,
+    /// Whether it had ended before.
+    pub has_ended: bool,
+}
+
+/// Cancels a run for good, in the name of `by`. `force` kills running specs.
+///
+/// # Errors
+/// When the run is not under way, or cannot be reached.
+#[doc(hidden)]
+pub async fn cancel(
+    access: RunAccess,
+    by: &str,
+    force: bool,
+    notices: &Notices,
+) -> Result<Cancelled, Error> {
+    let cancel = |access: RunAccess| async move {
+        let mut served = match &access {
+            RunAccess::Service(served) => served.clone(),
+            RunAccess::Starting(run)
+            | RunAccess::Running(run, _)
+            | RunAccess::Finishing(run, _) => {
+                let request = CancelRequest { by: by.to_owned(), force };
+                if call(run, |mut process| async move { process.cancel(request).await }).await? {
+                    return Ok(Cancelled { run: run.name(), has_ended: false });
+                }
+                old_process::coordinator(access)?
+            }
+            RunAccess::Idle(_) => return Err(not_under_way()),
+        };
+        let has_ended = served.cancel_as(by.to_owned(), force).await?.has_ended;
+        Ok(Cancelled { run: served.run, has_ended })
     };
-    let program =
-        program.ok_or_else(|| Error::environment("its program cannot be seen from here"))?;
-    match kill(Pid::from_raw(program), Signal::SIGTERM) {
-        Err(Errno::ESRCH) => Err(over()),
-        sent => sent.or_fail(ErrorKind::Environment).map(|()| run),
-    }
+    access.visit(notices, cancel).await
+}
+
+fn not_under_way() -> Error {
+    Error::input("the run is not under way")
 }

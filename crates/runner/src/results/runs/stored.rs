@@ -3,7 +3,7 @@
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,16 +19,22 @@ use multibeam_results::plugins::PLUGINS;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
 use multibeam_rt::tasks::TaskGroup;
+use multibeam_state::Owner;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
+use super::access::own;
 use super::checksums::check_plugins;
-use super::fetch::{self, FetchError, fetch_all, mark_stopped};
-use super::find::{require_ledger, summary};
-use crate::addons::plugins::records::concluded;
+use super::fetch::{self, FetchError, write_all};
+use super::find::require_ledger;
+use super::summary::compose;
 use crate::services::roles;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
+use crate::support::notice::Notices;
+
+/// How long [`Stored::open`] waits for another command.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The ledger of one run, open.
 #[derive(Debug)]
@@ -39,10 +45,7 @@ pub struct Stored {
     pub record: Arc<RunRecord>,
     /// A client for the result files that are made from the ledger.
     pub results: ResultsClient<Endpoints>,
-    /// Whether the run was stopped. The ledger does not know that.
-    is_stopped: bool,
-    /// The directory of the run. The ledger knows nothing of its plugins either.
-    directory: PathBuf,
+    owner: Owner,
     /// The copy that is open, if the ledger itself is read-only.
     _copy: Option<TempDir>,
 }
@@ -53,6 +56,20 @@ impl Stored {
     /// # Errors
     /// When it is in use, damaged, or lacks the run.
     pub async fn open(directory: &RunDirectory) -> Result<Self, Error> {
+        let notices = Notices::default();
+        let owner = tokio::time::timeout(OPEN_TIMEOUT, own(directory, &notices)).await;
+        let in_use =
+            |_| Error::environment(format!("another command uses {}", directory.path().display()));
+        Self::of(&owner.map_err(in_use)??).await
+    }
+
+    /// Opens the ledger of a run that the caller owns.
+    ///
+    /// # Errors
+    /// When it is damaged, or lacks the run.
+    #[doc(hidden)]
+    pub async fn of(owner: &Owner) -> Result<Self, Error> {
+        let directory = owner.directory();
         require_ledger(directory)?;
         let (store, copy) = open_store(&directory.ledger())?;
         let ledger = Aggregator::alone(store).or_fail(ErrorKind::Environment)?;
@@ -74,9 +91,7 @@ impl Stored {
         });
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
-        let is_stopped = summary(directory).is_some_and(|summary| summary.resumable);
-        let directory = directory.path().to_owned();
-        Ok(Self { tasks, ledger, record, results, is_stopped, directory, _copy: copy })
+        Ok(Self { tasks, ledger, record, results, owner: owner.clone(), _copy: copy })
     }
 
     /// The summary of the run.
@@ -85,7 +100,7 @@ impl Stored {
     /// When it cannot be made.
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
         let summary = fetch::summary(&self.results, &self.record.run.0).await?;
-        Ok(concluded(if self.is_stopped { summary.stopped() } else { summary }, &self.directory))
+        Ok(compose(summary, &self.owner.phase(), self.owner.path()))
     }
 
     /// Writes all files of the run into a directory, and gives its summary.
@@ -93,10 +108,13 @@ impl Stored {
     /// # Errors
     /// When a file cannot be made or written.
     pub async fn write_to(&self, directory: &Path) -> Result<RunJson, FetchError> {
-        copy_plugins(&self.directory, directory)
-            .map_err(|source| WriteError { path: directory.to_owned(), source })?;
-        let summary = fetch_all(&self.results, &self.record.run.0, directory).await?;
-        if self.is_stopped { mark_stopped(&summary, directory) } else { Ok(summary) }
+        self.write(&Owner::unlocked(directory)).await
+    }
+
+    pub(super) async fn write(&self, to: &Owner) -> Result<RunJson, FetchError> {
+        copy_plugins(self.owner.path(), to.path())
+            .map_err(|source| WriteError { path: to.path().to_owned(), source })?;
+        Ok(write_all(&self.results, &self.record.run.0, &self.owner.phase(), to).await?.whole)
     }
 
     /// Closes the ledger.

@@ -114,8 +114,8 @@ impl Shell {
             self.control.signal(signal).await;
             return None;
         }
-        self.interrupt().await;
-        self.kill_after_grace();
+        self.interrupt();
+        self.kill_after(self.context.target.limits.grace);
         Some(Input::Order(ProcessOrder::Stop(StopHow::Hung)))
     }
 }

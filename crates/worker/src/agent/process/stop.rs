@@ -1,12 +1,13 @@
 //! The signals with which a suite process is stopped, the times between them, and the end of its probes.
 
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{MessageError, Request};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
 use super::{Done, Inbox, Shell, ToProcess, tell};
-use crate::guard::wire::Signal;
+use crate::driver::{Driver, Input, Teardown};
 
 impl Shell {
     /// Sends the signals that an order requires.
@@ -23,28 +24,32 @@ impl Shell {
             StopHow::Interrupt if self.context.target.is_aborted.load(Relaxed) => {
                 self.aborts |= !std::mem::replace(&mut self.interrupted, true);
             }
-            StopHow::Interrupt => self.interrupt().await,
+            StopHow::Interrupt => self.interrupt(),
             StopHow::Kill => {
-                self.killed = true;
+                // A process that is leaving still gets a report for its spec.
+                self.killed = !self.is_leaving;
                 self.control.kill().await;
             }
         }
     }
 
-    /// Sends an interrupt that was ordered before the suite began. It would have ended the process in the middle of its
-    /// `TestMain`, without any clean-up.
-    pub(super) async fn begin(&mut self) {
+    /// Sends an interrupt that was ordered before the suite began.
+    pub(super) fn begin(&mut self) {
         self.context.probes.suite_has_begun();
-        if !std::mem::replace(&mut self.has_begun, true) && self.interrupted && !self.aborts {
-            self.control.signal(Signal::Interrupt).await;
+        self.has_begun = true;
+        if self.interrupted {
+            self.interrupt();
         }
     }
 
-    /// Sends the interrupt, unless the process has had one.
-    pub(super) async fn interrupt(&mut self) {
-        if !std::mem::replace(&mut self.interrupted, true) && self.has_begun {
-            self.control.signal(Signal::Interrupt).await;
-        }
+    /// Interrupts the process because its worker shuts down.
+    pub(super) fn leave(&mut self, driver: &mut Driver) -> Input {
+        self.is_leaving = true;
+        self.interrupt();
+        driver.set_teardown(Teardown::Undecided);
+        let limit = self.context.target.limits.teardown();
+        self.kill_after(if self.context.process.number.is_first() { limit } else { limit / 2 });
+        Input::Leave
     }
 
     /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
@@ -76,7 +81,7 @@ impl Shell {
                 () = probes.end() => return,
                 message = inbox.recv() => match message {
                     Some(ToProcess::Order(ProcessOrder::Stop(how), _)) => how != StopHow::Recall,
-                    Some(ToProcess::Order(..) | ToProcess::Fact(_)) => false,
+                    Some(ToProcess::Order(..) | ToProcess::Fact(_) | ToProcess::Teardown(_)) => false,
                     Some(ToProcess::Leave) | None => true,
                 },
             };
@@ -85,8 +90,7 @@ impl Shell {
         probes.end().await;
     }
 
-    pub(super) fn kill_after_grace(&mut self) {
-        let grace = self.grace;
+    pub(super) fn kill_after(&mut self, grace: Duration) {
         self.waits.spawn(async move {
             tokio::time::sleep(grace).await;
             Done::GraceOver

@@ -80,6 +80,7 @@ impl Runs {
             cluster: shared.link(),
             news: shared.news.clone(),
             alive: shared.config.alive.clone(),
+            is_service: self.is_service(),
             mark: mark_of(&run, process),
             observer: Observer::start(&shared, &run, process, (start.target, &target)),
             run: run.clone(),

@@ -4,3 +4,4 @@ mod damage;
 mod ginkgo;
 mod options;
 mod secrets;
+mod signals;

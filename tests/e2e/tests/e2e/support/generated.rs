@@ -27,6 +27,11 @@ pub(crate) fn ordered(text: &str, children: &[Value]) -> Value {
     json!({"kind": "Describe", "text": text, "marks": ["Ordered"], "children": children})
 }
 
+/// A synchronized suite node, with what process 1 does and what all processes do.
+pub(crate) fn synchronized(kind: &str, first: &[&str], all: &[&str]) -> Value {
+    json!({"kind": kind, "children": [node("First", first), node("All", all)]})
+}
+
 pub(crate) fn marked(mark: &str, mut node: Value) -> Value {
     node["marks"] = json!([mark]);
     node
@@ -63,7 +68,7 @@ impl Generated {
         Self { scratch }
     }
 
-    fn variables(&self) -> [(&'static str, String); 3] {
+    pub(crate) fn variables(&self) -> [(&'static str, String); 3] {
         let path = |name| self.scratch.path().join(name).display().to_string();
         [
             ("GENERATED_SUITE", path("suite.json")),
@@ -84,7 +89,7 @@ impl Generated {
     }
 
     /// The program with these arguments. Variables may come before them, as in a shell.
-    fn command(&self, line: &str) -> Command {
+    pub(crate) fn command(&self, line: &str) -> Command {
         let words = shlex::split(line).unwrap();
         let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
         let mut command = self.scratch.multibeam(&words[variables.len()..]);
@@ -143,14 +148,22 @@ impl Generated {
 
     /// The lines of the trace for each time that a node of some kind has run.
     pub(crate) fn runs_of(&self, kind: &str) -> Vec<Value> {
+        self.events("run").into_iter().filter(|event| event["kind"] == kind).collect()
+    }
+
+    /// The lines of the trace with this event, except those of a discovery.
+    pub(crate) fn events(&self, name: &str) -> Vec<Value> {
         let trace =
             std::fs::read_to_string(self.scratch.path().join("suite/trace")).unwrap_or_default();
         let events = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-        events
-            .filter(|event| {
-                event["event"] == "run" && event["kind"] == kind && event["is_discovery"] == false
-            })
-            .collect()
+        events.filter(|event| event["event"] == name && event["is_discovery"] == false).collect()
+    }
+
+    /// Starts a command, and waits until a node pauses.
+    pub(crate) fn start_paused(&self, line: &str) -> Program {
+        let mut program = self.start(line);
+        assert!(self.pauses(&mut program), "{:?}", program.wait());
+        program
     }
 }
 

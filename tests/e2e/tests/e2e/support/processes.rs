@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use multibeam_e2e::{Scratch, wait_for};
+use multibeam_e2e::{Program, Scratch, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -100,4 +100,41 @@ pub(crate) fn background(directory: &Path) -> Option<Process> {
 /// Waits until no suite process of a test is alive.
 pub(crate) fn wait_until_gone(directory: &Path) {
     wait_for("the end of all suite processes", || suites(directory).is_empty().then_some(()));
+}
+
+/// Who gets a signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reach {
+    Process,
+    /// Its process group, as from a terminal.
+    Group,
+    /// It and all its descendants, as from systemd.
+    Tree,
+    /// The same with the children first, as from Jenkins.
+    TreeFromBelow,
+}
+
+impl Reach {
+    /// Sends a signal to a program, which leads its process group.
+    pub(crate) fn send(self, program: &Program, signal: Signal) {
+        let pids = match self {
+            Self::Process => vec![program.pid()],
+            Self::Group => vec![-program.pid()],
+            Self::Tree => tree(program.pid()),
+            Self::TreeFromBelow => tree(program.pid()).into_iter().rev().collect(),
+        };
+        for pid in pids {
+            // It may have ended already.
+            let _ = kill(Pid::from_raw(pid), signal);
+        }
+    }
+}
+
+fn tree(pid: i32) -> Vec<i32> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let children: String = threads
+        .filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok())
+        .collect();
+    let below = children.split_whitespace().flat_map(|child| tree(child.parse().unwrap()));
+    [pid].into_iter().chain(below).collect()
 }

@@ -116,7 +116,9 @@ impl<'a> System<'a> {
         more: &[&str],
     ) -> Program {
         let mut args = strings(&["worker", "--cluster", cluster, "--data", data]);
-        args.extend(strings(&["--processes", "2"]));
+        if !more.contains(&"--processes") {
+            args.extend(strings(&["--processes", "2"]));
+        }
         args.extend(strings(more));
         for coordinator in &self.coordinators {
             args.extend(strings(&["--coordinator", coordinator]));

@@ -8,7 +8,6 @@ use multibeam_e2e::{Ended, Scratch, program_path, wait_for};
 use serde_json::json;
 
 use super::{prepared, sh};
-use crate::last_steps::lock;
 use crate::support::lab::{Cluster, Lab};
 
 const RUN: &str = "sonobuoy run -p e2e --mode quick --wait";
@@ -183,25 +182,4 @@ fn slow_delete_waits_until_the_namespaces_of_its_runs_are_gone() {
     assert!(exists() && !east.has("ours"), "it should be terminating");
     let _ = sh(&scratch, &east, "sonobuoy delete --wait").expect(0);
     assert!(!exists());
-}
-
-#[test]
-fn slow_delete_waits_for_a_program_that_takes_no_more_requests() {
-    let lab = Lab::new();
-    let east = lab.cluster("east");
-    let scratch = prepared(&east);
-    let _ =
-        sh(&scratch, &east, &format!("{RUN}; ln -s state/*/results/*/.multibeam/owner.lock owner"))
-            .expect(0);
-    let owner = lock(&scratch.path().join("owner"));
-    let errors = scratch.write("errors", "");
-    let was_refused = || fs::read_to_string(&errors).unwrap().matches("not under way").count() > 1;
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            wait_for("a second refusal", || was_refused().then_some(()));
-            drop(owner);
-        });
-        let _ = sh(&scratch, &east, "sonobuoy delete 2> errors").expect(0);
-    });
-    assert_no_run(&scratch, &east, "sonobuoy status");
 }

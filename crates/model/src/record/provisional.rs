@@ -1,0 +1,63 @@
+//! Reports of specs and suite nodes that a worker has interrupted to shut down. They are shown until the spec or the
+//! suite runs again, and never count as results.
+//!
+//! The stored types cannot get another field, so these reports use combinations of values that no other report has.
+
+use super::{AttemptRecord, AttemptState, GroupRecord, NodeRecord, ReportRecord};
+use crate::command::{Report, SuiteNode};
+use crate::{AttemptId, ProcessId, SpecIndex, SpecState};
+
+impl Report {
+    /// The provisional report of a spec.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn provisional(
+        attempt: AttemptId,
+        ordinal: u32,
+        spec: SpecIndex,
+        payload: Vec<u8>,
+    ) -> Self {
+        let state = SpecState::Interrupted;
+        Self { attempt, ordinal, spec, state, explained: true, cluster_lost: true, payload }
+    }
+}
+
+impl ReportRecord {
+    /// Whether it was made by [`Report::provisional`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_provisional(&self) -> bool {
+        self.cluster_lost && self.state == SpecState::Interrupted
+    }
+}
+
+impl SuiteNode {
+    /// The provisional report of a suite node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn provisional(process: ProcessId, ordinal: u32, payload: Vec<u8>) -> Self {
+        Self { process, ordinal, state: SpecState::Pending, payload }
+    }
+}
+
+impl NodeRecord {
+    /// Whether it was made by [`SuiteNode::provisional`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_provisional(&self) -> bool {
+        self.state == SpecState::Pending
+    }
+}
+
+impl GroupRecord {
+    /// The attempt with a provisional report, unless another one has begun since.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn provisional(&self) -> Option<&AttemptRecord> {
+        let has_one = |of: &&AttemptRecord| of.received.values().any(ReportRecord::is_provisional);
+        self.attempts
+            .iter()
+            .rfind(|of| of.state != AttemptState::Returned || has_one(of))
+            .filter(has_one)
+    }
+}

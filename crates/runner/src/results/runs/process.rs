@@ -1,0 +1,74 @@
+//! Talks to the process of a run on this machine, over its control socket.
+
+use std::future::pending;
+use std::time::Duration;
+
+use multibeam_proto::control::Empty;
+use multibeam_proto::control::control_client::ControlClient;
+use multibeam_results::layout::RunDirectory;
+use multibeam_rt::uds;
+use tokio::time::sleep;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+
+use crate::support::error::Error;
+use crate::support::notice::Notices;
+
+/// After this time without an answer, the user is told.
+const SLOW_ANSWER: Duration = Duration::from_secs(4);
+
+/// How much longer an answer is waited for. A frozen container looks like a busy one.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How often to look whether the process is suspended.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Makes a call. Returns `false` if the process has no control service, as those of earlier releases do.
+pub(super) async fn call<T, F>(
+    directory: &RunDirectory,
+    call: impl FnOnce(ControlClient<Channel>) -> F,
+) -> Result<bool, Status>
+where
+    F: Future<Output = Result<T, Status>>,
+{
+    let Ok(channel) = uds::connect(&directory.socket()).await else { return Ok(false) };
+    match call(ControlClient::new(channel)).await {
+        Err(status) if status.code() == Code::Unimplemented => Ok(false),
+        answer => answer.map(|_| true),
+    }
+}
+
+/// A connection on which the process has answered; `None` if it does not listen, or has just died.
+pub(super) async fn connect(
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<Option<Channel>, Error> {
+    let Ok(channel) = uds::connect(&directory.socket()).await else { return Ok(None) };
+    let silence = async {
+        let what = format!("run {} does not answer, and may be suspended", directory.name());
+        sleep(SLOW_ANSWER).await;
+        notices.note(format_args!("{what}; waiting for it"));
+        sleep(ANSWER_TIMEOUT).await;
+        Error::environment(what)
+    };
+    let mut client = ControlClient::new(channel.clone());
+    tokio::select! {
+        answer = client.ping(Empty {}) => {
+            Ok(answer.err().is_none_or(|status| status.code() == Code::Unimplemented).then_some(channel))
+        }
+        error = suspension(directory) => Err(error),
+        error = silence => Err(error),
+    }
+}
+
+/// Waits until the process is suspended, as by Ctrl-Z.
+pub(super) async fn suspension(directory: &RunDirectory) -> Error {
+    sleep(POLL_INTERVAL).await;
+    let Ok(Some(pid)) = uds::process_at(&directory.socket()).await else { return pending().await };
+    let status = || std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    while !status().contains("\nState:\tT") {
+        sleep(POLL_INTERVAL).await;
+    }
+    Error::environment(format!("run {} is suspended", directory.name()))
+        .hint(format!("continue it with `fg` in its terminal, or with `kill -CONT {pid}`"))
+}

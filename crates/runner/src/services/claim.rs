@@ -1,0 +1,72 @@
+//! What the process of a run holds from its first write to its last: the directory and the control socket.
+
+use std::path::Path;
+
+use multibeam_results::layout::RunDirectory;
+use multibeam_state::{Activity, Owner, Phase};
+
+use super::control_socket::ControlSocket;
+use super::directory;
+use crate::run::Control;
+use crate::support::error::Error;
+use crate::support::files::unwritten;
+
+/// A run that this process runs. If this is dropped in an active phase, the run has died.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    pub(crate) socket: ControlSocket,
+    pub(crate) owner: Owner,
+    /// The phase in which this process has found the run.
+    pub(crate) before: Phase,
+}
+
+impl Claim {
+    /// Makes a new run in a results directory.
+    pub(crate) async fn create(
+        results: &Path,
+        name: &str,
+        control: &Control,
+    ) -> Result<Self, Error> {
+        let owner = directory::create(results, name)?;
+        let socket = ControlSocket::open(owner.directory(), control).await;
+        let socket = socket.inspect_err(|_| directory::remove(owner.directory()))?;
+        Ok(Self { socket, owner, before: Phase::Prepared })
+    }
+
+    /// Begins to resume a run. `force` also takes one that was cancelled.
+    pub(crate) async fn resume(
+        owner: Owner,
+        force: bool,
+        control: &Control,
+    ) -> Result<Self, Error> {
+        let (run, before) = (owner.directory(), owner.phase());
+        if matches!(before, Phase::Cancelled { .. }) && !force {
+            return Err(Error::input(format!("run {} was cancelled", run.name()))
+                .hint("--force resumes it anyway"));
+        }
+        let socket = ControlSocket::open(run, control).await?;
+        owner
+            .enter(Phase::Active(Activity::Resuming))
+            .map_err(|error| unwritten(run.path(), error))?;
+        Ok(Self { socket, owner, before })
+    }
+
+    pub(crate) fn directory(&self) -> &RunDirectory {
+        self.owner.directory()
+    }
+
+    /// Gives the run up. A new one that has not started is removed, and a resume that has not begun changes nothing.
+    pub(crate) async fn release(self) {
+        match self.owner.phase() {
+            Phase::Active(Activity::Starting) => directory::remove(self.directory()),
+            Phase::Active(Activity::Resuming) => directory::enter(&self.owner, self.before),
+            Phase::Active(activity) => directory::enter(&self.owner, Phase::Died(activity)),
+            Phase::Prepared
+            | Phase::Died(_)
+            | Phase::Stopped
+            | Phase::Cancelled { .. }
+            | Phase::Ended => {}
+        }
+        self.socket.close().await;
+    }
+}

@@ -1,0 +1,71 @@
+//! The phase of a directory without `phase.json`: that of a release before 0.6, or one with only result files.
+
+use std::path::{Path, PathBuf};
+
+use multibeam_conformance::text::decode;
+use multibeam_results::layout::RunDirectory;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::phase::{Activity, Phase, Step};
+use crate::store::{is_locked, open, read, read_file};
+
+/// The largest `run.json` that is read.
+const MAX_SUMMARY_BYTES: u64 = 64 << 20;
+
+#[derive(Deserialize)]
+struct Summary {
+    ended: Option<IgnoredAny>,
+    #[serde(default)]
+    resumable: bool,
+}
+
+/// The socket on which earlier releases listen while plugins run.
+#[must_use]
+pub fn plugins_socket(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("plugins.sock")
+}
+
+/// Whether a run has a `phase.json`.
+#[must_use]
+pub fn has_stored_phase(directory: &RunDirectory) -> bool {
+    !matches!(read(directory), Ok(None))
+}
+
+/// What the process of an earlier release does, if there is one.
+pub(crate) fn activity(directory: &RunDirectory) -> Option<Activity> {
+    let Ok(lock) = directory.owner().metadata() else {
+        // The first releases have only the lock of their suite processes.
+        return open(&directory.alive())?.try_lock().is_err().then_some(Activity::Running);
+    };
+    is_locked(&directory.owner()).then(|| {
+        if plugins_socket(directory).exists() {
+            Activity::Finishing(Step::Plugins)
+        } else if lock.len() > 0 {
+            Activity::Finishing(Step::Conclusion)
+        } else if directory.socket().exists() {
+            Activity::Running
+        } else {
+            Activity::Starting
+        }
+    })
+}
+
+/// The phase of a run on which no process works.
+pub(crate) fn phase(directory: &RunDirectory) -> Phase {
+    let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
+    let json = read_file(&directory.summary(), MAX_SUMMARY_BYTES);
+    let has_summary = json.is_some();
+    match json.and_then(|json| serde_json::from_str(&decode(&json)?).ok()) {
+        Some(Summary { resumable: true, .. }) => Phase::Stopped,
+        Some(Summary { ended: Some(_), .. }) if directory.hidden().join("unfinished").exists() => {
+            Phase::Died(Activity::Finishing(Step::Conclusion))
+        }
+        Some(Summary { ended: Some(_), .. }) => Phase::Ended,
+        _ if directory.prepared().exists() => Phase::Prepared,
+        _ if !has_summary && (is_missing(&directory.ledger()) || directory.starting().exists()) => {
+            Phase::Died(Activity::Starting)
+        }
+        _ => Phase::Died(Activity::Running),
+    }
+}

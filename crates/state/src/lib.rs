@@ -1,0 +1,17 @@
+//! What a run on this machine is doing, and who may change its directory.
+//!
+//! A run has one stored [`Phase`], which [`observe`] reads. Whoever writes the run's files or opens its ledger needs
+//! its [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
+
+#![doc(hidden)]
+
+pub mod compat;
+mod owner;
+mod phase;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use owner::{Owner, has_run_here};
+pub use phase::{Activity, Phase, Step};
+pub use store::observe;

@@ -1,0 +1,133 @@
+//! The right to write the files of a run, and to open its ledger.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use multibeam_files::create_private_dir;
+use multibeam_results::layout::RunDirectory;
+
+use crate::phase::{Activity, Phase};
+use crate::{compat, store};
+
+/// How often to try for a lock that is taken.
+const CLAIM_INTERVAL: Duration = Duration::from_millis(25);
+
+/// Holds the lock of a run's directory until its last clone is dropped.
+#[derive(Clone, Debug)]
+pub struct Owner(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    directory: RunDirectory,
+    phase: Mutex<Phase>,
+    /// A directory that has only result files gets no stored phase.
+    stores_phase: bool,
+    _lock: Option<File>,
+}
+
+/// Whether a run has run in its directory. One that was merged, downloaded, or run on services has only result files.
+#[must_use]
+pub fn has_run_here(directory: &RunDirectory) -> bool {
+    [directory.owner(), directory.ledger(), directory.prepared()].iter().any(|path| path.exists())
+}
+
+impl Owner {
+    /// Makes the directory of a new run, which is then starting.
+    ///
+    /// # Errors
+    /// When it cannot be made.
+    pub fn create(directory: &RunDirectory) -> io::Result<Self> {
+        fs::create_dir_all(directory.path())?;
+        create_private_dir(&directory.hidden())?;
+        let lock = File::create_new(directory.owner())?;
+        lock.lock()?;
+        let phase = Phase::Active(Activity::Starting);
+        store::write(directory, &phase)?;
+        Ok(Self::new(directory, phase, true, Some(lock)))
+    }
+
+    /// Takes a directory; `None` if another process has it. One that is read-only, or on a file system without
+    /// locks, is never refused.
+    ///
+    /// # Errors
+    /// When its phase has an unknown format.
+    pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
+        if store::observe(directory).is_active() {
+            return Ok(None);
+        }
+        let stores_phase = has_run_here(directory);
+        let path = directory.owner();
+        // Results can come from anywhere, so no link or pipe is opened for writing.
+        let is_plain = path.symlink_metadata().map_or(true, |found| found.is_file());
+        let lock = if stores_phase && is_plain {
+            File::options().create(true).append(true).open(path).ok()
+        } else {
+            File::open(directory.path().join(".")).ok()
+        };
+        if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
+            return Ok(None);
+        }
+        let stored = store::read(directory)?;
+        let phase = stored.clone().map_or_else(|| compat::phase(directory), Phase::abandoned);
+        if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
+            // Otherwise this lock makes the run look active. On a full disk, its results must still be readable.
+            let _ = store::write(directory, &phase);
+        }
+        Ok(Some(Self::new(directory, phase, stores_phase, lock)))
+    }
+
+    /// Blocks until [`Self::try_claim`] succeeds.
+    ///
+    /// # Errors
+    /// As for that function.
+    pub fn claim(directory: &RunDirectory) -> io::Result<Self> {
+        loop {
+            match Self::try_claim(directory)? {
+                Some(owner) => return Ok(owner),
+                None => std::thread::sleep(CLAIM_INTERVAL),
+            }
+        }
+    }
+
+    /// Takes no lock. This is for a temporary directory that no other process knows, and for `compat`.
+    #[must_use]
+    pub fn unlocked(path: &Path) -> Self {
+        Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
+    }
+
+    fn new(directory: &RunDirectory, phase: Phase, stores_phase: bool, lock: Option<File>) -> Self {
+        let (directory, phase) = (directory.clone(), Mutex::new(phase));
+        Self(Arc::new(Inner { directory, phase, stores_phase, _lock: lock }))
+    }
+
+    /// The directory.
+    #[must_use]
+    pub fn directory(&self) -> &RunDirectory {
+        &self.0.directory
+    }
+
+    /// The path of the directory.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.0.directory.path()
+    }
+
+    /// The phase of the run.
+    #[must_use]
+    pub fn phase(&self) -> Phase {
+        self.0.phase.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Moves the run to another phase.
+    ///
+    /// # Errors
+    /// When that cannot be stored. Other processes then still see the last phase.
+    pub fn enter(&self, phase: Phase) -> io::Result<()> {
+        let mut current = self.0.phase.lock().unwrap_or_else(PoisonError::into_inner);
+        *current = phase;
+        if self.0.stores_phase { store::write(&self.0.directory, &current) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,79 @@
+//! `phase.json`, in the hidden directory of a run.
+
+use std::fs::{File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_files::{AtomicFile, read_at_most};
+use multibeam_results::layout::RunDirectory;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use crate::compat;
+use crate::phase::Phase;
+
+/// The version of the file.
+const FORMAT: u32 = 1;
+
+/// The largest file that is read.
+const MAX_BYTES: u64 = 64 << 10;
+
+#[derive(Serialize, Deserialize)]
+struct Stored<P> {
+    format: u32,
+    phase: P,
+}
+
+/// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
+#[must_use]
+pub fn observe(directory: &RunDirectory) -> Phase {
+    let stored = || read(directory).ok().flatten();
+    loop {
+        let before = stored();
+        let phase = match before.clone() {
+            Some(phase) if !phase.is_active() || is_locked(&directory.owner()) => return phase,
+            Some(phase) => phase.abandoned(),
+            None => {
+                compat::activity(directory).map_or_else(|| compat::phase(directory), Phase::Active)
+            }
+        };
+        // Otherwise an owner has come or gone between the two looks.
+        if stored() == before {
+            return phase;
+        }
+    }
+}
+
+/// The stored phase; `None` if it is missing or damaged. Only another format is an error.
+pub(crate) fn read(directory: &RunDirectory) -> io::Result<Option<Phase>> {
+    let json = read_file(&path(directory), MAX_BYTES).unwrap_or_default();
+    match serde_json::from_slice::<Stored<IgnoredAny>>(&json) {
+        Ok(Stored { format, .. }) if format != FORMAT => Err(io::Error::other(format!(
+            "expected format {FORMAT} in phase.json, found {format} (hint: is it from a newer version of multibeam?)"
+        ))),
+        _ => Ok(serde_json::from_slice(&json).ok().map(|Stored { phase, .. }| phase)),
+    }
+}
+
+pub(crate) fn write(directory: &RunDirectory, phase: &Phase) -> io::Result<()> {
+    AtomicFile::unique(&path(directory))
+        .write(serde_json::to_vec(&Stored { format: FORMAT, phase })?)
+}
+
+/// The content of a regular file of at most `max` bytes.
+pub(crate) fn read_file(path: &Path, max: u64) -> Option<Vec<u8>> {
+    read_at_most(open(path)?, max).ok()?
+}
+
+/// Opens a file, unless it is a pipe or a device, which may block.
+pub(crate) fn open(path: &Path) -> Option<File> {
+    path.is_file().then(|| File::open(path).ok())?
+}
+
+pub(crate) fn is_locked(path: &Path) -> bool {
+    open(path).is_some_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
+fn path(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join("phase.json")
+}

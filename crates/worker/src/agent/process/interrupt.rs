@@ -1,0 +1,154 @@
+//! Makes sure that a suite process gets exactly one interrupt. After a second one, Ginkgo skips all clean-up.
+//!
+//! A CI system may signal the process itself, at about the same time as its worker. Ginkgo reports an interrupt that
+//! hits a node. Otherwise the only sign is that the guard has had a signal too.
+
+use std::time::Duration;
+
+use multibeam_ginkgo::protocol::{Answer, Request};
+use multibeam_ginkgo::report::ProgressReport;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Done, Inbox, Shell};
+use crate::driver::{Driver, Output, Ticket};
+use crate::guard::wire::Signal;
+
+/// How long a signal to all processes may take to reach the guard after the worker.
+const SPREAD_TIME: Duration = Duration::from_millis(300);
+
+/// How long the worker's own signal may take to arrive.
+const DELIVERY_TIME: Duration = Duration::from_millis(200);
+
+/// How long a signal to all processes may take to reach the worker after the suite. Jenkins begins with the
+/// children, and waits five seconds for them.
+const WORKER_SIGNAL_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// If specs go on for this long, only the guard has had a signal, as after `pkill -f multibeam`.
+const REACTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A part of Ginkgo's progress report for the first signal.
+const FIRST_INTERRUPT: &str = "First interrupt received";
+
+/// How far the interrupt of a process is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    NotDue,
+    /// It is due, unless somebody else sends it.
+    Due,
+    Sent,
+    /// The guard has had a signal, and the process has not reacted since this time.
+    Assumed(Instant),
+    Received,
+}
+
+/// The interrupt of one process.
+#[derive(Debug, Default)]
+pub(super) struct Interrupt {
+    stage: Stage,
+    /// Whether the process has left its before-suite behind, so that it may be cleaning up.
+    is_past_set_up: bool,
+    /// Answers that would let the process begin a clean-up node, which the signal would then hit.
+    held: Vec<Output>,
+}
+
+impl Interrupt {
+    pub(super) fn is_on_its_way(&self) -> bool {
+        matches!(self.stage, Stage::Due | Stage::Sent)
+    }
+
+    /// Keeps an answer until the signal has arrived.
+    pub(super) fn hold(&mut self, ticket: Ticket, answer: Answer) {
+        self.held.push(Output::Answer(ticket, answer));
+    }
+}
+
+impl Shell {
+    /// Interrupts the process, unless that was done.
+    pub(super) fn interrupt(&mut self) {
+        self.interrupted = true;
+        // Before the suite has begun, a signal would end the process in the middle of its `TestMain`.
+        if self.has_begun && !self.aborts && self.signal.stage == Stage::NotDue {
+            self.enter_for(Stage::Due, SPREAD_TIME);
+        }
+    }
+
+    fn enter_for(&mut self, stage: Stage, time: Duration) {
+        self.signal.stage = stage;
+        self.waits.spawn(async move {
+            sleep(time).await;
+            Done::InterruptTimer
+        });
+    }
+
+    /// Takes the next step when the time of a stage is over.
+    pub(super) async fn advance_interrupt(&mut self) {
+        self.signal.stage = match self.signal.stage {
+            Stage::Due if self.control.is_guard_interrupted() => Stage::Assumed(Instant::now()),
+            Stage::Due => {
+                self.control.signal(Signal::Interrupt).await;
+                return self.enter_for(Stage::Sent, DELIVERY_TIME);
+            }
+            _ => Stage::Received,
+        };
+        let mut held = std::mem::take(&mut self.signal.held);
+        self.perform(&mut held).await;
+    }
+
+    /// Sends the signal after all, if the process shows that it has had none.
+    pub(super) async fn check_assumed_interrupt(&mut self, driver: &Driver) {
+        if let Stage::Assumed(since) = self.signal.stage
+            && since.elapsed() >= REACTION_TIMEOUT
+            && (driver.is_at_specs() || !self.signal.is_past_set_up)
+        {
+            self.control.signal(Signal::Interrupt).await;
+            self.enter_for(Stage::Sent, DELIVERY_TIME);
+        }
+    }
+
+    /// Looks for signs of an interrupt in a request. Returns whether the worker has begun to shut down meanwhile.
+    pub(super) async fn watch_for_interrupt(
+        &mut self,
+        request: &Request,
+        driver: &mut Driver,
+        inbox: &mut Inbox,
+    ) -> bool {
+        self.signal.is_past_set_up |= match request {
+            Request::DidRun(report) => report.header.leaf_node_type != "ReportBeforeSuite",
+            request => matches!(request, Request::Counter),
+        };
+        match (request, &mut self.signal.stage) {
+            (Request::HaveNonprimaryProcsFinished, Stage::Assumed(since)) => {
+                *since = Instant::now()
+            }
+            (Request::DidRun(report), Stage::Assumed(since)) if report.header.was_passed_over() => {
+                *since = Instant::now();
+            }
+            (Request::ProgressReport(json), stage) => {
+                let report = serde_json::from_slice::<ProgressReport>(json).ok();
+                if let Some(report) =
+                    report.filter(|report| report.message.contains(FIRST_INTERRUPT))
+                {
+                    (*stage, driver.progress_at_interrupt) = (Stage::Received, Some(report));
+                    // Unless the worker leaves, the interrupted spec has failed for good.
+                    return !self.interrupted
+                        && timeout(WORKER_SIGNAL_TIMEOUT, self.worker_leaves(inbox)).await.is_ok();
+                }
+            }
+            _ => {}
+        }
+        false
+    }
+
+    async fn worker_leaves(&mut self, inbox: &mut Inbox) {
+        loop {
+            tokio::select! {
+                () = inbox.leave() => return,
+                Ok(()) = self.context.lease.changed() => {
+                    let lease = *self.context.lease.borrow();
+                    self.control.renew(lease).await;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! A process whose worker shuts down. What that interrupts runs again later, and has only a provisional report.
+
+use multibeam_ginkgo::protocol::{Answer, SpecReport};
+use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
+use multibeam_ginkgo::spec::{SpecHeader, SpecState};
+use multibeam_model::command::{Report, SuiteNode};
+use multibeam_model::link::ProcessNews;
+use multibeam_model::{AttemptId, SpecIndex};
+
+use super::convert::is_own_failure;
+use super::reports::Placed;
+use super::{Driver, Output, Shipment, Ticket, Waiting};
+
+/// Ginkgo's message for a suite node that is told not to wait for the other processes.
+const TURNED_AWAY: &str = "gone";
+
+/// Ginkgo's message for a node that takes too long after an interrupt.
+const OUT_OF_GRACE: &str = "A grace period timeout occurred";
+
+/// Whether process 1 may run the nodes that concern all processes of its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Teardown {
+    /// It has to wait for the decision.
+    Undecided,
+    /// The other processes have ended.
+    Allowed,
+    /// The session may go on at another worker.
+    Denied,
+}
+
+impl Driver {
+    /// Decides on the teardown. A process 1 that was alone before needs no permission.
+    pub(crate) fn set_teardown(&mut self, teardown: Teardown) {
+        self.teardown = teardown;
+        if teardown == Teardown::Allowed && !self.serial.may_begin() {
+            self.serial.begin(Vec::new());
+        }
+    }
+
+    /// Whether the process is among its specs, where an interrupt would make it skip the rest at once.
+    pub(crate) fn is_at_specs(&self) -> bool {
+        self.parallel.is_running() || self.serial.is_in_list()
+    }
+
+    /// Takes the report of a suite node. Only one that has failed by itself after specs counts: no later process would
+    /// see what these have left behind. A `ReportAfterSuite` sees the stop itself, and runs again later.
+    pub(super) fn node_while_leaving(
+        &mut self,
+        ticket: Ticket,
+        report: SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        let node: &SpecHeader = &report.header;
+        let message = node.failure_message();
+        let has_failed = is_own_failure(node)
+            && message != Some(TURNED_AWAY)
+            && !node.leaf_node_type.ends_with("BeforeSuite");
+        if has_failed
+            && self.parallel.has_begun()
+            && node.leaf_node_type != "ReportAfterSuite"
+            && message != Some(OUT_OF_GRACE)
+        {
+            self.suite_node(ticket, report, out);
+        } else if (has_failed || node.state == SpecState::Interrupted) && !self.may_have_old_ledger
+        {
+            let node = SuiteNode::provisional(self.process, self.suite_nodes, report.raw.to_vec());
+            self.suite_nodes += 1;
+            self.ship_provisional(ticket, Shipment::SuiteNode(node), out);
+        } else {
+            out.push(Output::Answer(ticket, Answer::Ok));
+        }
+    }
+
+    /// Returns the attempt of an interrupted spec, so that it does not count as one of its group's. If earlier
+    /// specs of the group have results, these are only taken back when the attempt is lost with the worker.
+    pub(super) fn give_back(
+        &mut self,
+        ticket: Ticket,
+        placed: &Placed,
+        report: &SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        match placed {
+            Placed::Report { attempt, ordinal, expected }
+                if report.header.state == SpecState::Interrupted =>
+            {
+                self.ship_interrupted(ticket, (*attempt, *ordinal, expected.spec), report, out);
+            }
+            _ => out.push(Output::Answer(ticket, Answer::Ok)),
+        }
+        if let Placed::Report { attempt, ordinal, .. } | Placed::NotRun { attempt, ordinal } =
+            *placed
+        {
+            self.parallel.lose_current(attempt);
+            self.serial.lose(attempt);
+            if ordinal == 0 {
+                self.journal.tell(ProcessNews::NotRun { attempt }, out);
+            }
+        }
+    }
+
+    /// Makes a report for the spec that was still cleaning up when its process ended.
+    pub(super) fn report_killed_spec(&mut self, ticket: Ticket, at: GoTime, out: &mut Vec<Output>) {
+        let Some(running) = self.running() else { return };
+        let (attempt, spec) = (running.attempt, running.spec.clone());
+        let ordinal =
+            running.reported + running.rest.iter().take_while(|spec| !spec.selected).count();
+        let progress = self.progress_at_interrupt.take();
+        let outcome = Substitute {
+            state: SpecState::Interrupted,
+            message: "interrupted, and killed before its clean-up had ended".to_owned(),
+            start_time: progress.as_ref().map_or(at, |progress| progress.spec_start_time),
+            end_time: at,
+            parallel_process: self.process.number.0.into(),
+            output: progress.as_ref().map(last_signs).unwrap_or_default(),
+        };
+        if let Some(report) = self.descriptions.report(&spec, &outcome) {
+            self.ship_interrupted(ticket, (attempt, ordinal as u32, spec.spec), &report, out);
+        }
+    }
+
+    fn ship_interrupted(
+        &mut self,
+        ticket: Ticket,
+        (attempt, ordinal, spec): (AttemptId, u32, SpecIndex),
+        report: &SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        // After a lost attempt, a ledger before 0.6 may take such a report for the result.
+        if self.may_have_old_ledger && attempt.number > 1 {
+            return out.push(Output::Answer(ticket, Answer::Ok));
+        }
+        let report = Report::provisional(attempt, ordinal, spec, report.raw.to_vec());
+        self.ship_provisional(ticket, Shipment::Report(report), out);
+    }
+
+    fn ship_provisional(&mut self, ticket: Ticket, shipment: Shipment, out: &mut Vec<Output>) {
+        self.waiting.push((ticket, Waiting::Provisional));
+        self.journal.ship(ticket, shipment, true, out);
+    }
+}
+
+/// The output, the last step, and the stack of a spec at its interrupt.
+fn last_signs(progress: &ProgressReport) -> String {
+    let mut text = progress.captured_ginkgo_writer_output.clone();
+    if !progress.current_step_text.is_empty() {
+        text += &format!("last step: {}\n", progress.current_step_text);
+    }
+    let own = progress.goroutines.iter().filter(|goroutine| goroutine.is_spec_goroutine);
+    for call in own.flat_map(|goroutine| &goroutine.stack) {
+        text += &format!("{}\n  {}:{}\n", call.function, call.filename, call.line);
+    }
+    text
+}

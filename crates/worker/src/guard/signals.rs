@@ -1,0 +1,24 @@
+//! Signals that are sent to every process of a job, as Jenkins and systemd do.
+//!
+//! A guard has to survive them, or its suite would die with it and clean nothing up. So it blocks them. They stay
+//! pending, which shows the worker that the suite has probably had the same signal.
+
+use std::fs;
+
+use nix::sys::signal::{SigSet, Signal};
+
+/// The signals that Ginkgo takes as an interrupt.
+const INTERRUPTS: [Signal; 2] = [Signal::SIGINT, Signal::SIGTERM];
+
+/// The signals that a guard blocks, and its suite must not.
+pub(super) fn blocked() -> SigSet {
+    INTERRUPTS.into_iter().chain([Signal::SIGHUP]).collect()
+}
+
+/// Whether somebody has sent an interrupt to the guard with this process id.
+pub(crate) fn has_interrupt(guard: u32) -> bool {
+    let status = fs::read_to_string(format!("/proc/{guard}/status")).unwrap_or_default();
+    let pending = status.lines().find_map(|line| line.strip_prefix("ShdPnd:"));
+    let pending = pending.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
+    INTERRUPTS.iter().any(|signal| pending >> (*signal as u32 - 1) & 1 == 1)
+}

@@ -1,0 +1,205 @@
+//! Whatever `ginkgo -p` cleans up and reports after a signal, Multibeam does too.
+//!
+//! A case picks a signal, who gets it, the node during which it comes, and a way to run the suite.
+
+use std::collections::BTreeSet;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
+use fastrand::Rng;
+use multibeam_e2e::{Ended, Program, Report, search, suites, wait_for};
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, node};
+use crate::support::processes::Reach;
+use crate::support::system::System;
+
+const CASES: u64 = 12;
+
+/// The first id of the nodes that belong to a spec. [`Case::new`] puts the suite nodes before them.
+const FIRST_OF_SPECS: u64 = 9;
+
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    Run {
+        workers: u32,
+    },
+    Shard,
+    Ginkgo,
+    GinkgoShard,
+    /// The only worker gets the signal.
+    Services,
+}
+
+#[derive(Debug)]
+struct Case {
+    nodes: Vec<Value>,
+    is_in_spec: bool,
+    processes: u32,
+    signal: Signal,
+    reach: Reach,
+    way: Way,
+}
+
+#[test]
+fn a_signal_leaves_nothing_that_ginkgo_would_clean_up() {
+    search("signals", CASES, |rng| Case::new(rng).check());
+}
+
+impl Case {
+    fn new(rng: &mut Rng) -> Self {
+        let set_up = |kind| json!({"kind": kind, "does": ["pass"], "marks": ["Cleans"]});
+        let tidy = |kind| node(kind, &["tidy"]);
+        let pair = |kind, first, all| json!({"kind": kind, "children": [first, all]});
+        // A plain suite node ignores its children, which keep the ids the same.
+        let mut before = pair("SynchronizedBeforeSuite", set_up("First"), set_up("All"));
+        let mut after = pair("SynchronizedAfterSuite", tidy("First"), tidy("All"));
+        let mut places = vec!["/0".to_owned(), "/3".to_owned()];
+        for (at, own, mut plain) in
+            [(1, &mut before, set_up("BeforeSuite")), (2, &mut after, tidy("AfterSuite"))]
+        {
+            if rng.u8(..3) == 0 {
+                plain["children"] = own["children"].take();
+                *own = plain;
+                places.push(format!("/{at}"));
+            } else {
+                places.extend([0, 1].map(|child| format!("/{at}/children/{child}")));
+            }
+        }
+        let (mut marks, mut children) =
+            (Vec::new(), vec![set_up("BeforeEach"), it("waits", &["pass"]), tidy("AfterEach")]);
+        if rng.bool() {
+            marks.push("Ordered");
+            children.extend([set_up("BeforeAll"), tidy("AfterAll")]);
+        }
+        marks.extend(rng.bool().then_some("Serial"));
+        let is_in_spec = rng.bool();
+        if is_in_spec {
+            places = (0..children.len()).map(|child| format!("/4/children/{child}")).collect();
+        }
+        children.push(tidy("ReportAfterEach"));
+        let container = json!({"kind": "Describe", "text": "a spec", "does": ["pass"], "marks": marks, "children": children});
+        let mut nodes = vec![
+            node("ReportBeforeSuite", &["pass"]),
+            before,
+            after,
+            tidy("ReportAfterSuite"),
+            container,
+        ];
+        nodes.extend((0..rng.u8(..6)).map(|number| it(&format!("other {number}"), &["slow"])));
+        let mut nodes = Value::from(nodes);
+        nodes.pointer_mut(&rng.choice(places).unwrap()).unwrap()["does"] = json!(["pause", "pass"]);
+        let ways = [
+            Way::Run { workers: 1 },
+            Way::Run { workers: 2 },
+            Way::Shard,
+            Way::Ginkgo,
+            Way::GinkgoShard,
+            Way::Services,
+        ];
+        Self {
+            nodes: serde_json::from_value(nodes).unwrap(),
+            is_in_spec,
+            processes: rng.u32(2..=3),
+            signal: rng.choice([Signal::SIGINT, Signal::SIGTERM]).unwrap(),
+            reach: rng
+                .choice([Reach::Process, Reach::Group, Reach::Tree, Reach::TreeFromBelow])
+                .unwrap(),
+            way: rng.choice(ways).unwrap(),
+        }
+    }
+
+    fn check(&self) {
+        let [theirs, ours] = [(); 2].map(|()| Generated::new(&self.nodes));
+        let flags = format!("--procs={} --json-report=report.json s.test", self.processes);
+        let mut ginkgo = theirs
+            .scratch
+            .multibeam_at(&suites::built(suites::KUBERNETES, "ginkgo"), flags.split(' '));
+        ginkgo.envs(theirs.variables());
+        // It passes no signal on.
+        self.signal(
+            &theirs,
+            ginkgo,
+            if self.reach == Reach::Process { Reach::Group } else { self.reach },
+        );
+        let expected = self.cleaned(&theirs);
+        let own_report =
+            |suite: &Generated| Report::read(&suite.scratch.path().join("report.json"));
+        let compare = |report: &dyn Fn() -> Report| {
+            let cleaned = self.cleaned(&ours);
+            assert!(
+                expected.is_subset(&cleaned),
+                "expected {expected:?}, found {cleaned:?}: {self:?}"
+            );
+            assert_eq!(ours.events("fault"), [Value::Null; 0], "{self:?}");
+            if self.is_in_spec {
+                assert_eq!(report().spec("a spec waits").state, "interrupted", "{self:?}");
+            }
+        };
+        let workers = if let Way::Run { workers } = self.way { workers } else { 1 };
+        let target = json!({"name": "t", "clusters": [{"name": "a", "workers": workers}]});
+        let file = ours.file().processes(self.processes).target_json(target);
+        match self.way {
+            Way::Run { .. } | Way::Shard => {
+                ours.scratch.write("run.yaml", &file.text());
+                let shard = if matches!(self.way, Way::Shard) { "--shard 1/1" } else { "" };
+                let _ = self
+                    .signal(&ours, ours.command(&format!("run -f run.yaml {shard}")), self.reach)
+                    .expect(2);
+                compare(&|| ours.results().report("t"));
+                ours.output("run --resume", 0);
+                assert!(!ours.results().read("t/junit_01.xml").contains("interrupted"), "{self:?}");
+            }
+            Way::Ginkgo | Way::GinkgoShard => {
+                let shard =
+                    if matches!(self.way, Way::Ginkgo) { "" } else { "MULTIBEAM_SHARD=1/1" };
+                let _ = self
+                    .signal(&ours, ours.command(&format!("{shard} ginkgo {flags}")), self.reach)
+                    .expect(1);
+                compare(&|| own_report(&ours));
+            }
+            Way::Services => {
+                let system = System::without_workers(&ours.scratch);
+                let mut worker = system.worker("a", "a", "data");
+                let run = system.submit(file);
+                assert!(ours.pauses(&mut worker));
+                if self.reach == Reach::Group { Reach::Process } else { self.reach }
+                    .send(&worker, self.signal);
+                let _ = worker.wait().expect(0);
+                let _ = system.run(&["results", &run]).expect(0);
+                compare(&|| ours.results().report("t"));
+                let _next = system.worker("a", "a", "data");
+                system.finish(&run, 0);
+            }
+        }
+    }
+
+    fn signal(&self, suite: &Generated, mut command: Command, reach: Reach) -> Ended {
+        // `ginkgo` gives up on a suite if one of its processes dies before it handles signals.
+        let starts_all = command.get_args().any(|arg| arg == "s.test")
+            && command.get_envs().all(|(name, _)| name != "MULTIBEAM_SHARD");
+        command.process_group(0);
+        let mut program = Program::start(command);
+        assert!(suite.pauses(&mut program), "{:?}", program.wait());
+        let have_begun = || suite.runs_of("Describe").len() >= self.processes as usize;
+        wait_for("all processes", || (!starts_all || have_begun()).then_some(()));
+        reach.send(&program, self.signal);
+        program.wait()
+    }
+
+    /// The nodes whose clean-up has come to its end in some process. How far specs and set-up get beside a paused suite
+    /// node is a matter of chance, so a deferred clean-up counts unless it is still owed.
+    fn cleaned(&self, suite: &Generated) -> BTreeSet<(&'static str, u64)> {
+        let ids = |event| {
+            Vec::from_iter(suite.events(event).iter().map(|event| event["node"].as_u64().unwrap()))
+        };
+        let (owed, done) = (ids("set-up"), ids("torn-down"));
+        let count = |all: &[u64], id| all.iter().filter(|other| **other == id).count();
+        let deferred = (1..2 * FIRST_OF_SPECS)
+            .filter(|id| count(&owed, *id) == count(&done, *id))
+            .map(|id| ("deferred", id));
+        let all = ids("tidied").into_iter().map(|id| ("node", id)).chain(deferred);
+        all.filter(|(_, id)| self.is_in_spec || *id < FIRST_OF_SPECS).collect()
+    }
+}

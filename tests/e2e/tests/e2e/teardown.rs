@@ -1,0 +1,229 @@
+//! A run that is stopped cleans up and reports what `ginkgo -p` would, and can be resumed.
+
+use std::os::unix::process::CommandExt as _;
+
+use multibeam_e2e::{Program, RunFile, wait_for};
+use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
+use serde_json::{Value, json};
+
+use crate::in_cluster::with_launcher;
+use crate::support::generated::{Generated, it, marked, node, synchronized};
+use crate::support::lab::{Lab, target};
+use crate::support::processes::{self, Reach};
+use crate::support::system::System;
+
+const RUN: &str = "run -f run.yaml --report-dir reports";
+
+/// A suite with a database, and with two specs that wait the first time. `after_each` is what their clean-up does.
+fn suite(after_each: &[&str], change: impl FnOnce(RunFile) -> RunFile) -> Generated {
+    let waits = |text| marked("Cleans", it(text, &["step=waiting for the last pod+pause", "pass"]));
+    let suite = Generated::new(&[
+        synchronized("SynchronizedBeforeSuite", &[], &[]),
+        synchronized("SynchronizedAfterSuite", &["tidy"], &["tidy"]),
+        node("ReportAfterSuite", &["tidy"]),
+        node("AfterEach", after_each),
+        waits("drains a node"),
+        waits("drains another"),
+    ]);
+    suite.run_file(change);
+    suite
+}
+
+fn here(file: RunFile) -> RunFile {
+    file.processes(2).target("t", &["a"])
+}
+
+fn wait_for_both(suite: &Generated, kind: &str) {
+    wait_for(kind, || (suite.runs_of(kind).len() == 2).then_some(()));
+}
+
+fn start(suite: &Generated) -> Program {
+    let mut command = suite.command(RUN);
+    command.process_group(0);
+    let program = Program::start(command);
+    wait_for_both(suite, "It");
+    program
+}
+
+fn has_database(suite: &Generated) -> bool {
+    suite.scratch.path().join("suite/database-a").exists()
+}
+
+/// Each process has cleaned up after its spec and its suite, and after that process 1 for all.
+#[track_caller]
+fn assert_torn_down(suite: &Generated) {
+    let mut ids =
+        Vec::from_iter(suite.events("tidied").iter().map(|event| event["node"].as_u64().unwrap()));
+    let last = ids.split_off(ids.len().min(4));
+    ids.sort_unstable();
+    assert_eq!((ids, last), (vec![6, 6, 8, 8], vec![5, 7]));
+    assert_eq!(suite.events("set-up").len(), suite.events("torn-down").len());
+    assert!(!has_database(suite));
+}
+
+/// The reports show both specs as interrupted, until a resume replaces them.
+#[track_caller]
+fn assert_resumable(suite: &Generated) {
+    let results = suite.results();
+    assert_eq!(results.target("t")["specs"]["states"], json!({"interrupted": 2}));
+    assert!(suite.read("reports/junit_01.xml").contains(r#"errors="2""#));
+    for text in
+        [results.log("t"), suite.read("reports/junit_01.xml"), suite.output("logs --failed", 0)]
+    {
+        assert!(text.contains("waiting for the last pod"), "{text}");
+    }
+    assert!(results.log("t").contains("effects_test.go"), "there is no stack");
+    suite.output("run --resume", 0);
+    assert_eq!(results.target("t")["specs"]["states"], json!({"passed": 2}));
+    assert!(!suite.read("reports/junit_01.xml").contains("interrupted"));
+    assert_eq!(suite.events("fault"), [Value::Null; 0]);
+}
+
+fn check(suite: &Generated, stop: impl FnOnce(&Generated, &Program)) {
+    let run = start(suite);
+    stop(suite, &run);
+    let summary = run.wait().expect(2).stdout;
+    assert!(summary.contains("drains a node"), "{summary}");
+    assert_torn_down(suite);
+    assert_resumable(suite);
+}
+
+#[test]
+fn the_command_stops_several_workers() {
+    let target = json!({"name": "t", "clusters": [{"name": "a", "workers": 2}]});
+    check(&suite(&["tidy"], |file| file.target_json(target)), |suite, _| {
+        drop(suite.output("stop", 0))
+    });
+}
+
+#[test]
+fn a_ctrl_c_that_arrives_twice_counts_once() {
+    check(&suite(&["tidy"], here), |_, run| {
+        // The kernel would merge two equal signals.
+        Reach::Group.send(run, SIGINT);
+        run.signal(SIGTERM);
+    });
+}
+
+#[test]
+fn every_process_gets_sigterm() {
+    for reach in [Reach::Tree, Reach::TreeFromBelow] {
+        check(&suite(&["tidy"], here), |_, run| reach.send(run, SIGTERM));
+    }
+}
+
+#[test]
+fn the_guards_get_sigterm_but_not_the_suite() {
+    check(&suite(&["tidy"], here), |suite, run| {
+        processes::guards(suite.scratch.path()).iter().for_each(|guard| guard.signal(SIGTERM));
+        run.signal(SIGTERM);
+    });
+}
+
+#[test]
+fn a_suite_in_pods_is_torn_down() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    cluster.server.run_pods();
+    let suite = suite(&["tidy"], here);
+    suite.run_file(|file| {
+        let file = file.processes(2).without_binary().target_json(target("t", &[&cluster]));
+        with_launcher(
+            &suite.scratch,
+            file.set(&["pods"], json!({"suite": suite.scratch.path().join("s.test")})),
+        )
+    });
+    check(&suite, |_, run| run.signal(SIGINT));
+}
+
+#[test]
+fn a_service_tears_down_only_what_no_other_worker_uses() {
+    let suite = suite(&["tidy"], here);
+    let system = System::without_workers(&suite.scratch);
+    let worker = |data| system.worker_with("a", "a", data, &["--processes", "1"]);
+    let mut first = worker("first");
+    let run = system.submit(here(suite.file()));
+    assert!(suite.pauses(&mut first));
+    let _second = worker("second");
+    wait_for_both(&suite, "It");
+    first.signal(SIGTERM);
+    let _ = first.wait().expect(0);
+    assert!(has_database(&suite));
+    suite.go_on();
+    assert_eq!(system.finish(&run, 0).report("t").count("passed"), 2);
+    assert!(!has_database(&suite));
+}
+
+#[test]
+fn a_second_ctrl_c_cancels_and_still_tears_down() {
+    let suite = suite(&["pause+tidy"], here);
+    let run = start(&suite);
+    run.signal(SIGINT);
+    wait_for_both(&suite, "AfterEach");
+    run.signal_again(SIGINT);
+    run.wait_for_text("cancelling");
+    suite.go_on();
+    let _ = run.wait().expect(2);
+    assert_torn_down(&suite);
+    assert_eq!(suite.results().report("t").count("interrupted"), 2);
+    suite.output(&format!("run --resume {}", suite.results().run()), 3);
+}
+
+#[test]
+fn a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
+    for grace in ["1h", "3s"] {
+        let suite =
+            suite(&["hang", "hang", "pass"], |file| here(file).set(&["limits", "grace"], grace));
+        let run = start(&suite);
+        run.signal(SIGINT);
+        wait_for_both(&suite, "AfterEach");
+        if grace == "1h" {
+            run.wait_for_text("the suite is cleaning up: 2s of at most 4h00m");
+            run.signal(SIGTERM);
+        }
+        let printed = run.wait().expect(2).stdout;
+        assert!(printed.contains("killed during its clean-up on a"), "{printed}");
+        assert_resumable(&suite);
+    }
+}
+
+#[test]
+fn a_before_suite_that_hangs_is_reported_until_the_resume() {
+    let suite = Generated::new(&[
+        node("BeforeSuite", &["step=creating machines+pause", "pass"]),
+        it("works", &[]),
+    ]);
+    suite.run_file(|file| file.target("t", &["a"]));
+    let run = suite.start_paused(RUN);
+    run.signal(SIGTERM);
+    let _ = run.wait().expect(2);
+    let junit = suite.read("reports/junit_01.xml");
+    assert!(junit.contains(r#"errors="1""#) && junit.contains("creating machines"), "{junit}");
+    suite.output("run --resume", 0);
+    assert!(!suite.read("reports/junit_01.xml").contains("interrupted"));
+}
+
+#[test]
+fn the_report_of_an_earlier_run_does_not_outlive_a_new_one() {
+    let suite = suite(&[], here);
+    let reports = suite.scratch.path().join("reports");
+    std::fs::create_dir_all(reports.join("u")).unwrap();
+    let other = suite.scratch.write("reports/junit_other01.xml", "passed");
+    let old = suite.scratch.write("reports/junit_01.xml", "passed");
+    start(&suite).signal(SIGKILL);
+    assert!(!old.exists());
+
+    suite.scratch.write("reports/junit_01.xml", "passed");
+    suite.output("run --suite ./gone.test --report-dir reports", 3);
+    assert!(!old.exists());
+
+    let old = suite.scratch.write("reports/u/junit_01.xml", "passed");
+    suite.run_file(|file| {
+        here(file)
+            .target("u", &["b"])
+            .set(&["suite", "binary"], "gone.test")
+            .set(&["reportDir"], "reports")
+    });
+    suite.output("run -f run.yaml", 3);
+    assert!(!old.exists() && other.exists());
+}

@@ -1,0 +1,98 @@
+//! A stop or a known failure hides the exit status of `TestMain`. A job looks behind that, or says that it cannot.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+use multibeam_e2e::wait_for;
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, marked};
+use crate::support::system::System;
+
+const CANNOT_TELL: &str = "cannot tell whether a TestMain would fail";
+
+fn with_known_failure(first: &str) -> Generated {
+    let suite = Generated::new(&[it("starts a watch", &[first]), it("keeps affinity", &["fail"])]);
+    suite.scratch.write("known.txt", "known keeps affinity\n");
+    suite
+}
+
+#[test]
+fn a_resume_finds_what_the_stopped_process_has_hidden() {
+    for (signal, does, status) in
+        [(Signal::SIGINT, "leak", 1), (Signal::SIGKILL, "leak", 1), (Signal::SIGINT, "pass", 0)]
+    {
+        let suite = Generated::new(&[
+            it("starts a watch", &[does]),
+            marked("Serial", it("is slow", &["pause", "pass"])),
+        ]);
+        let run = suite.start_paused("run --suite ./s.test --processes 1 --shard 1/1 --json");
+        wait_for("a result", || run.stdout().contains("spec-done").then_some(()));
+        run.signal(signal);
+        let _ = run.wait();
+        for line in ["run --resume", "attach", "merge results --results merged"] {
+            let printed = suite.output(line, status);
+            assert_eq!(
+                printed.contains("specs of its stopped processes run again"),
+                status == 1,
+                "{printed}"
+            );
+            assert!(!printed.contains(CANNOT_TELL), "{printed}");
+        }
+    }
+}
+
+#[test]
+fn a_resume_finds_what_a_cancelled_process_has_hidden() {
+    let suite = Generated::new(&[
+        it("starts a watch", &["leak"]),
+        marked("Serial", it("is slow", &["pause", "pass"])),
+    ]);
+    let run = suite.start_paused("run --suite ./s.test --processes 1");
+    suite.output("cancel", 0);
+    let _ = run.wait();
+    let printed = suite.output("run --resume --force", 1);
+    assert!(printed.contains("specs of its stopped processes run again"), "{printed}");
+}
+
+#[test]
+fn a_suite_behind_a_script_is_checked_too() {
+    let suite = with_known_failure("leak");
+    let script =
+        suite.scratch.write("wrapper", "#!/bin/sh\nexec \"$(dirname \"$0\")/s.test\" \"$@\"\n");
+    fs::set_permissions(script, Permissions::from_mode(0o755)).unwrap();
+    let printed = suite.output("run --suite ./wrapper --processes 1 --notes known.txt", 1);
+    assert!(printed.contains("fails without its known failures too"), "{printed}");
+}
+
+#[test]
+fn a_merge_says_so_if_a_job_has_not_looked() {
+    let suite = with_known_failure("pass");
+    suite.output("MULTIBEAM_SHARD=1/1 ginkgo s.test", 1);
+    for line in ["merge results --notes known.txt", "status", "results", "attach"] {
+        let printed = suite.output(&format!("{line} --results merged"), 0);
+        assert!(printed.contains(CANNOT_TELL), "{printed}");
+    }
+    assert!(suite.read(suite.output("report --results merged", 0).trim()).contains(CANNOT_TELL));
+    suite.output("run --suite ./s.test --shard 1/1 --notes known.txt --results looked", 0);
+    let printed = suite.output("merge looked --notes known.txt --results second", 0);
+    assert!(!printed.contains(CANNOT_TELL), "{printed}");
+}
+
+#[test]
+fn the_conclusion_on_services_agrees_with_itself() {
+    let suite = with_known_failure("pass");
+    suite.run_file(|file| file.target("t", &["b"]).set(&["notes"], "known.txt"));
+    let system = System::start(&suite.scratch);
+    assert!(system.run(&["run", "-f", "run.yaml"]).expect(0).stdout.contains(CANNOT_TELL));
+    let status = system.status(&suite.results().run());
+    let stored: Value = serde_json::from_str(&suite.results().read("triage.json")).unwrap();
+    assert_eq!(status["conclusion"]["passed"], true);
+    for found in [&status["conclusion"], &stored] {
+        assert_eq!(
+            json!([found["notes"]["onlyKnownFailures"], found["testMainUnchecked"]]),
+            json!([true, ["t"]])
+        );
+    }
+}
