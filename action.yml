@@ -8,7 +8,7 @@ inputs:
       puts the program on the PATH.
     default: run
   arguments:
-    description: Arguments of the command, one on each line. No shell reads them.
+    description: Arguments of the command, one on each line. No shell reads them. `--results=DIR` adds a copy of the run to that directory.
     default: ""
   shard:
     description: The part of the specs that this job runs, such as 2/4.
@@ -148,7 +148,7 @@ runs:
         if [[ $COMMAND == run && $CONFIRM == true ]]; then arguments+=(--confirm-failures); fi
         if [ -n "$NOTES" ]; then arguments+=(--notes "$NOTES"); fi
         while IFS= read -r line; do
-          if [ -n "$line" ]; then arguments+=("$line"); fi
+          if [[ $line && $line != --results=* ]]; then arguments+=("$line"); fi
         done <<<"$ARGUMENTS"
         XDG_CACHE_HOME=$RUNNER_TEMP/multibeam-cache exec multibeam "$COMMAND" "${arguments[@]}"
 
@@ -157,9 +157,15 @@ runs:
       if: always() && inputs.command != 'install' && steps.setup.outputs.home != ''
       shell: bash
       env:
+        ARGUMENTS: ${{ inputs.arguments }}
         WORK: ${{ steps.setup.outputs.home }}
       run: |
+        results=$(sed -n 's/^--results=//p' <<<"$ARGUMENTS")
         for run in "$WORK"/results/*/; do
+          if [[ -d $run && $results ]]; then
+            mkdir -p -- "$results"
+            cp --archive -- "${run%/}" "$results"
+          fi
           if [ -d "$run" ]; then echo "run=${run%/}" >>"$GITHUB_OUTPUT"; fi
           if [ -f "$run/run.json" ]; then
             echo "verdict=$(jq -r '.verdict // ""' "$run/run.json")" >>"$GITHUB_OUTPUT"

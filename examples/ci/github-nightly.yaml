@@ -73,32 +73,24 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
-      - uses: OWNER/multibeam@v0.6.0
-        id: merge
-        continue-on-error: true
-        with:
-          command: merge
-          arguments: --file=network-matrix.yaml
       - uses: actions/cache/restore@v6
         with:
           path: history
           key: history-
           restore-keys: history-
-      # A night that is repeated replaces itself.
-      - name: Add the night to the history
+      - uses: OWNER/multibeam@v0.6.0
+        id: merge
+        continue-on-error: true
+        with:
+          command: merge
+          arguments: |
+            --file=network-matrix.yaml
+            --results=history
+      # Naming the merged run makes this step fail if the merge could not start.
+      - name: Gate
         env:
           RUN: ${{ steps.merge.outputs.run }}
-        run: |
-          rm -rf "history/$GITHUB_RUN_ID"
-          mkdir -p history
-          cp -r "$RUN" "history/$GITHUB_RUN_ID"
-      - name: Do tests fail, or have specs stopped running?
-        run: multibeam grid history --gate --strict --notes network-notes.txt --github --html grid.html
-      - name: Has everything run?
-        if: always()
-        env:
-          VERDICT: ${{ steps.merge.outputs.verdict }}
-        run: test "$VERDICT" = passed || test "$VERDICT" = failed
+        run: multibeam grid history "$RUN" --gate --strict --github --html grid.html
       # Only after a good night: otherwise the history would forget that a lost spec has ever run.
       - name: Keep the last 14 nights
         run: printf '%s\n' history/* | sort -V | head -n -14 | xargs -r rm -r

@@ -2,6 +2,7 @@
 apiVersion: multibeam.dev/v1
 kind: Run
 name: nightly
+notes: network-notes.txt
 suite:
   release: v1.36.1
   focus: ['\[sig-network\]|\[Conformance\]']

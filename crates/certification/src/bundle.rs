@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use multibeam_bundle::{ProductFile, Submission, of_the_example, plan, unused};
 use multibeam_conformance::{Minor, Request};
-use multibeam_results::RunJson;
+use multibeam_results::{RunJson, TargetJson};
 use multibeam_runner::clock::today;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _, both};
 use multibeam_runner::notice::Notices;
@@ -33,7 +33,7 @@ pub fn bundle(
         runs => runs.iter().map(|run| open(Some(run))).collect::<Result<_, _>>()?,
     };
     results.iter().try_for_each(|found| found.check(|name| name.split('/').count() == 2))?;
-    let (directories, runs): (Vec<_>, Vec<RunJson>) = results
+    let (directories, mut runs): (Vec<_>, Vec<RunJson>) = results
         .into_iter()
         .map(|results| (results.directory, results.summary.for_certificate()))
         .unzip();
@@ -41,6 +41,7 @@ pub fn bundle(
         return Err(Error::input(why));
     }
     let file = product()?;
+    drop_repeated(&mut runs, notices);
     let submissions = plan(&runs, &file, &args.target).or_fail(ErrorKind::Input)?;
     for name in unused(&runs, &file) {
         notices.note(format_args!(
@@ -78,6 +79,33 @@ pub fn bundle(
         let _ = std::fs::remove_dir(&args.to);
     }
     made
+}
+
+/// Removes each target that a later run has tested again, with the same release and labels.
+fn drop_repeated(runs: &mut [RunJson], notices: &Notices) {
+    let release = |target: &TargetJson| Minor::parse(target.suite.as_ref()?.version.as_deref()?);
+    let all = runs.to_vec();
+    for run in runs {
+        run.targets.retain(|old| {
+            let is_same = |new: &TargetJson| {
+                (&new.name, &new.labels) == (&old.name, &old.labels)
+                    && release(old).is_none_or(|old| release(new) == Some(old))
+            };
+            let later = all.iter().filter(|other| {
+                other.started.cmp_instant(&run.started).is_gt() && other.targets.iter().any(is_same)
+            });
+            let Some(newest) = later.max_by_key(|other| other.started.to_unix()) else {
+                return true;
+            };
+            let note = format!(
+                "{}: the results of run {} replace those of run {}",
+                old.name, newest.run, run.run
+            );
+            notices.note(format_args!("{}", clean(&note)));
+            run.not_certifiable.retain(|line| !line.starts_with(&format!("{}: ", old.name)));
+            false
+        });
+    }
 }
 
 /// Notes keys that still have the example's values. Such a submission passes every rule, but the product does

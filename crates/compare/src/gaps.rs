@@ -3,6 +3,7 @@
 //! Each run of a target is a [`Night`]. `grid` and `compare` both make a [`Timeline`] of them for each target, and
 //! [`Gaps::new`] finds the rest.
 
+pub mod guesses;
 mod nights;
 mod nowhere;
 mod reasons;
@@ -13,7 +14,7 @@ mod tests;
 
 use multibeam_reader::roster::{Skip, SkippedSpecs};
 use multibeam_reader::trend::Rules;
-pub use nights::{Night, Part, joined};
+pub use nights::{Night, Part, joined, split};
 pub use reasons::skipped_by_reason;
 pub use runs::compare_runs;
 use serde::Serialize;
@@ -52,7 +53,7 @@ pub struct Stopped {
     pub targets: Vec<String>,
     /// The first run in which they did not run.
     pub since: String,
-    /// The last run in which they ran.
+    /// The last run in which they ran; empty if they were always held back.
     pub last_run: String,
     /// What keeps them from running in the newest run.
     pub why: Why,
@@ -62,6 +63,9 @@ pub struct Stopped {
     pub note: Option<String>,
     /// The specs, by name.
     pub specs: Vec<StoppedSpec>,
+    /// Whether they are gone together with most of their suite.
+    #[serde(skip)]
+    pub has_suite_shrunk: bool,
 }
 
 /// A spec that has stopped running.
@@ -118,7 +122,7 @@ impl Gaps {
         let mut gaps = Self::default();
         let mut newest = Vec::new();
         for (at, timeline) in timelines.iter().enumerate() {
-            let (nights, rerun) = nights::without_reruns(timeline, rules);
+            let (nights, rerun) = guesses::without_reruns(timeline, rules);
             gaps.reruns.extend(rerun);
             for group in stopped::find(timeline.target, &nights, rules, &|names| accept(at, names))
             {
@@ -160,8 +164,15 @@ impl Gaps {
     fn add(&mut self, mut group: Stopped) {
         let targets = std::mem::take(&mut group.targets);
         let is_same = |known: &&mut Stopped| {
-            (&known.since, &known.last_run, known.why, &known.reason, &known.note, &known.specs)
-                == (
+            known.has_suite_shrunk == group.has_suite_shrunk
+                && (
+                    &known.since,
+                    &known.last_run,
+                    known.why,
+                    &known.reason,
+                    &known.note,
+                    &known.specs,
+                ) == (
                     &group.since,
                     &group.last_run,
                     group.why,
@@ -178,9 +189,9 @@ impl Gaps {
 }
 
 impl Stopped {
-    /// Whether the suite still has the specs, and no note accepts that they do not run.
+    /// Whether they fail a strict gate. Removing a few specs does not, and a note accepts the others.
     #[must_use]
     pub fn is_loss(&self) -> bool {
-        self.why != Why::Gone && self.note.is_none()
+        (self.why != Why::Gone || self.has_suite_shrunk) && self.note.is_none()
     }
 }

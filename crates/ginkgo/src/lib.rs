@@ -16,6 +16,8 @@ pub mod compat;
 pub mod conclude;
 pub mod cover;
 pub mod dryrun;
+#[doc(hidden)]
+pub mod labels;
 pub mod order;
 pub mod own_settings;
 pub mod priority;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::same_tests::same_tests;
 use multibeam_reader::trend::Rules;
 
+use crate::history::{Standing, histories};
 use crate::notes::Notes;
 use crate::results::{Column, Filled, Results, Text};
 use crate::series::{Common, Series};
@@ -48,7 +49,12 @@ impl<'a> Grid<'a> {
         rules: Rules,
         now: i64,
     ) -> Self {
-        let columns = chosen(results, wanted);
+        let histories = histories(results, wanted);
+        let shown = histories
+            .values()
+            .filter(|target| wanted.by.is_none() || target.standing != Standing::Retired);
+        let mut columns = Vec::from_iter(shown.flat_map(|target| &target.runs).copied());
+        columns.sort_by_cached_key(|filled| Reverse(filled.column.order()));
         let names = names(results, &columns);
         let mut series: BTreeMap<String, Vec<&'a Filled>> = BTreeMap::new();
         for filled in columns {
@@ -57,7 +63,7 @@ impl<'a> Grid<'a> {
             }
         }
         let text = wanted.text.as_deref();
-        let common = Common { results, names, notes, rules, text, now };
+        let common = Common { results, histories, names, notes, rules, text, now };
         let make = |(name, columns): (String, Vec<&'a Filled>)| {
             Series::new(name, &runs(&columns, wanted.by.is_some()), &common)
         };
@@ -69,7 +75,7 @@ impl<'a> Grid<'a> {
 // === impl Wanted ===
 
 impl Wanted {
-    fn has(&self, column: &Column) -> bool {
+    pub(crate) fn has(&self, column: &Column) -> bool {
         let has = |(key, value)| column.labels.get(key) == Some(value);
         (self.targets.is_empty() || self.targets.contains(&column.target))
             && self.labels.iter().all(has)
@@ -82,21 +88,6 @@ impl Wanted {
             None => Some(column.target.clone()),
         }
     }
-}
-
-/// The columns that are wanted, the newest first. Results that were found twice, such as those of a run and
-/// their copy for another tool, count once.
-pub(crate) fn chosen<'a>(results: &'a Results, wanted: &Wanted) -> Vec<&'a Filled> {
-    let mut seen = BTreeSet::new();
-    let mut is_new = |column: &'a Column| {
-        let second = column.started.div_euclid(1_000_000_000);
-        seen.insert((&column.run, &column.target, second))
-    };
-    let columns = results.columns.iter();
-    let chosen = columns.filter(|filled| wanted.has(&filled.column) && is_new(&filled.column));
-    let mut chosen: Vec<&Filled> = chosen.collect();
-    chosen.sort_by_cached_key(|filled| Reverse(filled.column.order()));
-    chosen
 }
 
 /// Groups the columns of a series by run. A target has one column for each run anyway.

@@ -9,10 +9,13 @@
 
 mod compat;
 mod digest;
+mod gate;
 mod grid;
+mod history;
 mod load;
 mod news;
 mod notes;
+mod renames;
 mod results;
 mod series;
 pub mod show;
@@ -24,8 +27,8 @@ pub use digest::{Cause, Change, Digest, Kind, TargetNews, TestNews, Verdict};
 pub use grid::{Grid, Wanted};
 pub use load::{Loaded, load};
 pub use multibeam_reader::trend::Rules;
-#[doc(hidden)]
-pub use news::News;
 pub use notes::{Note, Notes, NotesError};
 pub use results::{Column, End, Import, Results, Sign};
 pub use series::{Head, Row, RunState, Series, State, Status};
+#[doc(hidden)]
+pub use {gate::Objection, news::News};

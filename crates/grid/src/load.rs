@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::Timestamp;
 use multibeam_reader::order::{self, Slot};
-use multibeam_reader::{Place, PlaceKind, ReadError, Reason, Run, Warning};
+use multibeam_reader::{Place, PlaceKind, ReadError, Reason, Run, Warning, recorded};
 
 use crate::results::{Column, End, Filled, Import, Results, Sign};
 use crate::stored::{FileMark, Stored};
@@ -38,7 +38,7 @@ pub fn load(
 ) -> Result<Loaded, ReadError> {
     let (mut places, mut warnings) = (Vec::new(), Vec::new());
     for path in paths {
-        let found = multibeam_reader::find(path)?;
+        let found = recorded::find(path)?;
         places.extend(found.places);
         warnings.extend(found.warnings);
     }
@@ -60,9 +60,14 @@ pub fn load(
             None => {
                 let run = read(place, places.len() == 1, now)?;
                 let (has_time, before) = (run.started.is_some(), warnings.len());
+                // Its process may die or be resumed while these files stay as they are.
+                let may_change = run.targets.iter().any(|target| target.recorded.is_some())
+                    && run.targets.iter().all(|target| {
+                        matches!(End::from(&target.end), End::Running | End::Incomplete(_))
+                    });
                 warnings.extend(new.results.add_run(run, &place.path.to_string_lossy()));
                 // It is read again, so that its warnings come each time.
-                marks = marks.filter(|_| warnings.len() == before);
+                marks = marks.filter(|_| warnings.len() == before && !may_change);
                 is_same &= marks.is_none();
                 has_time
             }
@@ -86,7 +91,7 @@ pub fn load(
 }
 
 fn read(place: &Place, is_alone: bool, now: Timestamp) -> Result<Run, ReadError> {
-    match place.read(now) {
+    match recorded::read(place, now) {
         Ok(run) if is_alone && !matches!(place.kind, PlaceKind::Own | PlaceKind::Build) => {
             run.whole()
         }
@@ -163,7 +168,8 @@ impl Results {
                 place: place.to_owned(),
             };
             let (is_whole, roster) = (target.is_whole(), std::mem::take(&mut target.roster));
-            self.add_with_roster(column, &target.into_outcomes(), roster, is_whole);
+            let recorded = target.recorded.take();
+            self.add_with_roster(column, &target.into_outcomes(), roster, is_whole, recorded);
         }
         run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings).collect()
     }

@@ -6,9 +6,12 @@ use multibeam_compare::gaps::{Gaps, Night, Part, Stopped, Timeline};
 use multibeam_model::spec_text::finds;
 use multibeam_reader::roster::Excuse;
 
-use crate::digest::{Digest, Kind, TargetNews, TestNews, Verdict, changes};
-use crate::grid::{Grid, Wanted, chosen};
+use crate::digest::{Digest, Kind, TargetNews, TestNews, changes};
+use crate::gate::{Doubt, Objection};
+use crate::grid::{Grid, Wanted};
+use crate::history::{Histories, Standing, histories};
 use crate::notes::{About, Notes};
+use crate::renames::Renames;
 use crate::results::{End, Filled, Outcome, Results};
 
 /// The news of a grid. Each format is a method.
@@ -19,6 +22,11 @@ pub struct News {
     pub digest: Digest,
     /// What did not run. Stale targets are left out.
     pub gaps: Gaps,
+    /// Why the gate does not pass. Failures come first.
+    pub objections: Vec<Objection>,
+    /// The targets that their run file no longer has.
+    pub(crate) retired: BTreeSet<String>,
+    pub(crate) doubts: Vec<Doubt>,
     is_strict: bool,
 }
 
@@ -26,8 +34,21 @@ impl News {
     /// The news of a grid that was made of these results, filters, and notes.
     #[must_use]
     pub fn new(grid: &Grid<'_>, results: &Results, wanted: &Wanted, notes: &Notes) -> Self {
-        let gaps = gaps(grid, results, wanted, notes);
+        let mut histories = histories(results, wanted);
+        histories.retain(|_, target| {
+            target.runs.retain(|run| {
+                run.column.end != End::Running && wanted.series_of(&run.column).is_some()
+            });
+            !target.runs.is_empty()
+        });
+        let retired = histories.iter().filter(|(_, target)| target.standing == Standing::Retired);
+        let retired = BTreeSet::from_iter(retired.map(|(name, _)| (*name).to_owned()));
+        let doubts = histories.values().filter_map(|target| Doubt::find(target, grid)).collect();
+        let gaps = gaps(grid, results, histories, wanted, notes);
         let mut digest = Digest::of(grid);
+        for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
+            target.unclear = Some("retired: the run file no longer has this target".to_owned());
+        }
         // A run without failures is a good one, so nothing else would say what has changed when specs were lost.
         let uncompared = grid
             .series
@@ -44,17 +65,24 @@ impl News {
                 news.changes = changes(series, before, now);
             }
         }
-        Self { digest, gaps, is_strict: false }
+        Self { digest, gaps, objections: Vec::new(), retired, doubts, is_strict: false }.decide()
     }
 
-    /// Lets the verdict also fail for old failures, and for specs that the suite still has and that have stopped running.
+    /// Lets the verdict also fail for old failures, and for specs that have stopped running.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.is_strict = true;
-        if self.losses().next().is_some() || !self.old_failures().is_empty() {
-            self.digest.verdict = Verdict::Failed;
+        self.decide()
+    }
+
+    /// The status of a target, in a word.
+    #[must_use]
+    pub fn status(&self, target: &TargetNews) -> String {
+        if self.retired.contains(&target.name) {
+            "retired".to_owned()
+        } else {
+            target.status.to_string()
         }
-        self
     }
 
     /// The specs that have stopped running and fail the gate.
@@ -90,25 +118,32 @@ impl News {
 
 impl From<&Digest> for News {
     fn from(digest: &Digest) -> Self {
-        Self { digest: digest.clone(), gaps: Gaps::default(), is_strict: false }
+        let (gaps, objections, retired, doubts) = Default::default();
+        Self { digest: digest.clone(), gaps, objections, retired, doubts, is_strict: false }
     }
 }
 
 /// The gaps are those of targets, also in a grid by label: a spec is lost even if another target still runs it.
-fn gaps(grid: &Grid<'_>, results: &Results, wanted: &Wanted, notes: &Notes) -> Gaps {
-    let mut targets: BTreeMap<&str, Vec<&Filled>> = BTreeMap::new();
-    for filled in chosen(results, wanted).into_iter().rev() {
-        if filled.column.end != End::Running && wanted.series_of(&filled.column).is_some() {
-            targets.entry(&filled.column.target).or_default().push(filled);
-        }
-    }
-    targets.retain(|_, runs| {
-        runs.last().is_some_and(|newest| !newest.column.is_stale(&grid.rules, grid.now))
+fn gaps(
+    grid: &Grid<'_>,
+    results: &Results,
+    mut targets: Histories<'_>,
+    wanted: &Wanted,
+    notes: &Notes,
+) -> Gaps {
+    targets.retain(|_, target| {
+        target.standing != Standing::Retired
+            && !target.runs[0].column.is_stale(&grid.rules, grid.now)
     });
-    let newest = Vec::from_iter(targets.values().filter_map(|runs| runs.last()));
-    let timelines = targets.iter().map(|(target, runs)| Timeline {
+    let newest = Vec::from_iter(targets.values().map(|target| target.runs[0]));
+    let timelines = targets.iter().map(|(target, history)| Timeline {
         target,
-        nights: runs.iter().map(|filled| night(filled, results)).collect(),
+        nights: history
+            .runs
+            .iter()
+            .rev()
+            .map(|filled| night(filled, &history.renames, results))
+            .collect(),
     });
     let accept = |at: usize, names: &[&str]| -> Vec<Option<String>> {
         let about = About { target: &newest[at].column.target, labels: &newest[at].column.labels };
@@ -122,7 +157,8 @@ fn gaps(grid: &Grid<'_>, results: &Results, wanted: &Wanted, notes: &Notes) -> G
     gaps
 }
 
-fn night<'a>(filled: &'a Filled, results: &'a Results) -> Night<'a> {
+fn night<'a>(filled: &'a Filled, renames: &Renames, results: &'a Results) -> Night<'a> {
+    let name = |text| results.text(renames.newest(text));
     let selected = filled.cells.iter().filter(|cell| !cell.is_node).map(|cell| {
         let part = match &cell.outcome {
             Outcome::Passed | Outcome::Retried => Part::Passed,
@@ -131,11 +167,17 @@ fn night<'a>(filled: &'a Filled, results: &'a Results) -> Night<'a> {
             Outcome::Skipped(excuse) => Part::Excused(excuse.map(|text| results.text(*text))),
             Outcome::Interrupted => Part::Excused(Excuse::Unknown),
         };
-        (results.text(cell.test), part)
+        (name(cell.test), part)
     });
     Night {
         run: &filled.column.run,
-        selected: selected.collect(),
+        selected: BTreeMap::from_iter(selected).into_iter().collect(),
+        recorded: filled.recorded.as_ref(),
+        blockers: filled
+            .cells
+            .iter()
+            .filter_map(|cell| Some((name(cell.test), name(cell.blocker?))))
+            .collect(),
         filtered: results.text(filled.filtered).into(),
         pending: results.text(filled.pending).into(),
         filters: &filled.filters,

@@ -73,6 +73,8 @@ pub struct Note {
     pub reason: String,
     /// Labels that a target must have; `target` is its name.
     labels: Vec<(String, String)>,
+    /// The only target that it holds for, if that has recorded it.
+    recorded_by: Option<String>,
     /// A part of the tests' names.
     text: String,
     /// Its line, from 1.
@@ -116,6 +118,13 @@ impl Notes {
             }
         }
         Ok(notes)
+    }
+
+    /// Adds notes that hold for only one target.
+    pub(crate) fn add_for(&mut self, target: &str, other: Self) {
+        let own = |note| Note { recorded_by: Some(target.to_owned()), ..note };
+        self.known.extend(other.known.into_iter().map(own));
+        self.fixed.extend(other.fixed.into_iter().map(|(since, note)| (since, own(note))));
     }
 
     /// The lines of the notes that are about no test in these results.
@@ -187,7 +196,7 @@ impl Note {
         if rest.is_empty() {
             return Err(NotesError::Test { line });
         }
-        Ok(Self { reason, labels, text: rest.to_owned(), line })
+        Ok(Self { reason, labels, recorded_by: None, text: rest.to_owned(), line })
     }
 
     /// Its line, from 1, and the name in it.
@@ -207,6 +216,7 @@ impl Note {
             None => key == "target" && about.target == value,
         };
         self.labels.iter().all(has)
+            && self.recorded_by.as_ref().is_none_or(|target| target == about.target)
     }
 }
 

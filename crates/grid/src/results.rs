@@ -7,6 +7,7 @@ use std::time::Duration;
 use multibeam_compare::gaps::joined;
 use multibeam_compare::input::{Outcome as Found, Target};
 use multibeam_compare::message::{cut, normalise, without_colours};
+use multibeam_reader::recorded::Recorded;
 use multibeam_reader::roster::{Excuse, Filters, Roster};
 use multibeam_reader::trend::Rules;
 use serde::{Deserialize, Serialize};
@@ -94,6 +95,10 @@ pub(crate) struct Cell {
     /// How long it ran; 0 if that is not known.
     pub(crate) seconds: f32,
     pub(crate) outcome: Outcome,
+    /// Its file name and line.
+    pub(crate) location: Option<Text>,
+    /// The failed spec that has held it back.
+    pub(crate) blocker: Option<Text>,
 }
 
 /// A column with its tests.
@@ -109,6 +114,7 @@ pub(crate) struct Filled {
     pub(crate) filters: Filters,
     /// Whether it shows which tests were not selected, and which are gone.
     pub(crate) is_whole: bool,
+    pub(crate) recorded: Option<Recorded>,
 }
 
 /// The results of many runs. Equal texts are stored once.
@@ -149,7 +155,7 @@ impl Results {
     /// Adds a run of a target with the outcomes of its tests.
     pub fn add(&mut self, column: Column, outcomes: &Target) {
         let is_whole = outcomes.counted().any(|outcome| outcome.failed().is_some());
-        self.add_with_roster(column, outcomes, Roster::default(), is_whole);
+        self.add_with_roster(column, outcomes, Roster::default(), is_whole, None);
     }
 
     pub(crate) fn add_with_roster(
@@ -158,12 +164,15 @@ impl Results {
         outcomes: &Target,
         roster: Roster,
         is_whole: bool,
+        recorded: Option<Recorded>,
     ) {
         let mut cells = Vec::with_capacity(outcomes.specs.len());
         for (name, outcome) in &outcomes.specs {
             cells.push(Cell {
                 test: self.keep(name),
                 is_node: outcomes.suite_nodes.contains(name),
+                location: roster.locations.get(name).map(|text| self.keep(text)),
+                blocker: roster.blockers.get(name).map(|text| self.keep(text)),
                 is_listed: roster.selected.contains(name),
                 seconds: outcomes.took.get(name).map_or(0.0, Duration::as_secs_f32),
                 outcome: match outcome {
@@ -186,6 +195,7 @@ impl Results {
             pending,
             filters: roster.filters,
             is_whole,
+            recorded,
         });
     }
 
@@ -299,6 +309,8 @@ impl<'a> Import<'a> {
                     }
                     other => other,
                 },
+                location: cell.location.map(|text| self.text(text, to)),
+                blocker: cell.blocker.map(|text| self.text(text, to)),
                 ..*cell
             });
             let cells = moved.collect();
@@ -312,6 +324,7 @@ impl<'a> Import<'a> {
                 pending,
                 filters,
                 is_whole: filled.is_whole,
+                recorded: filled.recorded.clone(),
             });
         }
     }

@@ -9,6 +9,7 @@ use multibeam_model::spec_text::finds;
 use multibeam_reader::trend::Rules;
 use serde::Serialize;
 
+use crate::history::{Histories, Standing};
 use crate::notes::{About, Note, Notes};
 use crate::results::{Cell, Filled, Outcome, Results, Sign, Text};
 use head::heads;
@@ -29,7 +30,7 @@ pub struct Series<'a> {
     pub tests: Vec<Row<'a>>,
     /// What the newest runs say.
     pub status: Status,
-    /// Whether there was no run for a long time, whatever the status is.
+    /// Whether there was no run for a long time, whatever the status is, or its run file no longer has the target.
     pub is_stale: bool,
     /// The newest run in which nothing failed, except for known failures.
     pub last_good: Option<usize>,
@@ -79,6 +80,7 @@ pub struct Row<'a> {
 /// What all series have in common.
 pub(crate) struct Common<'a> {
     pub(crate) results: &'a Results,
+    pub(crate) histories: Histories<'a>,
     /// For each text, the newest name of the same test.
     pub(crate) names: Vec<Text>,
     pub(crate) notes: &'a Notes,
@@ -122,8 +124,10 @@ impl<'a> Series<'a> {
             recent,
         };
         if let Some(newest) = series.newest() {
-            series.is_stale = series.runs[newest].column.is_stale(&common.rules, common.now);
-            series.status = series.status_of(newest);
+            let column = series.runs[newest].column;
+            let is_retired = common.histories[column.target.as_str()].standing == Standing::Retired;
+            series.is_stale = is_retired || column.is_stale(&common.rules, common.now);
+            series.status = if is_retired { Status::Stale } else { series.status_of(newest) };
         }
         Some(series)
     }
@@ -184,8 +188,12 @@ fn table<'a>(runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Vec<Row<'a>> {
     let mut places: Vec<Option<usize>> = vec![None; common.names.len()];
     let mut rows: Vec<Row<'a>> = Vec::new();
     for (at, run) in runs.iter().enumerate() {
-        for cell in run.iter().flat_map(|filled| &filled.cells) {
-            let Some(name) = common.names.get(cell.test.index()) else { continue };
+        let cells = run.iter().flat_map(|&filled| {
+            let renames = &common.histories[filled.column.target.as_str()].renames;
+            filled.cells.iter().map(move |cell| (renames.newest(cell.test), cell))
+        });
+        for (name, cell) in cells {
+            let Some(name) = common.names.get(name.index()) else { continue };
             let row = *places[name.index()].get_or_insert_with(|| {
                 rows.push(Row::new(common.results, *name, runs.len()));
                 rows.len() - 1

@@ -31,7 +31,7 @@ pub fn add_context(target: &mut TargetRun, context: Context) {
         let values: Vec<String> = values.into_iter().collect();
         target.facts.insert(format!("{CLUSTER_FACT}{what}"), values.join("\n"));
     }
-    target.roster.filters.explained = context.skips;
+    target.roster.explain(context.skips);
 }
 
 fn read(path: &Path) -> Option<Context> {

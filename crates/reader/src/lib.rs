@@ -55,6 +55,8 @@ pub mod own;
 mod place;
 pub mod plugins;
 #[doc(hidden)]
+pub mod recorded;
+#[doc(hidden)]
 pub mod roster;
 mod search;
 mod sonobuoy;

@@ -12,6 +12,7 @@ use crate::error::{ReadError, Warning};
 use crate::order::{self, Slot};
 use crate::outcome::Outcome;
 use crate::outcomes::{self};
+use crate::recorded::Recorded;
 use crate::roster::Roster;
 
 /// A run.
@@ -66,6 +67,9 @@ pub struct TargetRun {
     /// All specs of its suites, also those that did not run.
     #[doc(hidden)]
     pub roster: Roster,
+    /// What its run has recorded for a gate.
+    #[doc(hidden)]
+    pub recorded: Option<Recorded>,
 }
 
 /// A test in a run of a target.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::compat::Fate;
+use multibeam_ginkgo::labels::selects;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
 pub use multibeam_ginkgo::terms::{Matcher, terms};
@@ -30,6 +31,14 @@ pub struct Roster {
     pub is_partial: bool,
     /// What has selected the specs.
     pub filters: Filters,
+    /// The file name and line of each selected spec.
+    pub locations: BTreeMap<String, String>,
+    /// For each spec that was held back, the failed one before it.
+    pub blockers: BTreeMap<String, String>,
+    /// The last failed spec of each process.
+    last_failed: BTreeMap<i64, String>,
+    /// The specs that were left out, by their labels. In the end, only those that a label filter selects.
+    by_labels: BTreeMap<Vec<String>, Vec<String>>,
     pub(crate) bytes: usize,
 }
 
@@ -57,6 +66,8 @@ pub struct Filters {
     pub others: Vec<String>,
     /// The skips for which the run file gives a reason.
     pub explained: Vec<Skip>,
+    /// The specs that match both the label filter and one of these skips.
+    pub labelled: BTreeSet<String>,
 }
 
 /// Specs that skipped themselves for the same reason.
@@ -85,11 +96,35 @@ impl Roster {
         if !summary.is_spec() {
             return;
         }
+        let name = name(summary);
         if summary.is_unselected() {
-            return self.add_unselected(name(summary), summary.state == SpecState::Pending);
+            if self.has_room(
+                name.len()
+                    + summary
+                        .labels
+                        .iter()
+                        .map(|label| label.len() + size_of::<String>())
+                        .sum::<usize>(),
+            ) {
+                self.by_labels.entry(summary.labels.clone()).or_default().push(name.clone());
+            }
+            return self.add_unselected(name, summary.state == SpecState::Pending);
+        }
+        let file = summary.file.rsplit('/').next().unwrap_or_default();
+        let fate = Fate::read(summary);
+        let blocker = self
+            .last_failed
+            .get(&summary.parallel_process)
+            .filter(|_| fate == Fate::HeldBack)
+            .cloned();
+        if self.has_room(2 * name.len() + file.len() + blocker.as_ref().map_or(0, String::len)) {
+            self.locations.insert(name.clone(), format!("{file}:{}", summary.line));
+            self.blockers.extend(blocker.map(|blocker| (name.clone(), blocker)));
+            self.last_failed
+                .extend(fate.is_failure().then(|| (summary.parallel_process, name.clone())));
         }
         let message = summary.failure_message.as_deref();
-        self.add_selected(name(summary), message.filter(|_| summary.state == SpecState::Skipped));
+        self.add_selected(name, message.filter(|_| summary.state == SpecState::Skipped));
     }
 
     /// Takes the filters from the suites of a JSON report.
@@ -105,8 +140,23 @@ impl Roster {
             focus: config.focus_strings.clone(),
             skip: config.skip_strings.clone(),
             others: others.filter(|filter| !filter.is_empty()).cloned().collect(),
-            explained: Vec::new(),
+            ..Filters::default()
         };
+        self.by_labels.retain(|labels, _| {
+            config.focus_files.is_empty()
+                && selects(&config.label_filter, &[&labels[..], &suite.suite_labels].concat())
+                    == Some(true)
+        });
+    }
+
+    /// Adds the skips for which the run file gives a reason.
+    pub(crate) fn explain(&mut self, skips: Vec<Skip>) {
+        let matcher = |skip: &Skip| Matcher::new(&skip.pattern, &self.filters.description);
+        let matchers = Vec::from_iter(skips.iter().filter_map(matcher));
+        let labelled = std::mem::take(&mut self.by_labels).into_values().flatten();
+        self.filters.labelled =
+            labelled.filter(|name| matchers.iter().any(|skip| skip.matches(name))).collect();
+        self.filters.explained = skips;
     }
 
     pub(crate) fn add_selected(&mut self, name: String, skip_message: Option<&str>) {

@@ -14,6 +14,7 @@ use crate::files::{self, Listing, name};
 use crate::formats::{self, Format, is_usual_name};
 use crate::layout::{Names, is_run, names, stem};
 use crate::place::{Place, PlaceKind};
+use crate::recorded::expected;
 use crate::time;
 
 /// The runs in a tree.
@@ -35,9 +36,26 @@ pub struct Found {
 /// # Errors
 /// When there are no results, or a directory cannot be read.
 pub fn find(root: &Path) -> Result<Found, ReadError> {
+    search(root, false)
+}
+
+/// Like [`find`], but also finds the runs of Multibeam that have written no results.
+///
+/// # Errors
+/// As [`find`].
+pub fn find_with_unfinished(root: &Path) -> Result<Found, ReadError> {
+    search(root, true)
+}
+
+fn search(root: &Path, wants_unfinished: bool) -> Result<Found, ReadError> {
     let real = fs::canonicalize(root).map_err(ReadError::io(root))?;
-    let mut search =
-        Search { root: &real, places: BTreeMap::new(), empty: Vec::new(), warnings: Vec::new() };
+    let mut search = Search {
+        root: &real,
+        wants_unfinished,
+        places: BTreeMap::new(),
+        empty: Vec::new(),
+        warnings: Vec::new(),
+    };
     if real.is_dir() {
         search.directory(&real, 0, false)?;
     } else {
@@ -51,6 +69,7 @@ pub fn find(root: &Path) -> Result<Found, ReadError> {
 
 struct Search<'a> {
     root: &'a Path,
+    wants_unfinished: bool,
     places: BTreeMap<Names, (PlaceKind, Vec<PathBuf>)>,
     /// Directories that are named like runs, and have files, but no results.
     empty: Vec<PathBuf>,
@@ -61,7 +80,10 @@ impl Search<'_> {
     /// Searches a directory, and says whether it has results. Within a run, archives are only its logs.
     fn directory(&mut self, path: &Path, depth: usize, in_run: bool) -> Result<bool, ReadError> {
         let listing = files::list(path, depth, &mut self.warnings)?;
-        if let Some(kind) = kind(path, &listing) {
+        let is_unfinished = || self.wants_unfinished && matches!(expected(path), Ok(Some(_)));
+        if let Some(kind) =
+            kind(path, &listing).or_else(|| is_unfinished().then_some(PlaceKind::Own))
+        {
             let names = Names { path: path.to_owned(), ..names(path, self.root) };
             self.places.insert(names, (kind, files::below(listing, &mut self.warnings)?));
             return Ok(true);

@@ -17,6 +17,8 @@ mod conclusion;
 #[doc(hidden)]
 pub mod context;
 mod error;
+#[doc(hidden)]
+pub mod expected;
 pub mod export;
 mod input;
 pub mod layout;

@@ -6,6 +6,7 @@
 //! afterwards.
 
 use regex_syntax::ast::{self, Ast, RepetitionKind, RepetitionRange, Visitor};
+use regex_syntax::hir::{Hir, HirKind, Look};
 
 /// Go refuses higher repeat counts than this.
 const MAX_REPEAT: u32 = 1000;
@@ -46,6 +47,21 @@ pub(crate) fn check(pattern: &str) -> Result<(), PatternError> {
         Ok(_) => Ok(()),
         Err(e) => error(e.span(), e.kind().to_string()),
     }
+}
+
+/// Whether a valid pattern matches any spec, whatever its text is.
+pub(crate) fn matches_everything(pattern: &str) -> bool {
+    fn needs_nothing(hir: &Hir) -> bool {
+        match hir.kind() {
+            HirKind::Empty | HirKind::Look(Look::Start) => true,
+            HirKind::Literal(_) | HirKind::Class(_) | HirKind::Look(_) => false,
+            HirKind::Repetition(repeated) => repeated.min == 0 || needs_nothing(&repeated.sub),
+            HirKind::Capture(group) => needs_nothing(&group.sub),
+            HirKind::Concat(parts) => parts.iter().all(needs_nothing),
+            HirKind::Alternation(choices) => choices.iter().any(needs_nothing),
+        }
+    }
+    regex_syntax::parse(&rewrite(pattern).0).is_ok_and(|hir| needs_nothing(&hir))
 }
 
 /// Finds a tag such as `[Conformance]` whose brackets are not escaped, so that it is a character class, which

@@ -52,7 +52,10 @@ async fn made(
             })?,
         };
         tokio::task::block_in_place(|| {
-            let notes = past::notes(site.notes.as_deref())?;
+            let notes = match site.notes.as_deref() {
+                None => results.recorded_notes(),
+                path => past::notes(path)?,
+            };
             let grid = Grid::new(&results, &wanted, &notes, rules, now().0);
             past::check(&grid, &results, &wanted)?;
             Ok(write(&site, &grid, &News::new(&grid, &results, &wanted, &notes)))

@@ -24,6 +24,7 @@ pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Resul
     if let Some(path) = &args.notes {
         past::warn_of_unused(path, &notes, &results, &notices());
     }
+    let notes = if args.notes.is_some() { notes } else { results.recorded_notes() };
     let wanted = Wanted {
         targets: args.target.clone(),
         labels: args.label.iter().cloned().collect(),
@@ -49,7 +50,9 @@ pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Resul
         write_file(path, news.junit(&grid).as_bytes())?;
     }
     if let Some(path) = &args.badge {
-        write_file(path, show::badge::write(&grid, &news.digest).as_bytes())?;
+        let badge =
+            if args.gate { news.badge(&grid) } else { show::badge::write(&grid, &news.digest) };
+        write_file(path, badge.as_bytes())?;
     }
     if args.json {
         print_text(&if args.gate { news.json() } else { news.grid_json(&grid) })?;

@@ -40,7 +40,7 @@ pub(crate) fn write(
     let head = format!("{}  status   good runs  last good run", pad("target", names));
     lines.push(Line::of(Role::Dim, &head));
     for (series, news) in grid.series.iter().zip(&digest.targets) {
-        lines.push(target(series, names, grid.now));
+        lines.push(target(series, &all.status(news), names, grid.now));
         if let Some(unclear) = &news.unclear {
             lines.push(Line::of(Role::Warn, &format!("  {unclear}")));
         }
@@ -68,10 +68,14 @@ pub(crate) fn write(
         Verdict::Failed => Role::Bad,
         Verdict::Unknown => Role::Warn,
     };
+    let details = lines.len();
+    lines.extend(
+        all.objections.iter().map(|objection| Line::of(Role::Plain, &objection.to_string())),
+    );
     lines.push(Line::of(verdict, &all.sentence()));
     for (at, line) in lines.iter().enumerate() {
         // The verdict must be readable as a whole.
-        let line = if at + 1 < lines.len() && !whole.contains(&at) {
+        let line = if at < details && !whole.contains(&at) {
             line.clone().fit(columns)
         } else {
             line.clone()
@@ -97,7 +101,7 @@ fn changed(change: &Change, columns: usize, lines: &mut Vec<Line>) {
     lines.extend(texts.iter().map(|text| Line::of(Role::Dim, text)));
 }
 
-fn target(series: &Series<'_>, names: usize, now: i64) -> Line {
+fn target(series: &Series<'_>, status: &str, names: usize, now: i64) -> Line {
     let role = match series.status {
         Status::Passing => Role::Good,
         Status::Flaky | Status::Stale => Role::Warn,
@@ -105,7 +109,7 @@ fn target(series: &Series<'_>, names: usize, now: i64) -> Line {
         Status::Unknown => Role::Dim,
     };
     let mut line = Line::of(Role::Bold, &pad(&clean(&series.name), names));
-    line.push(role, &format!("  {:7}", series.status));
+    line.push(role, &format!("  {status:7}"));
     let good = format!("{} of {}", series.good(), series.ended());
     line.push(Role::Plain, &format!("  {good:9}  "));
     match series.last_good.map(|at| series.runs[at].column) {
@@ -258,6 +262,7 @@ ipvs      failing  2 of 5     night-2, 3d12h ago
   | late\\u{1b}[2J
   | no pod
 
+ipvs: 1 test fails consistently (hint: fix the tests, or list them as known failures)
 1 test has begun to fail steadily
 ";
         assert_eq!(String::from_utf8(out).unwrap(), expected);

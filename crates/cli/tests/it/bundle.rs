@@ -314,6 +314,25 @@ fn wrong_input_is_said_before_anything_is_written() {
 }
 
 #[test]
+fn a_release_that_ran_again_replaces_its_earlier_results() {
+    let home = tempfile::tempdir().unwrap();
+    let at = home.path();
+    fs::rename(at.join(results(at, &RELEASES[2..])), at.join("second")).unwrap();
+    let mut second = run_json();
+    (second["run"], second["started"]) = (json!("second"), json!("2026-12-01T00:00:00Z"));
+    second["targets"] = json!([target("v1.37", "v1.37.0")]);
+    fs::write(at.join("second/run.json"), second.to_string()).unwrap();
+    let first = results(at, &RELEASES);
+    fs::write(at.join(&first).join("v1.37/junit_01.xml"), "<testsuites/>").unwrap();
+    product(at);
+    for [a, b] in [[&first, "second"], ["second", &first]] {
+        let (code, text, errors) = run(at, &["bundle", a, b]);
+        assert_eq!((code, text.matches("wrote bundle/").count()), (0, 3), "{text}{errors}");
+        assert!(errors.contains("v1.37: the results of run second replace"), "{errors}");
+    }
+}
+
+#[test]
 fn product_files_are_checked_by_themselves() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();

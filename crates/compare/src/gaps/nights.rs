@@ -1,12 +1,10 @@
-//! A run of a target with all specs of its suite, and which runs only repeat a few of them.
+//! A run of a target with all specs of its suite.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_reader::recorded::Recorded;
 use multibeam_reader::roster::{Excuse, Filters};
-use multibeam_reader::trend::Rules;
-
-use super::{Rerun, Timeline};
 
 /// What follows each name in a list.
 const SEPARATOR: char = '\0';
@@ -26,6 +24,10 @@ pub struct Night<'a> {
     pub filters: &'a Filters,
     /// Whether it shows which tests were not selected, and which are gone. One that was cut short does not.
     pub is_whole: bool,
+    /// What it has recorded, if it is a run of Multibeam.
+    pub recorded: Option<&'a Recorded>,
+    /// For each spec that was held back, the failed one before it.
+    pub blockers: BTreeMap<&'a str, &'a str>,
 }
 
 /// What became of a selected test.
@@ -51,7 +53,8 @@ pub fn joined(names: &BTreeSet<String>) -> String {
     })
 }
 
-pub(super) fn split(names: &str) -> impl Iterator<Item = &str> {
+/// The names in a text of [`joined`].
+pub fn split(names: &str) -> impl Iterator<Item = &str> {
     names.split_terminator(SEPARATOR)
 }
 
@@ -67,35 +70,7 @@ impl Night<'_> {
         Some(self.selected[at].1)
     }
 
-    fn has_focus_of(&self, other: &Night<'_>) -> bool {
+    pub(super) fn has_focus_of(&self, other: &Night<'_>) -> bool {
         self.filters.focus == other.filters.focus && self.filters.others == other.filters.others
     }
-}
-
-/// The runs without those in which another focus selects less than half of the usual specs, and the newest run if it is
-/// such a one. A focus that stays for as many runs as make a failure steady is the new selection.
-pub(super) fn without_reruns<'t, 'a>(
-    timeline: &'t Timeline<'a>,
-    rules: &Rules,
-) -> (Vec<&'t Night<'a>>, Option<Rerun>) {
-    let (mut nights, mut few) = (Vec::<&Night<'_>>::new(), Vec::<&Night<'_>>::new());
-    let mut usual_size = 0;
-    for night in &timeline.nights {
-        let usual = nights.iter().rfind(|earlier| earlier.is_whole);
-        usual_size = usual.map_or(0, |usual| usual.selected.len());
-        let is_few = usual.is_some_and(|usual| !night.has_focus_of(usual))
-            && (1..usual_size.div_ceil(2)).contains(&night.selected.len());
-        few.retain(|earlier| is_few && earlier.has_focus_of(night));
-        few.push(night);
-        if !is_few || few.len() >= rules.failures {
-            nights.append(&mut few);
-        }
-    }
-    let rerun = few.last().map(|night| Rerun {
-        target: timeline.target.to_owned(),
-        run: night.run.to_owned(),
-        selected: night.selected.len(),
-        usual: usual_size,
-    });
-    (nights, rerun)
 }

@@ -50,11 +50,11 @@ fn idle<'a>(night: &'a Night<'_>) -> Vec<(&'a str, String)> {
     let filters = night.filters;
     if night.is_whole
         && !filters.explained.is_empty()
-        && filters.others.is_empty()
         && let Some(focus) = Matcher::new(&filters.focus.join("|"), &filters.description)
     {
         let skips = Skips::new(filters);
         let wanted = split(&night.filtered)
+            .filter(|name| filters.others.is_empty() || filters.labelled.contains(*name))
             .filter(|name| focus.matches(name) && skips.common(name).is_none());
         idle.extend(wanted.filter_map(|name| Some((name, skips.explained(name)?.to_owned()))));
     }

@@ -75,5 +75,7 @@ fn night<'a>(run: &'a str, target: &'a Target, roster: &'a Roster, is_whole: boo
         pending: joined(&roster.pending).into(),
         filters: &roster.filters,
         is_whole,
+        recorded: None,
+        blockers: BTreeMap::new(),
     }
 }

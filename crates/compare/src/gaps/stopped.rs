@@ -11,10 +11,11 @@ use super::reasons::{Skips, shared};
 use super::{Stopped, StoppedSpec, Why};
 use crate::message::normalise;
 
-/// A spec that has run. Runs are named by their positions.
+/// A spec that has run, or was held back. Runs are named by their positions.
 #[derive(Clone, Copy, Default)]
 struct Followed<'a> {
-    last_run: usize,
+    first_run: Option<usize>,
+    last_run: Option<usize>,
     /// Its failures in a row up to that run.
     failures: usize,
     /// Whether its tool would list it if it passed.
@@ -48,20 +49,36 @@ pub(super) fn find(
     accept: &dyn Fn(&[&str]) -> Vec<Option<String>>,
 ) -> Vec<Stopped> {
     let followed = follow(nights);
-    let is_news = |spec: &Followed<'_>, stop: &Stop<'_>| match stop.why {
-        Why::Gone => spec.is_listed && stop.since + rules.recent >= nights.len(),
-        // A flake in an Ordered container is no loss.
-        Why::HeldBack => stop.nights >= rules.failures,
-        Why::Skipped | Why::Filtered | Why::Pending => true,
-    };
     if followed.values().all(|spec| spec.stop.is_none()) {
         return Vec::new();
     }
     let notes = accept(&Vec::from_iter(followed.keys().copied()));
+    let notes = BTreeMap::from_iter(
+        followed.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))),
+    );
+    let unnoted =
+        followed.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
+    let larger = before_shrinking(nights, &Vec::from_iter(unnoted));
+    let has_shrunk = |spec: &Followed<'_>| larger.iter().any(|at| spec.is_gone_since(*at));
+    let is_news = |name: &str, spec: &Followed<'_>, stop: &Stop<'_>| match stop.why {
+        // A flake in an Ordered container is no loss, but a known failure is no flake.
+        Why::HeldBack => {
+            stop.nights >= rules.failures
+                || nights[stop.newest]
+                    .blockers
+                    .get(name)
+                    .is_some_and(|blocker| notes.contains_key(blocker))
+        }
+        _ if spec.last_run.is_none() => false,
+        Why::Gone => {
+            has_shrunk(spec) || spec.is_listed && stop.since + rules.recent >= nights.len()
+        }
+        Why::Skipped | Why::Filtered | Why::Pending => true,
+    };
     let mut skips = BTreeMap::new();
     let mut groups: BTreeMap<_, Vec<(StoppedSpec, String)>> = BTreeMap::new();
-    for (at, (name, spec)) in followed.iter().enumerate() {
-        let Some(stop) = spec.stop.filter(|stop| is_news(spec, stop)) else { continue };
+    for (name, spec) in &followed {
+        let Some(stop) = spec.stop.filter(|stop| is_news(name, spec, stop)) else { continue };
         let (reason, kind) = if stop.why == Why::Filtered {
             let skips =
                 skips.entry(stop.newest).or_insert_with(|| Skips::new(nights[stop.newest].filters));
@@ -70,20 +87,50 @@ pub(super) fn find(
         } else {
             (stop.message.to_owned(), normalise(stop.message))
         };
-        let key = (stop.since, spec.last_run, stop.why, kind, notes.get(at).cloned().flatten());
+        let key =
+            (stop.since, spec.last_run, stop.why, kind, notes.get(name).cloned(), has_shrunk(spec));
         let stopped = StoppedSpec { spec: (*name).to_owned(), failures: spec.failures };
         groups.entry(key).or_default().push((stopped, reason));
     }
-    let groups = groups.into_iter().rev().map(|((since, last_run, why, _, note), specs)| Stopped {
-        targets: vec![target.to_owned()],
-        since: nights[since].run.to_owned(),
-        last_run: nights[last_run].run.to_owned(),
-        why,
-        reason: shared(specs.iter().map(|(_, reason)| reason.as_str())),
-        note,
-        specs: specs.into_iter().map(|(spec, _)| spec).collect(),
-    });
+    let groups = groups.into_iter().rev().map(
+        |((since, last_run, why, _, note, has_suite_shrunk), specs)| Stopped {
+            targets: vec![target.to_owned()],
+            since: nights[since].run.to_owned(),
+            last_run: last_run.map_or("", |at| nights[at].run).to_owned(),
+            has_suite_shrunk,
+            why,
+            reason: shared(specs.iter().map(|(_, reason)| reason.as_str())),
+            note,
+            specs: specs.into_iter().map(|(spec, _)| spec).collect(),
+        },
+    );
     groups.collect()
+}
+
+/// The runs that had more than twice as many specs as the newest, and most of whose specs are gone from the suite.
+fn before_shrinking(nights: &[&Night<'_>], specs: &[&Followed<'_>]) -> Vec<usize> {
+    let newest =
+        nights.iter().rfind(|night| night.is_whole).filter(|night| night.recorded.is_some());
+    let size = |night: &Night<'_>| {
+        night
+            .selected
+            .iter()
+            .filter(|(_, part)| !matches!(part, Part::Excused(Excuse::Skipped(_))))
+            .count()
+    };
+    let has_shrunk = |at: &usize| {
+        newest.is_some_and(|newest| size(newest) * 2 < size(nights[*at]))
+            && specs.iter().filter(|spec| spec.is_gone_since(*at)).count() * 2 > size(nights[*at])
+    };
+    (0..nights.len()).filter(has_shrunk).collect()
+}
+
+impl Followed<'_> {
+    /// Whether it ran at the time of a run, and the suite no longer has it.
+    fn is_gone_since(&self, run: usize) -> bool {
+        self.stop.is_some_and(|stop| stop.why == Why::Gone)
+            && (self.first_run..=self.last_run).contains(&Some(run))
+    }
 }
 
 /// All specs that have ever run, by their newest names.
@@ -102,10 +149,13 @@ fn follow<'a>(nights: &[&'a Night<'_>]) -> BTreeMap<&'a str, Followed<'a>> {
                 let spec = followed.entry(name).or_default();
                 spec.failures = if *part == Part::Passed { 0 } else { spec.failures + 1 };
                 spec.is_listed |= *part != Part::FailedUnlisted;
-                (spec.last_run, spec.stop) = (at, None);
+                spec.first_run.get_or_insert(at);
+                (spec.last_run, spec.stop) = (Some(at), None);
+            } else if night.blockers.contains_key(name) {
+                followed.entry(name).or_default();
             }
         }
-        for (name, spec) in followed.iter_mut().filter(|(_, spec)| spec.last_run != at) {
+        for (name, spec) in followed.iter_mut().filter(|(_, spec)| spec.last_run != Some(at)) {
             let (why, message) = match night.part(name) {
                 Some(Part::Excused(Excuse::Skipped(message))) => (Why::Skipped, message),
                 Some(Part::Excused(Excuse::HeldBack)) => (Why::HeldBack, ""),

@@ -33,7 +33,16 @@ fn timeline<'a>(target: &'a str, specs: &[(&'a str, &str)], filters: &'a Filters
         }));
         selected.sort_by_key(|(name, _)| *name);
         let (filtered, pending) = (with(b'f').into(), with(b'p').into());
-        Night { run: RUNS[at], selected, filtered, pending, filters, is_whole: true }
+        Night {
+            run: RUNS[at],
+            selected,
+            filtered,
+            pending,
+            filters,
+            is_whole: true,
+            recorded: None,
+            blockers: [].into(),
+        }
     });
     Timeline { target, nights: nights.collect() }
 }

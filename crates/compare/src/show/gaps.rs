@@ -44,6 +44,7 @@ pub fn cause(group: &Stopped) -> String {
         Why::Filtered => "filtered out",
         Why::Pending => "marked as pending",
         Why::HeldBack => "held back by a failure in an Ordered container",
+        Why::Gone if group.has_suite_shrunk => "gone with most of the suite",
         Why::Gone => "no longer listed",
     };
     let colon = if group.reason.is_empty() { "" } else { ": " };

@@ -1,9 +1,12 @@
 //! The head of a column in the history of tests: what became of that run as a whole.
 
+use multibeam_compare::gaps::guesses;
+
 use super::{Common, Row};
 use crate::results::{Column, End, Filled, Sign};
 
-/// A run is broken if more than half of its tests failed: then its cluster has failed, and not the tests.
+/// A run is broken if more than half of its tests failed: then its cluster has failed, and not the tests. Known
+/// failures do not count.
 const BROKEN_ONE_IN: usize = 2;
 
 /// After how many nanoseconds a run that has not ended is given up.
@@ -78,36 +81,30 @@ pub(super) fn heads<'a>(
     let size = |at| rows.iter().filter(|row| !row.is_node && row.sign(at) >= Sign::Passed).count();
     let sizes: Vec<usize> = (0..runs.len()).map(size).collect();
     let heads = runs.iter().enumerate().filter_map(|(at, run)| {
-        // Only the runs right before it are the measure: a selection may become smaller for good.
-        let before = sizes[at + 1..].iter().take(common.rules.recent);
-        let usual = median(before.copied().filter(|size| *size > 0).collect());
+        let is_guessed = run.iter().any(|filled| filled.recorded.is_none());
+        let usual =
+            guesses::cut_short(sizes[at], &sizes[at + 1..], &common.rules).filter(|_| is_guessed);
         head(run, rows, at, (sizes[at], usual), common.now)
     });
     heads.collect()
 }
 
-/// The median; 0 of nothing.
-fn median(mut sizes: Vec<usize>) -> usize {
-    sizes.sort_unstable();
-    match sizes.len() {
-        0 => 0,
-        count => usize::midpoint(sizes[(count - 1) / 2], sizes[count / 2]),
-    }
-}
-
-/// Counts the results of a run. `tests` of its tests have one, and `usual` in the runs before it.
+/// Counts the results of a run. `tests` of its tests have one, and `usual` in the runs before it if that is far more.
 fn head<'a>(
     run: &[&'a Filled],
     rows: &[Row<'a>],
     at: usize,
-    (tests, usual): (usize, usize),
+    (tests, usual): (usize, Option<usize>),
     now: i64,
 ) -> Option<Head<'a>> {
     let column = &run.first()?.column;
     let with = |sign| rows.iter().filter(move |row| row.sign(at) == sign);
     let [passed, retried, failed] =
         [Sign::Passed, Sign::Retried, Sign::Failed].map(|sign| with(sign).count());
-    let failed_tests = with(Sign::Failed).filter(|row| !row.is_node).count();
+    let [known, failed_tests] = [true, false].map(|is_known| {
+        with(Sign::Failed).filter(|row| !row.is_node && row.known.is_some() == is_known).count()
+    });
+    let others = tests - known;
     let node = with(Sign::Failed).find(|row| row.is_node && row.known.is_none());
     let ends = || run.iter().map(|filled| &filled.column.end);
     let reason = ends().find_map(|end| match end {
@@ -121,15 +118,19 @@ fn head<'a>(
     } else if tests == 0 {
         let of_node = node.map(|node| format!("{} failed, and no test has a result", node.name));
         RunState::Broken(reason.or(of_node).unwrap_or_else(|| "no test has a result".to_owned()))
-    } else if tests >= BROKEN_FROM && failed_tests * BROKEN_ONE_IN > tests {
-        RunState::Broken(format!("{failed_tests} of {tests} tests failed"))
+    } else if others >= BROKEN_FROM && failed_tests * BROKEN_ONE_IN > others
+        || tests >= BROKEN_FROM && failed_tests * BROKEN_ONE_IN > tests
+    {
+        RunState::Broken(format!("{} of {tests} tests failed", failed_tests + known))
     } else if let Some(reason) = reason {
         RunState::Incomplete(reason)
     } else if let Some(node) = node {
         RunState::Incomplete(format!("it failed outside of its tests, in {}", node.name))
     } else if failed + retried == 0 && ends().any(|end| *end == End::Failed) {
         RunState::Incomplete("it failed outside of its tests".to_owned())
-    } else if tests * 2 < usual && !ends().all(|end| *end == End::Passed) {
+    } else if let Some(usual) = usual
+        && !ends().all(|end| *end == End::Passed)
+    {
         RunState::Incomplete(format!("it has only {tests} of {usual} tests"))
     } else if rows.iter().any(|row| row.known.is_none() && row.sign(at) > Sign::Passed) {
         RunState::Failed

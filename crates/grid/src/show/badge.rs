@@ -3,8 +3,9 @@
 use maud::html;
 
 use super::words::count;
-use crate::digest::{Digest, Kind};
+use crate::digest::{Digest, Kind, Verdict};
 use crate::grid::Grid;
+use crate::news::News;
 use crate::series::Status;
 
 /// The width of a letter, in tenths of a pixel. The text is stretched to its place, whatever the font is.
@@ -16,10 +17,6 @@ const MARGIN: usize = 6;
 /// An SVG picture with the name of the target, or the number of targets, and the worst status.
 #[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
-    let name = match grid.series.as_slice() {
-        [one] => one.name.clone(),
-        all => count(all.len(), "target"),
-    };
     // Targets that are no longer run do not count.
     let fresh = grid.series.iter().filter(|series| !series.is_stale);
     let status = fresh.map(|series| series.status).min().unwrap_or(Status::Stale);
@@ -27,6 +24,27 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     let said = match status {
         Status::Failing => format!("{failing} failing"),
         other => other.to_string(),
+    };
+    draw(grid, status, &said)
+}
+
+impl News {
+    /// A badge with the verdict of the gate.
+    #[must_use]
+    pub fn badge(&self, grid: &Grid<'_>) -> String {
+        let failing: usize = self.objections.iter().map(|objection| objection.tests.len()).sum();
+        match self.digest.verdict {
+            Verdict::Passed => draw(grid, Status::Passing, "passing"),
+            Verdict::Failed => draw(grid, Status::Failing, &format!("{failing} failing")),
+            Verdict::Unknown => draw(grid, Status::Broken, "inconclusive"),
+        }
+    }
+}
+
+fn draw(grid: &Grid<'_>, status: Status, said: &str) -> String {
+    let name = match grid.series.as_slice() {
+        [one] => one.name.clone(),
+        all => count(all.len(), "target"),
     };
     // Each has a contrast of at least 4.5 with the white text.
     let color = match status {
@@ -37,7 +55,7 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     };
     let name: String = multibeam_text::clean(&name).chars().take(60).collect();
     let width = |text: &str| text.chars().count() * LETTER / 10;
-    let (left, right) = (width(&name) + 2 * MARGIN, width(&said) + 2 * MARGIN);
+    let (left, right) = (width(&name) + 2 * MARGIN, width(said) + 2 * MARGIN);
     let title = format!("{name}: {said}");
     let text = |text: &str, at: usize| {
         html! {
@@ -55,7 +73,7 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
             rect x=(left) width=(right) height="20" rx="3" fill=(color) {}
             rect x=(left) width="3" height="20" fill=(color) {}
             g fill="#fff" font-family="Verdana,DejaVu Sans,sans-serif" font-size="11" {
-                (text(&name, 0)) (text(&said, left))
+                (text(&name, 0)) (text(said, left))
             }
         }
     };

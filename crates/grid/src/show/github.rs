@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps::{cause, headline};
 use multibeam_model::github::{data, no_command, property};
-use multibeam_text::visible;
+use multibeam_text::{clean, visible};
 
 use super::words;
 pub use crate::compat::github as write;
@@ -35,6 +35,9 @@ impl News {
             let (title, text) =
                 (property(&visible(&headline(group))), data(&visible(&cause(group))));
             let _ = writeln!(out, "::{level} title={title}::{text}");
+        }
+        for objection in &self.objections {
+            let _ = writeln!(out, "{}", no_command(&clean(&objection.to_string())));
         }
         let verdict = visible(&self.sentence()).into_owned();
         match digest.verdict {

@@ -1,4 +1,4 @@
-//! Writes the grid as a page: what is new first, then the targets, then tests × runs.
+//! Writes the grid as HTML: the verdict with its reasons, tests × runs, and then the details.
 
 mod address;
 mod rows;
@@ -19,6 +19,7 @@ use multibeam_text::list;
 use super::words::{self, count, date};
 pub use crate::compat::page;
 use crate::digest::{Cause, Kind, TargetNews, Verdict};
+use crate::gate::Objection;
 use crate::grid::Grid;
 use crate::news::News;
 use crate::results::{Column, Sign};
@@ -33,8 +34,8 @@ const MAX_RUNS: usize = 200;
 /// How many tests of a cause are shown without a click.
 const FEW_TESTS: usize = 5;
 
-/// How many old failures are named at the top. All of them have a row.
-const MAX_OLD_FAILURES: usize = 10;
+/// How many reasons of the verdict are shown without a click.
+const FEW_REASONS: usize = 3;
 
 /// How many points a small chart has.
 const POINTS: usize = 60;
@@ -65,21 +66,22 @@ impl News {
         );
         let introduction = html! {
             (verdict(state, &sentence(&self.sentence())))
+            (objections(&self.objections))
             p { (scope) }
         };
-        // However many causes there are, the first screen also has what has stopped running.
+        // However many causes there are, what has stopped running is near the top.
         let (first, others) = digest.causes.split_at(digest.causes.len().min(1));
         let cards = html! {
             (causes(grid, first, 1, link))
             (gaps::cards(&self.gaps, true))
             (causes(grid, others, 2, link))
-            (old_failures(self))
         };
         Page::new("History of tests")
             .wide()
             .style(STYLE)
             .script(SCRIPT)
             .introduction(introduction)
+            .section("tests", "Tests", rows::tests(grid, self, link))
             .section(
                 "news",
                 "What is new",
@@ -87,26 +89,23 @@ impl News {
             )
             .section("targets", "Targets", targets(grid, self, link))
             .section("gaps", "What else does not run", gaps::background(&self.gaps))
-            .section("tests", "Tests", rows::tests(grid, self, link))
             .section("legend", "How to read this", legend(grid))
             .render()
     }
 }
 
-/// The old failures that fail a strict gate.
-fn old_failures(news: &News) -> Markup {
-    let old = news.old_failures();
-    html! {
-        @if !old.is_empty() {
-            (card("old", Look::Failed, words::heading(Kind::Old), &html! {
-                ul {
-                    @for (target, test) in old.iter().take(MAX_OLD_FAILURES) {
-                        li { (visible(&test.test)) " " span.muted { "in " (visible(&target.name)) } }
-                    }
-                    @if old.len() > MAX_OLD_FAILURES { li { "… and " (old.len() - MAX_OLD_FAILURES) " more" } }
-                }
-            }))
+fn objections(all: &[Objection]) -> Markup {
+    let items = |some: &[Objection]| {
+        html! {
+            ul.reasons {
+                @for one in some { li { strong { (visible(&one.target)) } ": " (visible(&one.message)) ". " span.muted { (sentence(one.hint)) } } }
+            }
         }
+    };
+    let (shown, rest) = all.split_at(all.len().min(FEW_REASONS));
+    html! {
+        @if !shown.is_empty() { (items(shown)) }
+        @if !rest.is_empty() { (more(&count(rest.len(), "more reason"), &items(rest))) }
     }
 }
 
@@ -157,7 +156,7 @@ fn place(series: &Series<'_>, test: &str) -> Option<usize> {
 fn targets(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
     let rows = html! {
         @for (at, (series, news)) in grid.series.iter().zip(&all.digest.targets).enumerate() {
-            (target(at, series, news, all.lost_in(&series.name), link))
+            (target(at, series, news, all, link))
         }
     };
     let columns = [
@@ -172,13 +171,8 @@ fn targets(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
     table("The status of each target, by its newest runs", &columns, &rows)
 }
 
-fn target(
-    at: usize,
-    series: &Series<'_>,
-    news: &TargetNews,
-    lost: usize,
-    link: Link<'_>,
-) -> Markup {
+fn target(at: usize, series: &Series<'_>, news: &TargetNews, all: &News, link: Link<'_>) -> Markup {
+    let lost = all.lost_in(&series.name);
     let run = |at: Option<usize>| match at.map(|at| series.runs[at].column) {
         Some(column) => html! {
             @match link(column, None) {
@@ -200,7 +194,7 @@ fn target(
         tr {
             th.short scope="row" { a href={ "#target-" (at) } { (visible(&series.name)) } }
             td {
-                (badge(look, &series.status.to_string()))
+                (badge(look, &all.status(news)))
                 @if lost > 0 { " " (badge(Look::Interrupted, &format!("{lost} stopped"))) }
             }
             td.number { (series.good()) " of " (series.ended()) }
@@ -251,7 +245,7 @@ fn legend(grid: &Grid<'_>) -> Markup {
             "failure do not count for that. In older runs, a line continues the sign before it."
         }
         p {
-            "A run is broken if more than half of its tests failed, or none has a result. Its results do not "
+            "A run is broken if more than half of its tests failed, not counting known failures, or none has a result. Its results do not "
             "count for the tests. A run is incomplete if tests are missing, or it failed outside of them. A run "
             "is good if it is complete and nothing failed in it, except for known failures."
         }

@@ -1,12 +1,13 @@
 //! Writes the grid, which is the history of tests over many runs, as JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::json_with_gaps;
 use serde::Serialize;
 
 use crate::Rules;
 use crate::digest::Digest;
+use crate::gate::Objection;
 use crate::grid::Grid;
 use crate::news::News;
 use crate::results::Sign;
@@ -72,13 +73,27 @@ impl News {
     /// The whole grid, and what did not run.
     #[must_use]
     pub fn grid_json(&self, grid: &Grid<'_>) -> String {
-        json_with_gaps(&document(grid), &self.gaps)
+        self.json_with(&document(grid))
     }
 
     /// The digest, and what did not run.
     #[must_use]
     pub fn json(&self) -> String {
-        json_with_gaps(&self.digest, &self.gaps)
+        self.json_with(&self.digest)
+    }
+
+    fn json_with(&self, document: &impl Serialize) -> String {
+        #[derive(Serialize)]
+        struct All<'a, T> {
+            #[serde(flatten)]
+            document: &'a T,
+            reasons: &'a [Objection],
+            retired: &'a BTreeSet<String>,
+        }
+        json_with_gaps(
+            &All { document, reasons: &self.objections, retired: &self.retired },
+            &self.gaps,
+        )
     }
 }
 

@@ -8,7 +8,8 @@ use multibeam_text::junit::{self, Case, Outcome, Suite};
 
 use super::words;
 pub use crate::compat::junit as write;
-use crate::digest::{Kind, TargetNews};
+use crate::digest::{Kind, TargetNews, Verdict};
+use crate::gate::Objection;
 use crate::grid::Grid;
 use crate::news::News;
 use crate::results::Sign;
@@ -39,7 +40,36 @@ impl News {
             }));
             Suite { name: series.name.clone(), cases, ..Suite::default() }
         });
-        junit::write(&Vec::from_iter(suites))
+        let mut suites = Vec::from_iter(suites);
+        self.objections.iter().for_each(|objection| add(&mut suites, objection));
+        junit::write(&suites)
+    }
+}
+
+/// Adds the hint of an objection to its cases. If there are none, it becomes a case itself.
+fn add(suites: &mut Vec<Suite>, objection: &Objection) {
+    let Objection { verdict, target, message, hint, tests } = objection;
+    let outcome = if *verdict == Verdict::Failed { Outcome::Failed } else { Outcome::Error };
+    let tests = BTreeSet::from_iter(tests);
+    let cases =
+        suites.iter_mut().filter(|suite| suite.name == *target).flat_map(|suite| &mut suite.cases);
+    let own = Vec::from_iter(cases.filter(|case| {
+        case.outcome == outcome && (tests.is_empty() || tests.contains(&case.name))
+    }));
+    let text = format!("hint: {hint}");
+    if own.is_empty() {
+        let case = Case {
+            classname: target.clone(),
+            name: "the gate".to_owned(),
+            seconds: Some(0.0),
+            outcome,
+            message: message.clone(),
+            text,
+        };
+        suites.push(Suite { name: target.clone(), cases: vec![case], ..Suite::default() });
+    } else {
+        own.into_iter()
+            .for_each(|case| case.text = format!("{}\n{text}", case.text).trim_start().to_owned());
     }
 }
 

@@ -8,7 +8,7 @@ use multibeam_text::internal::capital;
 
 use super::words::{self, count};
 pub use crate::compat::markdown as write;
-use crate::digest::{Cause, Kind, TargetNews};
+use crate::digest::{Cause, Kind};
 use crate::news::News;
 
 /// How many lines of a message are shown.
@@ -23,11 +23,21 @@ impl News {
     pub fn markdown(&self) -> String {
         let digest = &self.digest;
         let mut out = format!("## {}\n\n", capital(&self.sentence()));
+        for objection in self.objections.iter().take(MAX_TESTS) {
+            let _ = writeln!(
+                out,
+                "- {}: {}. {}.",
+                code(&objection.target),
+                code(&objection.message),
+                capital(objection.hint)
+            );
+        }
+        out.extend(self.objections.first().map(|_| '\n'));
         for cause in digest.causes.iter().take(MAX_TESTS) {
             one_cause(&mut out, cause);
         }
         out.push_str(&gaps::markdown(&self.gaps));
-        targets(&mut out, &digest.targets);
+        targets(&mut out, self);
         for kind in [Kind::Flaky, Kind::Old, Kind::Known, Kind::Mended] {
             let all: Vec<_> = digest.tests(kind).collect();
             if all.is_empty() {
@@ -68,15 +78,15 @@ fn one_cause(out: &mut String, cause: &Cause) {
     }
 }
 
-fn targets(out: &mut String, targets: &[TargetNews]) {
+fn targets(out: &mut String, news: &News) {
     out.push_str("| target | status | newest run | last good run | what has changed |\n");
     out.push_str("|---|---|---|---|---|\n");
-    for target in targets {
+    for target in &news.digest.targets {
         let run = |run: &Option<String>| run.as_deref().map_or("none".to_owned(), cell);
         let changes: Vec<String> =
             target.changes.iter().map(|change| cell(&words::change(change))).collect();
         let (newest, good) = (run(&target.run), run(&target.last_good));
-        let (name, status, changes) = (cell(&target.name), target.status, changes.join(", "));
+        let (name, status, changes) = (cell(&target.name), news.status(target), changes.join(", "));
         let _ = writeln!(out, "| {name} | {status} | {newest} | {good} | {changes} |");
     }
     out.push('\n');

@@ -48,6 +48,14 @@ impl News {
             return "no test fails steadily or has stopped running, except for known ones"
                 .to_owned();
         }
+        if let Some(first) =
+            self.objections.first().filter(|first| first.verdict == Verdict::Unknown)
+        {
+            return format!(
+                "the newest runs are inconclusive ({}: {})",
+                first.target, first.message
+            );
+        }
         let old =
             BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| &test.test)).len();
         let lost = self.losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);

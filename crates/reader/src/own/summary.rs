@@ -91,6 +91,7 @@ pub fn run_with_rosters(
             suites: Vec::new(),
             may_hide_specs: false,
             roster,
+            recorded: None,
         });
     }
     run

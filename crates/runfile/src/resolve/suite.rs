@@ -188,6 +188,11 @@ fn patterns(
                 message,
                 Some(hint),
             );
+        } else if key == "skip" && pattern::matches_everything(&text) {
+            let message = format!("suite.skip: {} matches every spec", quote(&text));
+            let hint =
+                "remove the part that matches an empty text, such as a | with nothing beside it";
+            out.once(Code::BadPattern, template.span, message, Some(hint.to_owned()));
         } else if let Some((from, tag)) = pattern::unescaped_tag(&text) {
             let message = format!("suite.{key}: {tag} matches any one of its letters, not the tag");
             let at = template.within(from, tag.chars().count());

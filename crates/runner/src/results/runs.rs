@@ -6,6 +6,7 @@ pub(crate) mod checksums;
 pub(crate) mod compat;
 pub mod conclusion;
 pub(crate) mod earlier;
+pub(crate) mod expected;
 pub mod export;
 pub mod fetch;
 pub mod files;

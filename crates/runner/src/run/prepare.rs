@@ -43,7 +43,7 @@ pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Pre
             let stored = Request::load(&directory)?;
             let is_whole = stored.is_some();
             run.continue_with(stored.unwrap_or_else(|| compat::request(&directory)), is_whole)?;
-            run.request.save(&directory)?;
+            run.request.save(&owner)?;
             Prepared::InThisProcess(Box::new(Claim::resume(owner, force, control).await?))
         }
         (Start::New(spec), Some(urls)) => {
@@ -94,7 +94,7 @@ fn continue_on_service(run: &mut Resolved, stored: Option<Request>) -> Result<()
 /// Saves the options, and the plans that were made of them, for the program that resumes the run.
 fn save(run: &Resolved, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
     let directory = owner.directory();
-    run.request.save(directory)?;
+    run.request.save(owner)?;
     save_coverage_sources(run, directory.path())?;
     run.shards.save(spec, directory)?;
     run.changing_names.save(directory)?;

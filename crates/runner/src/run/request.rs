@@ -7,13 +7,15 @@ use std::path::PathBuf;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::SUMMARY;
 use multibeam_results::context::Skip;
+use multibeam_results::expected::Expected;
 use multibeam_results::layout::{RunDirectory, SPEC_JSON};
+use multibeam_state::Owner;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::options::Options;
 use crate::addons::triage::examine::Criteria;
-use crate::results::runs::fetch;
+use crate::results::runs::{expected, fetch};
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, unread, write_json};
@@ -37,6 +39,9 @@ pub(crate) struct Request {
     /// On services, the skips with reasons, by the name of their target.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) skips: BTreeMap<String, Vec<Skip>>,
+    /// What the run is meant to have, if it belongs into a history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) expected: Option<Expected>,
 }
 
 impl Request {
@@ -49,11 +54,18 @@ impl Request {
             variables: BTreeMap::new(),
             tries_of: None,
             skips: BTreeMap::new(),
+            expected: None,
         }
     }
 
-    pub(super) fn save(&self, directory: &RunDirectory) -> Result<(), Error> {
-        write_json(&path(directory), self)
+    /// What the run is meant to have, with its current known failures.
+    pub(crate) fn expected(&self) -> Option<Expected> {
+        Some(Expected { notes: self.criteria.notes.clone(), ..self.expected.clone()? })
+    }
+
+    pub(super) fn save(&self, owner: &Owner) -> Result<(), Error> {
+        write_json(&path(owner.directory()), self)?;
+        expected::write(owner, self.expected())
     }
 
     /// That of a run in a directory; `None` if an earlier release has begun it.

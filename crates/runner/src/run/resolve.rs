@@ -4,6 +4,7 @@ use std::path::Path;
 
 use multibeam_model::compat::idle_waits;
 use multibeam_model::run::RunSpec;
+use multibeam_results::expected::Scope;
 use multibeam_text::list;
 
 use super::conflicts::{self, Circumstances};
@@ -20,6 +21,7 @@ use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::names::ChangingNames;
 use crate::addons::shards::{Settings, variables};
 use crate::addons::snapshot::Planned;
+use crate::results::runs::expected;
 use crate::results::runs::find::has_only_files;
 use crate::results::runs::{earlier, past, scrub};
 use crate::services::embedded::Start;
@@ -140,6 +142,20 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         plugins = Plan::read(spec, file.as_ref(), &run.plugins, &run.notices)?;
         let plan = |journals| Planned::new(spec, plugins.as_ref(), journals, &run.notices);
         snapshot = options.journals().map(plan).transpose()?;
+        let scope = match (options.shard, &run.target) {
+            (Some(shard), _) if shard.count() > 1 => Scope::Shard,
+            (_, Some(_)) => Scope::Target,
+            _ => Scope::Whole,
+        };
+        if !is_dry
+            && spec.rerun_of.is_none()
+            && options.repeat.is_none()
+            && !matches!(run.source, Source::Tries(_))
+        {
+            let file =
+                file.as_ref().filter(|_| matches!(run.source, Source::Described(Some(_), _)));
+            request.expected = Some(expected::new(scope, &spec.targets, file));
+        }
         request.is_certified = spec.certified;
         request.variables = variables(spec);
     }

@@ -52,7 +52,7 @@ use crate::results::page;
 use crate::results::runs::checksums::{reopen, write_listed};
 use crate::results::runs::paste::{RunAt, command};
 use crate::results::runs::write::{Writer, own_copy};
-use crate::results::runs::{fetch, find, summary};
+use crate::results::runs::{expected, fetch, find, summary};
 use crate::services::claim::Claim;
 use crate::services::directory::enter;
 use crate::services::embedded::{self, Embedded, Start};
@@ -181,6 +181,7 @@ async fn on_service(
     let status = follow(run, &started, front).await?;
     let owner = run.own_copy(&started.directory, &front.control).await?;
     let mut ended = collect(run, &mut started, owner, Ok(status), front).await?;
+    expected::write(&ended.owner, run.request.expected())?;
     let examined = examine_results(run, &mut ended, &front.control).await;
     let outcome = both(add_page(run, ended), examined)?;
     confirm_failures(run, &outcome, None, &front.control).await;

@@ -3,6 +3,7 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_results::expected::{Expected, ExpectedTarget};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
@@ -151,13 +152,20 @@ impl Summary {
         Some(self.lacks(problem))
     }
 
-    /// Makes the run incomplete if no job has left a result for some of these targets.
+    /// Adds the jobs to the record, and makes the run incomplete if some of its targets have none.
     #[doc(hidden)]
-    pub fn expect_names(&mut self, expected: &[String], targets: &[Target<'_>]) -> Option<String> {
+    pub fn expect(&mut self, record: &mut Expected, targets: &[Target<'_>]) -> Option<String> {
         // The names in the merged run may have labels added.
         let parts = || targets.iter().flat_map(|target| &target.parts);
-        let missing =
-            Vec::from_iter(expected.iter().filter(|name| parts().all(|part| part.name != *name)));
+        record.targets.retain(|name, _| parts().all(|part| part.name != name));
+        let missing = Vec::from_iter(record.targets.keys().cloned());
+        for target in targets {
+            let jobs = target.parts.iter().map(|part| part.run.to_owned()).collect();
+            record.targets.insert(
+                target.name.clone(),
+                ExpectedTarget { labels: target.labels.clone(), jobs },
+            );
+        }
         match missing.as_slice() {
             [] => None,
             [one] => Some(self.lacks(format!("target {one} is missing"))),

@@ -20,6 +20,7 @@ mod ended_runs;
 mod evidence;
 mod faults;
 mod flags;
+mod gate;
 mod ginkgo_command;
 mod ginkgo_features;
 mod history;

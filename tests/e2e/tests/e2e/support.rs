@@ -4,6 +4,7 @@ pub(crate) mod collector;
 pub(crate) mod generated;
 pub(crate) mod github;
 pub(crate) mod lab;
+pub(crate) mod matrix;
 pub(crate) mod netns;
 pub(crate) mod pipes;
 pub(crate) mod plain;

@@ -11,6 +11,10 @@ const MAX_STOPPED_ROWS: usize = 100;
 
 /// The tests of all targets that did not always pass, and the durations of the others.
 pub(super) fn tests(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
+    let mut targets = Vec::from_iter(grid.series.iter().zip(&all.digest.targets).enumerate());
+    targets.sort_by_key(|(_, (series, _))| {
+        (all.objections_to(&series.name).next().is_none(), series.is_stale)
+    });
     html! {
         (filter("test", "Show only tests and targets with", ".tests .test"))
         p.order.on-screen hidden[true] {
@@ -24,9 +28,9 @@ pub(super) fn tests(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
                 }
             }
         }
-        @for (at, (series, news)) in grid.series.iter().zip(&all.digest.targets).enumerate() {
+        @for (at, (series, news)) in targets {
             @let stopped = all.gaps.stopped_in(&series.name).into_iter().map(|(_, name)| name);
-            (one_target(at, series, &news.tests, &stopped.take(MAX_STOPPED_ROWS).collect(), link))
+            (one_target(at, series, all, &news.tests, &stopped.take(MAX_STOPPED_ROWS).collect(), link))
         }
     }
 }
@@ -34,10 +38,16 @@ pub(super) fn tests(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
 fn one_target(
     at: usize,
     series: &Series<'_>,
+    all: &News,
     news: &[TestNews],
     stopped: &BTreeSet<&str>,
     link: Link<'_>,
 ) -> Markup {
+    let objections = || all.objections_to(&series.name);
+    let gating = BTreeSet::from_iter(
+        objections().flat_map(|objection| &objection.tests).map(String::as_str),
+    );
+    let is_unknown = objections().any(|objection| objection.verdict == Verdict::Unknown);
     let kind = |row: &Row<'_>| news.iter().find(|entry| entry.test == row.name);
     // In a broken run almost every test fails, and none of that counts.
     let has_failed = |row: &&Row<'_>| {
@@ -48,7 +58,7 @@ fn one_target(
         series.tests.iter().partition(|row| has_failed(row) || stopped.contains(row.name));
     shown.sort_by_key(|row| {
         let kind = kind(row).map_or(u8::MAX, |entry| entry.kind as u8);
-        (kind, std::cmp::Reverse(row.flakes), row.name)
+        (!gating.contains(row.name), kind, std::cmp::Reverse(row.flakes), row.name)
     });
     let runs = &series.runs[..series.runs.len().min(MAX_RUNS)];
     let dates: Vec<String> = runs.iter().map(|run| date(run.column.started)).collect();
@@ -56,13 +66,13 @@ fn one_target(
         vec![Heading::Text("Test"), Heading::Text("Results"), Heading::Text("Duration")];
     columns.extend(dates.iter().map(|date| Heading::Turned(date)));
     let rows = html! {
-        tr {
+        tr class=[is_unknown.then_some("gate")] {
             th scope="row" { "Whole run" }
-            td { (series.good()) " of " (series.ended()) " good" }
+            td { (series.good()) " of " (series.ended()) " good" (gate_mark(is_unknown)) }
             td {}
             @for run in runs { (whole_run(run, link)) }
         }
-        @for row in &shown { (test(at, series, row, (kind(row), stopped.contains(row.name)), runs, link)) }
+        @for row in &shown { (test(at, series, row, (kind(row), stopped.contains(row.name), gating.contains(row.name)), runs, link)) }
     };
     let labels: Vec<String> =
         series.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -71,6 +81,7 @@ fn one_target(
         div.tests data-group={ (visible(&series.name)) " " (visible(&labels.join(" "))) } {
             h3 id={ "target-" (at) } tabindex="-1" {
                 (visible(&series.name)) " " span.muted { (visible(&labels.join(" "))) }
+                @if all.retired.contains(&series.name) { " " (badge(Look::Missing, "retired")) }
             }
             (table(&format!("Tests of {} that did not always pass", series.name), &columns, &rows))
             @if !steady.is_empty() {
@@ -78,6 +89,10 @@ fn one_target(
             }
         }
     }
+}
+
+fn gate_mark(fails_gate: bool) -> Markup {
+    html! { @if fails_gate { " " strong { "fails the gate" } } }
 }
 
 /// The tests that never failed. Their durations can still tell something.
@@ -119,7 +134,7 @@ fn test(
     target: usize,
     series: &Series<'_>,
     row: &Row<'_>,
-    (news, has_stopped): (Option<&TestNews>, bool),
+    (news, has_stopped, fails_gate): (Option<&TestNews>, bool, bool),
     runs: &[Head<'_>],
     link: Link<'_>,
 ) -> Markup {
@@ -136,19 +151,20 @@ fn test(
     };
     let share = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
     let look = match news.map(|entry| entry.kind) {
-        Some(Kind::Failing) => Look::Failed,
+        _ if fails_gate => Look::Failed,
+        Some(Kind::Failing) if !series.is_stale => Look::Failed,
         Some(Kind::New | Kind::Flaky) => Look::Flaky,
         Some(Kind::Mended) => Look::Passed,
-        Some(Kind::Old | Kind::Known) => Look::Skipped,
+        Some(Kind::Failing | Kind::Old | Kind::Known) => Look::Skipped,
         None => Look::Missing,
     };
     html! {
-        tr.test id={ "test-" (target) "-" (place(series, row.name).unwrap_or_default()) }
+        tr.test.gate[fails_gate] id={ "test-" (target) "-" (place(series, row.name).unwrap_or_default()) }
             data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
             data-flakes=(format!("{share:.1}")) data-seconds=(newest_seconds(series, row))
         {
             th scope="row" data-find { (visible(row.name)) }
-            td data-find { (badge(look, &said)) }
+            td data-find { (badge(look, &said)) (gate_mark(fails_gate)) }
             td { (durations(seconds(series, row))) }
             (results(row, runs, link))
         }

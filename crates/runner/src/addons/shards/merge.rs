@@ -10,6 +10,7 @@ use multibeam_history::{History, Labels, file};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
+use multibeam_results::expected::{Expected, Scope};
 use multibeam_results::layout::{PAGE, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
 use multibeam_results::triage::Triage;
@@ -27,9 +28,9 @@ use crate::addons::triage::examine::{Criteria, examine, is_certified, own_suites
 use crate::addons::triage::stored;
 use crate::results::history::import;
 use crate::results::page;
-use crate::results::runs::past;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::summary::write as write_summary;
+use crate::results::runs::{expected, past};
 use crate::run::Outcome;
 use crate::run::conflicts::notes_in_certified_run;
 use crate::setup::run_file::disk::Extent;
@@ -67,7 +68,8 @@ impl Merge {
         self.perform_for(None, notes, notices)
     }
 
-    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all targets of that.
+    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all targets of that,
+    /// and its `notes` are the default.
     ///
     /// # Errors
     /// As [`Self::perform`], and when the run file has mistakes.
@@ -79,10 +81,13 @@ impl Merge {
         notices: &Notices,
     ) -> Result<Outcome, Error> {
         let file = run_file.map(|path| load(path, None, Extent::NOTHING, notices)).transpose()?;
-        let names = Vec::from_iter(
-            file.into_iter().flat_map(|file| file.run.targets).map(|target| target.name),
-        );
+        let notes = notes.or_else(|| file.as_ref()?.options.notes.as_deref());
         let notes = notes.map(past::notes_text).transpose()?;
+        let listed = file.as_ref().map_or(&[][..], |file| &file.run.targets);
+        let mut record = Expected {
+            notes: notes.clone(),
+            ..expected::new(Scope::Merged, listed, file.as_ref())
+        };
         let Merge { paths, results, targets, durations } = self;
         // A file that cannot be used stops the merge before it has made anything.
         if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
@@ -98,9 +103,21 @@ impl Merge {
         if notes.is_some() && found.jobs.iter().flat_map(|job| &job.summary).any(is_certified) {
             return Err(notes_in_certified_run());
         }
-        let (summary, of_jobs, warnings) =
-            write_run(&found, &directory.name(), *targets, &names, &staged)?;
         let owner = Owner::unlocked(&staged);
+        let written = write_run(&found, &directory.name(), *targets, &mut record, &staged)?;
+        expected::write(&owner, Some(record))?;
+        let Some((summary, of_jobs, warnings)) = written else {
+            // Otherwise a gate would take the night before for the newest.
+            if file.is_some() {
+                fs::rename(&staged, directory.path()).map_err(failed)?;
+            }
+            let none = Error::input("found no run to merge")
+                .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
+            return Err(found
+                .problems
+                .iter()
+                .fold(none, |error, problem| error.and(Error::input(problem))));
+        };
         write_summary(&owner, &summary)?;
         let merged = RunResults::in_directory(staged.clone())?;
         let mut triage = examine(&merged, &Criteria { notes, rerun: None }, notices)?;
@@ -127,21 +144,18 @@ impl Merge {
     }
 }
 
-/// Writes the files of the merged run, and gives its summary, what its jobs have found out, and warnings.
+/// Writes the files of the merged run, and gives its summary, what its jobs have found out, and warnings; `None`
+/// if there is no job.
 fn write_run(
     found: &Found,
     id: &str,
     expected: Option<usize>,
-    names: &[String],
+    record: &mut Expected,
     to: &Path,
-) -> Result<(RunJson, Triage, Vec<String>), Error> {
+) -> Result<Option<(RunJson, Triage, Vec<String>)>, Error> {
     let invocations: Vec<_> = found.directories.iter().map(|job| invocation(job)).collect();
     let mut targets = into_targets(&found.jobs, &invocations);
-    let mut summary = Summary::new(id, &targets).ok_or_else(|| {
-        let none = Error::input("found no run to merge")
-            .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
-        found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
-    })?;
+    let Some(mut summary) = Summary::new(id, &targets) else { return Ok(None) };
     let mut used = BTreeSet::new();
     let mut triage = Triage::default();
     let mut unread = Vec::new();
@@ -164,7 +178,7 @@ fn write_run(
     let repeats = repeats.chain(found.repeats.iter().cloned()).chain(unread);
     let mut warnings: Vec<String> =
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
-    warnings.extend(summary.expect_names(names, &targets));
+    warnings.extend(summary.expect(record, &targets));
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
     let profiles = BTreeMap::from_iter(jobs)
         .into_values()
@@ -188,7 +202,7 @@ fn write_run(
     let runs = BTreeSet::from_iter(runs).into_iter().collect();
     write_json(&to.join(MERGED_JSON), &Merged { format: FORMAT, runs })?;
     write_json(&to.join(TIMELINE), &summary.timeline)?;
-    Ok((summary.run, triage, warnings))
+    Ok(Some((summary.run, triage, warnings)))
 }
 
 /// Adds durations to a file. Merges that end at the same time wait for each other.

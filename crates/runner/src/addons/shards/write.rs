@@ -11,6 +11,7 @@ use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS, COMMAND};
 use multibeam_results::RunJson;
 use multibeam_results::context::SHARD_FOLDER;
+use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{
     JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
     is_plain_name,
@@ -88,7 +89,7 @@ pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Erro
         [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS, SNAPSHOTS];
     let is_other = |name: &str| {
         !merged.contains(&name)
-            && ![CHECKSUMS, COMMAND, TRIAGE_JSON].contains(&name)
+            && ![CHECKSUMS, COMMAND, EXPECTED_JSON, TRIAGE_JSON].contains(&name)
             && summary.targets.iter().all(|target| target.dir != name)
     };
     let to = run.join(JOBS).join(&summary.run);

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use multibeam_reader::checksums::{CHECKSUMS, COMMAND, Checksums, ERROR_MARK, is_needed, sha256};
 use multibeam_reader::{ReadError, RunResults};
+use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
@@ -16,7 +17,8 @@ use crate::support::error::Error;
 use crate::support::files::{unwritten, write_beside, write_file};
 
 /// The files with checksums, besides those of targets. The page, exports, and coverage have none: they get rewritten.
-const LISTED: [&str; 9] = [
+const LISTED: [&str; 10] = [
+    EXPECTED_JSON,
     RUN_JSON,
     TRIAGE_JSON,
     TIMELINE,
@@ -77,7 +79,7 @@ pub(crate) fn unseal(owner: &Owner, id: &str) -> io::Result<()> {
         Ok(mut checksums) if run.ends_with(id) && !checksums.files.is_empty() => {
             let stays = |name: &str| {
                 is_needed(name)
-                    || [SHARD_JSON, TRIAGE_JSON].contains(&name)
+                    || [EXPECTED_JSON, SHARD_JSON, TRIAGE_JSON].contains(&name)
                     || name.starts_with(SNAPSHOTS)
             };
             checksums.files.retain(|name, _| name != RUN_JSON && stays(name));

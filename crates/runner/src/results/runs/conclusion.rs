@@ -78,6 +78,7 @@ pub async fn add_findings(
         None => Triage { repeated: repeat::rates(found)?, ..before.clone() },
     };
     if let Some((served, request)) = service.zip(request.as_ref()) {
+        super::expected::write(owner, request.expected())?;
         triage.alone.clone_from(&before.alone);
         add_tries(&mut triage, served, found, request).await;
     }

@@ -1,6 +1,6 @@
 //! From the path of a run file to a run that can be started.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
@@ -41,6 +41,8 @@ pub struct Loaded {
     /// The files and directories that it names, with their positions.
     pub(crate) mentions: Vec<Mention>,
     pub(crate) options: Options,
+    /// The names of its targets, including those of other jobs.
+    pub(crate) all_targets: BTreeSet<String>,
     /// Whether a suite has `release` or `registry`.
     pub(crate) names_release: bool,
     /// The skips with reasons, by the name of their target.
@@ -115,9 +117,14 @@ pub(crate) fn load_cell(
 ) -> Result<Loaded, Error> {
     let Source { name, bytes, directory } = Source::read(path)?;
     let mut contents = read(&name, &bytes, mode, extent);
+    let all_targets = contents.examined.run.iter().flat_map(target_names).collect();
     cell.narrow(&mut contents)?;
     let (loaded, found) = examine_contents(contents, name, &directory, extent);
-    usable(loaded, found, notices)
+    Ok(Loaded { all_targets, ..usable(loaded, found, notices)? })
+}
+
+fn target_names(file: &RunFile) -> BTreeSet<String> {
+    file.targets.iter().map(|target| target.name.clone()).collect()
 }
 
 /// Checks a run file, and returns the findings instead of sending them.
@@ -176,6 +183,7 @@ fn examine_contents(
         results: absolute(directory, &file.results.dir),
         name,
         mentions,
+        all_targets: target_names(&file),
         options: options.unwrap_or_default().anchored(directory),
         skips: skips.into_iter().map(|(target, skips)| (target, explained(skips))).collect(),
     });

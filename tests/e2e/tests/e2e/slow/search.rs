@@ -1,6 +1,7 @@
 //! Tests that search for faults in generated cases. `make soak` runs each of them for an hour.
 
 mod damage;
+mod gate;
 mod ginkgo;
 mod options;
 mod secrets;

@@ -11,7 +11,7 @@ use crate::support::files::write_whole;
 
 /// The version of the program. Another one may read files in another way. Development builds all have the same
 /// version, so the number at the end goes up whenever the same files give other columns.
-const PROGRAM: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 5");
+const PROGRAM: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 6");
 
 /// The file for the results from these directories or addresses.
 pub(super) fn file(cache: &Path, sources: impl IntoIterator<Item = impl AsRef<[u8]>>) -> PathBuf {

@@ -6,15 +6,17 @@ use multibeam_grid::stored::Stored;
 use multibeam_grid::{Import, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
-use multibeam_reader::{Run, own};
+use multibeam_reader::{Run, own, recorded};
 use multibeam_results::RunJson;
 use multibeam_results::layout::REPORT;
+use multibeam_results::triage::Triage;
 use tonic::Code;
 
 use super::super::fetch::{self, FetchError};
 use super::super::files::contexts;
 use super::super::read::warn_of;
 use super::cache;
+use crate::run::request::Request;
 use crate::services::served::Served;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -93,7 +95,13 @@ async fn run(served: &Served, run: &str) -> Result<(RunJson, Run), FetchError> {
 
 async fn add_contexts(served: &Served, summary: &RunJson, run: &mut Run) -> Result<(), Error> {
     if !summary.is_extra() {
-        let contexts = contexts(&served.with_run(summary.run.clone()), summary).await?;
+        let served = served.with_run(summary.run.clone());
+        if let Some(expected) =
+            Request::fetch(&served).await?.and_then(|request| request.expected())
+        {
+            recorded::add(run, &expected, summary, Triage::default());
+        }
+        let contexts = contexts(&served, summary).await?;
         for (target, context) in run.targets.iter_mut().zip(contexts) {
             own::add_context(target, context);
         }

@@ -1,0 +1,147 @@
+//! The gate of a nightly matrix passes only on proof, and agrees with `run` and `merge`.
+
+use serde_json::{Value, json};
+
+use crate::nights::assert_has;
+use crate::support::generated::{Generated, it, marked};
+use crate::support::matrix::{Night, ORDERED};
+
+const STRICT: &str = "grid history --gate --strict";
+
+fn history(nights: &[Night]) -> Generated {
+    let suite = Generated::new(&[]);
+    for night in nights {
+        night.run(&suite);
+    }
+    suite
+}
+
+/// Checks that all outputs of the strict gate have its verdict, and all but the badge this text.
+#[track_caller]
+fn assert_gate(suite: &Generated, status: usize, text: &str) {
+    let output = |flags| suite.output(&format!("{STRICT} {flags}"), status as i32);
+    let terminal = output("--html grid.html --junit gate.xml --badge badge.svg");
+    let (json, junit, html) = (output("--json"), suite.read("gate.xml"), suite.read("grid.html"));
+    for shown in [&terminal, &output("--markdown"), &json, &junit, &html] {
+        assert_has(
+            shown,
+            &[text, ["", "list them as known failures", "or remove the target"][status]],
+        );
+    }
+    assert_eq!(
+        serde_json::from_str::<Value>(&json).unwrap()["verdict"],
+        ["passed", "failed", "unknown"][status]
+    );
+    assert_has(&suite.read("badge.svg"), &[["passing", "failing", "inconclusive"][status]]);
+    assert_eq!(
+        [junit.contains("<failure"), junit.contains("<error"), html.contains("fails the gate")],
+        [status == 1, status == 2, status > 0]
+    );
+}
+
+#[test]
+fn a_night_without_the_results_of_a_cell_is_inconclusive() {
+    let suite = history(&[Night::of(&["P", "P"]), Night::of(&["P", ""])]);
+    assert_gate(&suite, 2, "has no results for this target");
+    suite.output(&format!("{STRICT} --target iptables"), 0);
+    suite.output("run -f run.yaml --target ipvs --shard 1/2 --results history", 0);
+    assert_has(&suite.output(STRICT, 2), &["is only one shard"]);
+    suite.output("run -f run.yaml --target ipvs --results history", 0);
+    assert_gate(&suite, 0, "ipvs");
+    assert_eq!(Night::of(&["", ""]).run(&suite), Some(3));
+    assert_gate(&suite, 2, "has no results for this target");
+}
+
+#[test]
+fn a_killed_run_is_inconclusive_until_it_is_resumed() {
+    let suite = history(&[Night::of(&["P"]), Night { is_killed: true, ..Night::of(&["P"]) }]);
+    assert_gate(&suite, 2, "was killed");
+    suite.go_on();
+    suite.output("run --resume --results history", 0);
+    suite.output(STRICT, 0);
+}
+
+#[test]
+fn losing_most_specs_fails_a_strict_gate_at_once() {
+    for (letters, status, text) in
+        [("PPf", 1, "filtered out"), ("PP-", 1, "gone with most"), ("P--P", 0, "iptables")]
+    {
+        let suite = history(&[Night::of(&["P"]), Night::of(&[letters])]);
+        assert_gate(&suite, status, text);
+        suite.output("grid history --gate", 0);
+    }
+}
+
+#[test]
+fn a_spec_with_a_build_number_stays_the_same_spec() {
+    let night = |build, letters| Night { build: Some(build), ..Night::of(&[letters]) };
+    let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
+    assert_gate(&suite, 1, "dev.103");
+    night(104, "P").run(&suite);
+    suite.output(STRICT, 0);
+}
+
+#[test]
+fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
+    let (suite, mut night) = (history(&[]), Night::of(&["PPPPPPPPPPPFH"]));
+    for (last, status) in [(ORDERED, 1), (ORDERED + 2, 0)] {
+        night.known.extend(ORDERED..=last);
+        assert_eq!(night.run(&suite), Some(status));
+        assert_gate(&suite, status as usize, "upgrade mike");
+    }
+}
+
+#[test]
+fn a_cell_that_was_removed_from_the_run_file_is_retired() {
+    assert_gate(&history(&[Night::of(&["P", "F"]), Night::of(&["P"])]), 0, "retired");
+}
+
+#[test]
+fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
+    let suite = history(&[]);
+    assert_eq!(
+        Night { known: (0..9).collect(), ..Night::of(&["FFFFFFFFFP"]) }.run(&suite),
+        Some(0)
+    );
+    assert_gate(&suite, 0, "known");
+    suite.scratch.write("none", "");
+    suite.output(&format!("{STRICT} --notes none"), 2);
+    suite.output("merge artifacts -f run.yaml --notes none", 1);
+}
+
+#[test]
+fn a_job_counts_once_however_often_it_is_merged() {
+    let suite = history(&[Night::of(&["P"]), Night { repeats: 2, ..Night::of(&["FP"]) }]);
+    assert_has(&suite.output(&format!("{STRICT} artifacts"), 0), &["  ✗✓  new"]);
+}
+
+#[test]
+fn a_failure_that_a_known_one_has_hidden_reaches_the_gate() {
+    let suite = Generated::new(&[it("leaks", &["leak"]), it("fails", &["fail"])]);
+    suite.scratch.write("known.txt", "known fails\n");
+    suite.output("run --suite ./s.test --processes 1 --notes known.txt --results history", 1);
+    assert_gate(&suite, 2, "fails without its known failures too");
+}
+
+#[test]
+fn a_label_filter_shows_what_runs_nowhere_and_check_finds_a_skip_of_everything() {
+    let proxy = |text| marked("Label=proxy", it(text, &["pass"]));
+    let suite =
+        Generated::new(&[proxy("serves TCP"), proxy("serves SCTP"), it("stores SCTP", &["pass"])]);
+    let skip = |pattern| {
+        let target = json!({"name": "t", "clusters": [{"name": "a"}], "alsoSkip": [{"pattern": pattern, "reason": "elsewhere"}]});
+        suite.run_file(|file| {
+            file.set(&["suite", "labelFilter"], "proxy").set(&["targets"], json!([target]))
+        });
+    };
+    skip("SCTP|^$");
+    suite.output("run -f run.yaml", 0);
+    assert_has(
+        &suite.output("grid", 0),
+        &["1 spec is selected, but runs in no target", "serves SCTP"],
+    );
+    for pattern in ["SCTP|", "a||b", "(|a)", "^.*"] {
+        skip(pattern);
+        assert_has(&suite.output("check -f run.yaml", 3), &["matches every spec"]);
+    }
+}
