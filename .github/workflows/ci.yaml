@@ -24,12 +24,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # As root on Debian, .ci/run installs what its tests need. Those that cut networks and fill up disks make
-    # namespaces and mounts. --init reaps the processes that tests orphan.
+    # namespaces and mounts. --init reaps the processes that tests orphan. A kubelet needs the host's cgroups.
     container:
       image: rust:1.95.0-trixie
-      options: --privileged --init
+      options: --privileged --init --cgroupns host
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
+      MULTIBEAM_NODE_TESTS: required
     steps:
       - uses: actions/checkout@v7
         with:

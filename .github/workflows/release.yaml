@@ -15,7 +15,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     # As root on Debian, deploy/program installs the compiler for arm64.
-    container: rust:1.95.0-trixie
+    container:
+      image: rust:1.95.0-trixie
+      # deploy/test-names creates namespaces.
+      options: --privileged
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
     steps:
@@ -29,6 +32,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
       - run: make dist
+      - run: deploy/test-names dist/multibeam-*-linux-amd64
       - uses: actions/upload-artifact@v7
         with:
           name: dist

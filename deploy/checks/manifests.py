@@ -143,9 +143,10 @@ def ports(this):
             said = flags(container)
             for flag, port in (("listen", "grpc"), ("admin", "admin")):
                 for value in said.get(flag, []):
-                    if value != f"0.0.0.0:{by_name.get(port)}":
+                    if value != f"[::]:{by_name.get(port)}":
                         yield f"{name}: --{flag}={value} is not its port {port}"
-            for probe, path in (("livenessProbe", "/live"), ("readinessProbe", "/ready")):
+            ready = "/ready?waiting=ok" if "listen" in said else "/ready"
+            for probe, path in (("livenessProbe", "/live"), ("readinessProbe", ready)):
                 get = container.get(probe, {}).get("httpGet", {})
                 if get != {"path": path, "port": "admin"} or "admin" not in by_name:
                     yield f"{name}: its {probe} is not {path} on the port admin"
@@ -255,8 +256,8 @@ def selectors(this):
         for rule in spec.get("ingress", []):
             for port in rule["ports"]:
                 for _, labels, pod in this.pods():
-                    named = [it["name"] for c in pod["containers"] for it in c.get("ports", [])]
-                    if selects(spec["podSelector"], labels) and port["port"] not in named:
+                    numbers = [it["containerPort"] for c in pod["containers"] for it in c.get("ports", [])]
+                    if selects(spec["podSelector"], labels) and port["port"] not in numbers:
                         yield f"NetworkPolicy {name}: no port {port['port']}"
 
 
@@ -290,11 +291,20 @@ def allowed(this):
                     ends = f"{workload['metadata']['name']} -> {target['metadata']['name']}"
                     if not lets("egress", "to", labels, theirs, int(url[2])):
                         yield f"network.yaml: {ends}: egress is not allowed"
-                    if not lets("ingress", "from", theirs, labels, "grpc"):
+                    if not lets("ingress", "from", theirs, labels, int(url[2])):
                         yield f"network.yaml: {ends}: ingress is not allowed"
 
 
-CHECKS = [schemas, images, hardening, ports, addresses, secrets, selectors, allowed]
+def resolvers(this):
+    """All pods reach a resolver at any address, such as NodeLocal DNSCache, and the port of OpenShift's."""
+    policies = [it["spec"] for it in this.of("NetworkPolicy") if not it["spec"]["podSelector"]]
+    rules = [rule for it in policies for rule in it.get("egress", []) if "to" not in rule]
+    found = {(it["protocol"], it["port"]) for rule in rules for it in rule["ports"]}
+    if not {(protocol, port) for protocol in ("UDP", "TCP") for port in (53, 5353)} <= found:
+        yield "network.yaml: some resolvers are blocked"
+
+
+CHECKS = [resolvers, schemas, images, hardening, ports, addresses, secrets, selectors, allowed]
 
 
 def mistakes(this):
@@ -320,7 +330,7 @@ def planted():
     yield "does not list", lambda it: container(it, "coordinator").update(image="multibeam:latest")
     yield "read-only root", lambda it: container(it, "worker-east")["securityContext"].pop("readOnlyRootFilesystem")
     yield "mounts a token", lambda it: it.named("ServiceAccount")["worker"].pop("automountServiceAccountToken")
-    yield "is not its port", lambda it: replace(it, "coordinator", "--listen=0.0.0.0:7400", "--listen=0.0.0.0:7401")
+    yield "is not its port", lambda it: replace(it, "coordinator", "--listen=[::]", "--listen=0.0.0.0")
     yield "leads to no Service", lambda it: replace(it, "worker-east", "coordinator:7400", "coordinator:7401")
     yield "leads to no Service", lambda it: replace(it, "worker-east", "aggregator-2.", "aggregator-3.")
     yield "no certificate for", lambda it: setattr(it, "readme", it.readme.replace("--host coordinator", ""))
@@ -330,11 +340,12 @@ def planted():
     yield "no volume", lambda it: container(it, "worker-east")["volumeMounts"].append({"name": "x", "mountPath": "/x"})
     yield "no PodDisruptionBudget", lambda it: spec(it, "PodDisruptionBudget", "aggregator").update(selector={"matchLabels": {"x": "y"}})
     yield "selects no pod", lambda it: spec(it, "NetworkPolicy", "worker")["podSelector"]["matchLabels"].update(x="y")
+    yield "resolvers", lambda it: spec(it, "NetworkPolicy", "names")["egress"][0].update(to=[{"podSelector": {}}])
     yield "nothing denies", lambda it: spec(it, "NetworkPolicy", "nothing-else")["policyTypes"].pop()
     yield "ingress is not allowed", lambda it: spec(it, "NetworkPolicy", "aggregator")["ingress"][0]["from"][0]["podSelector"]["matchExpressions"][0]["values"].remove("worker")
     yield "egress is not allowed", lambda it: spec(it, "NetworkPolicy", "worker")["egress"].pop(1)
     yield "nightly -> coord", lambda it: spec(it, "NetworkPolicy", "nightly")["egress"].pop()
-    yield "no port", lambda it: spec(it, "NetworkPolicy", "admin")["ingress"][0]["ports"][0].update(port="metrics")
+    yield "no port", lambda it: spec(it, "NetworkPolicy", "admin")["ingress"][0]["ports"][0].update(port="admin")
     yield "is not /ready", lambda it: container(it, "coordinator")["readinessProbe"]["httpGet"].update(port="grpc")
 
 

@@ -6,9 +6,7 @@ COPY . .
 # The Rust of this image, whatever rust-toolchain.toml says.
 ENV RUSTUP_TOOLCHAIN=$RUST_VERSION
 # The program must be static, because the image contains no libraries.
-RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build --release --locked -p multibeam \
-        --target "$(uname -m)-unknown-linux-gnu" \
-    && install -D -s "target/$(uname -m)-unknown-linux-gnu/release/multibeam" /root-of-image/multibeam \
+RUN deploy/program /root-of-image/multibeam \
     && install -D -m 644 -t /root-of-image/etc deploy/image/etc/* \
     && install -D -m 644 -t /root-of-image/usr/share/doc/multibeam LICENSE \
     && python3 deploy/licenses/notices.py /root-of-image/usr/share/doc/multibeam/THIRD-PARTY-NOTICES

@@ -51,10 +51,13 @@ spec:
   serviceName: aggregator
   # The number of initial members. Add more with `multibeam aggregator add`.
   replicas: 3
-  # All members start at once, because the first one alone has no majority and would never be ready.
+  # All members start at once, because the first one alone has no majority.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Without this block, a deleted pod can return in the old revision.
+    rollingUpdate:
+      partition: 0
   # During an update, the next member is replaced only when this one has been ready for a while.
   minReadySeconds: 10
   # Volumes are never deleted automatically, because they contain the ledger.
@@ -112,8 +115,8 @@ spec:
             - --member=2=https://aggregator-1.aggregator:7401
             - --member=3=https://aggregator-2.aggregator:7401
             - --data=/data/ledger
-            - --listen=0.0.0.0:7401
-            - --admin=0.0.0.0:7410
+            - --listen=[::]:7401
+            - --admin=[::]:7410
             - --ca=/tls/ca.crt
             - --cert=/tls/tls.crt
             - --key=/tls/tls.key
@@ -131,7 +134,8 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet:
-              path: /ready
+              # A member of a group that has never started must not block the correction of the others.
+              path: /ready?waiting=ok
               port: admin
             periodSeconds: 5
             timeoutSeconds: 3

@@ -33,10 +33,13 @@ metadata:
     app.kubernetes.io/part-of: multibeam
 spec:
   replicas: 2
-  # A rolling update would wait for ever, because a standby is never ready. While there is no coordinator,
-  # workers continue with what they have.
+  # A pod stops only when its replacement is on standby.
   strategy:
-    type: Recreate
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+  minReadySeconds: 5
   selector:
     matchLabels:
       app.kubernetes.io/name: coordinator
@@ -78,8 +81,8 @@ spec:
             - --aggregator=https://aggregator-0.aggregator:7401
             - --aggregator=https://aggregator-1.aggregator:7401
             - --aggregator=https://aggregator-2.aggregator:7401
-            - --listen=0.0.0.0:7400
-            - --admin=0.0.0.0:7410
+            - --listen=[::]:7400
+            - --admin=[::]:7410
             - --ca=/tls/ca.crt
             - --cert=/tls/tls.crt
             - --key=/tls/tls.key
@@ -102,7 +105,8 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet:
-              path: /ready
+              # The standby counts as ready. A client that reaches it connects again.
+              path: /ready?waiting=ok
               port: admin
             periodSeconds: 5
             timeoutSeconds: 3

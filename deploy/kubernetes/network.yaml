@@ -1,6 +1,6 @@
 # Allowed connections: workers to coordinators and aggregators, coordinators to aggregators, aggregators to
 # each other, users to coordinators and aggregators, and scrapers to the admin ports. Everything else is
-# denied, in both directions.
+# denied, in both directions. Ports are numbers, because some CNIs ignore named ones.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -19,18 +19,17 @@ spec:
   podSelector: {}
   policyTypes: [Egress]
   egress:
-    - to:
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: kube-system
-          podSelector:
-            matchLabels:
-              k8s-app: kube-dns
-      ports:
+    # To any address: the resolver may be on the node, or outside of the cluster.
+    - ports:
         - protocol: UDP
           port: 53
         - protocol: TCP
           port: 53
+        # The DNS pods of OpenShift.
+        - protocol: UDP
+          port: 5353
+        - protocol: TCP
+          port: 5353
 ---
 # The kubelet's probes need no rule, because traffic from a pod's own node is always allowed.
 apiVersion: networking.k8s.io/v1
@@ -50,7 +49,7 @@ spec:
               kubernetes.io/metadata.name: monitoring
       ports:
         - protocol: TCP
-          port: admin
+          port: 7410
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -79,7 +78,7 @@ spec:
               multibeam.dev/user: "true"
       ports:
         - protocol: TCP
-          port: grpc
+          port: 7401
   egress:
     - to:
         - podSelector:
@@ -114,7 +113,7 @@ spec:
               multibeam.dev/user: "true"
       ports:
         - protocol: TCP
-          port: grpc
+          port: 7400
   egress:
     - to:
         - podSelector:

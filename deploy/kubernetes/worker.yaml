@@ -19,9 +19,14 @@ metadata:
     multibeam.dev/cluster: east
 spec:
   replicas: 1
-  # The new worker starts after the old one has ended, because two are not needed.
+  # A pod stops only when its replacement has had the same coordinator for a while. So a wrong image
+  # interrupts no spec, and workers are replaced after the coordinators.
   strategy:
-    type: Recreate
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: worker
@@ -86,7 +91,7 @@ spec:
             - --data=/data/worker
             # Below the size of the volume: a pod that fills it is evicted.
             - --keep-gib=5
-            - --admin=0.0.0.0:7410
+            - --admin=[::]:7410
             - --ca=/tls/ca.crt
             - --cert=/tls/tls.crt
             - --key=/tls/tls.key
@@ -109,7 +114,7 @@ spec:
               port: admin
             periodSeconds: 5
             timeoutSeconds: 3
-          # This is enough for 8 processes of the conformance suite. Shortly before they reach the limit, the
+          # Each suite process gets 256Mi, and up to twice that. Shortly before they reach the limit, the
           # worker kills the one that uses the most memory, and its spec is run again.
           resources:
             requests:

@@ -55,6 +55,24 @@ jobs:
           nodes: [{role: control-plane}, {role: worker}, {role: worker}]
           EOF
           kubectl --kubeconfig kubeconfig wait --for condition=Ready nodes --all --timeout 5m
+          # IPv6 pods cannot reach the runner's resolver. CoreDNS must answer for its search domains, and forward nothing.
+          if [ "$FAMILY" = ipv6 ]; then
+            system() { kubectl --kubeconfig kubeconfig --namespace kube-system "$@"; }
+            domains=$(sed -n 's/^search //p' /etc/resolv.conf)
+            system create configmap coredns --from-file Corefile=/dev/stdin --dry-run=client --output yaml >coredns.yaml <<EOF
+          .:53 {
+            errors
+            health
+            ready
+            kubernetes cluster.local $domains in-addr.arpa ip6.arpa {
+              pods insecure
+            }
+          }
+          EOF
+            system replace --filename coredns.yaml
+            system rollout restart deployment/coredns
+            system rollout status deployment/coredns --timeout 5m
+          fi
       - uses: OWNER/multibeam@v0.6.0
         # The gate decides: a flake or a known failure does not fail the night.
         continue-on-error: true

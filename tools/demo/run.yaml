@@ -23,7 +23,7 @@ targets:
       include:
         - {kubernetes: "1.35", ginkgo: 2.27.2}
         - {kubernetes: "1.36", ginkgo: 2.28.0}
-        - {kubernetes: "1.37", ginkgo: 2.34.0}
+        - {kubernetes: "1.37", ginkgo: 2.32.0}
     labels: {kubernetes: "${matrix.kubernetes}"}
     # Two interchangeable clusters share the specs of their target.
     clusters:

@@ -1,22 +1,27 @@
 //! The certificates of a site. Those that are valid are kept.
 
+use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki::{self, AUTHORITY_CERTIFICATE, AUTHORITY_KEY};
 use multibeam_rt::tls::{Credentials, PemFiles};
 use multibeam_runner::error::OrFailWithSource as _;
+use multibeam_runner::files::read_text;
 use multibeam_runner::{Error, ErrorKind, Notices};
 
 /// A certificate with less time left is renewed, so that this can happen before services stop.
-const RENEWAL_WINDOW: Duration = Duration::from_secs(30 * 24 * 3600);
+const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// A certificate authority in a directory, with what it has issued.
 pub(crate) struct Authority<'a> {
     directory: PathBuf,
     notices: &'a Notices,
+    /// When the first of the certificates in use expires.
+    pub(crate) expiry: Cell<Timestamp>,
 }
 
 impl<'a> Authority<'a> {
@@ -26,7 +31,7 @@ impl<'a> Authority<'a> {
             pki::make_ca(&directory, pki::AUTHORITY_VALID).or_fail(ErrorKind::Input)?;
             notices.info(format_args!("made a certificate authority in {}", directory.display()));
         }
-        Ok(Self { directory, notices })
+        Ok(Self { directory, notices, expiry: Cell::new(Timestamp::MAX) })
     }
 
     /// The files of a holder, which are made unless they are valid. `hosts` are the names of a
@@ -45,7 +50,7 @@ impl<'a> Authority<'a> {
             *found.identity() == holder && found.not_after().is_none_or(|end| end > soon)
         };
         if Credentials::read(&files).is_ok_and(is_good) {
-            return Ok(files);
+            return self.in_use(files);
         }
         let (key, shown) = (self.directory.join(AUTHORITY_KEY), files.certificate.display());
         if !key.exists() {
@@ -58,6 +63,12 @@ impl<'a> Authority<'a> {
         if is_renewed {
             self.notices.info(format_args!("renewed {shown}"));
         }
+        self.in_use(files)
+    }
+
+    fn in_use(&self, files: PemFiles) -> Result<PemFiles, Error> {
+        let end = multibeam_trust::not_after(read_text(&files.certificate)?.as_bytes());
+        self.expiry.update(|first| end.map_or(first, |end| end.min(first)));
         Ok(files)
     }
 

@@ -4,6 +4,7 @@
 //! | module | job |
 //! |---|---|
 //! | `plan` | reads and checks all input, before anything is written |
+//! | `credentials` | checks when those of the workers expire |
 //! | `certificates` | keeps the authority and the certificates, or makes them |
 //! | `manifests` | fills in the manifests of `deploy/kubernetes` |
 //! | `site` | writes the directory |
@@ -13,6 +14,7 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod certificates;
+mod credentials;
 mod manifests;
 mod plan;
 mod site;

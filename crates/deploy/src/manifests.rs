@@ -21,7 +21,11 @@ pub(crate) const CLUSTER_LABEL: &str = "multibeam.dev/cluster";
 /// Debian with the authorities of the web, and with what suites need: glibc and diff. In the
 /// conformance image, a worker would use the suite that is there, whatever the release of its
 /// cluster.
-const WORKER_IMAGE: &str = "docker.io/library/buildpack-deps:trixie-curl";
+pub(crate) const WORKER_IMAGE: &str = "docker.io/library/buildpack-deps";
+pub(crate) const WORKER_TAG: &str = "trixie-curl";
+
+/// How many suite processes fit into a GiB. A worker's limit is twice its request.
+const PROCESSES_PER_GIB: u32 = 4;
 
 /// The names of the aggregators in the manifests.
 pub(crate) fn aggregator_hosts() -> [String; 3] {
@@ -52,17 +56,26 @@ pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> S
         multibeam_runfile::AUTO_PROCESSES => "auto".to_owned(),
         number => number.to_string(),
     };
+    // With `auto`, the worker starts no more processes than its memory allows.
+    let sized_for = if cluster.processes == multibeam_runfile::AUTO_PROCESSES {
+        8
+    } else {
+        cluster.processes.max(8)
+    };
+    let memory = sized_for.div_ceil(PROCESSES_PER_GIB);
     let deployment = worker_parts().1;
     let image = format!("image: conformance:{}", value(deployment, "image: conformance:"));
     let variable = format!("- {{name: MULTIBEAM_REGISTRY, value: {}}}", json!(registry));
     let changes = [
+        ("memory: 2Gi", format!("memory: {memory}Gi")),
+        ("memory: 4Gi", format!("memory: {}Gi", 2 * memory)),
         ("replicas: 1", format!("replicas: {}", cluster.workers)),
         ("--processes=8", format!("--processes={processes}")),
         (
             "- --suite=/usr/local/bin/e2e.test",
             "# It gets the suite of its cluster's release.".into(),
         ),
-        (&image, format!("image: {WORKER_IMAGE}")),
+        (&image, format!("image: {WORKER_IMAGE}:{WORKER_TAG}")),
         ("- name: HOME", format!("{variable}\n            - name: HOME")),
         ("worker-east", name.clone()),
         ("cluster: east", format!("cluster: {}", json!(cluster.name))),

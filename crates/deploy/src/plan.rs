@@ -17,6 +17,8 @@ use multibeam_runner::suites::images::source;
 use multibeam_runner::{Clusters, Error, ErrorKind, Location, Notices, Run};
 use serde_json::json;
 
+use crate::credentials;
+
 /// The first line of a run file that may be replaced.
 const RUN_FILE_MARK: &str =
     "# `multibeam deploy --kubeconfig` replaces this file. To change it, deploy it with -f.\n";
@@ -44,6 +46,8 @@ pub(crate) struct Plan {
     pub(crate) workers: Vec<Worker>,
     /// Where they get their suites.
     pub(crate) registry: String,
+    /// Whether the run file names a mirror, so that public registries may be out of reach.
+    pub(crate) has_mirror: bool,
     pub(crate) nightly: Option<Nightly>,
 }
 
@@ -80,13 +84,20 @@ impl Plan {
         }
         // Its warnings have been shown.
         let loaded = load_source(source, None, Extent::NOTHING, &Notices::default())?;
-        let (workers, registry) = (workers(&loaded)?, registry(&loaded)?);
+        let (workers, registry) = (workers(&loaded, notices)?, registry(&loaded)?);
         warn_of_own_suites(&loaded, notices);
         let nightly = wanted
             .schedule
             .clone()
             .map(|schedule| notes(&run_file, &run).map(|notes| Nightly { schedule, notes }));
-        Ok(Self { nightly: nightly.transpose()?, run_file, run, workers, registry })
+        Ok(Self {
+            nightly: nightly.transpose()?,
+            run_file,
+            run,
+            workers,
+            registry,
+            has_mirror: loaded.mirror.is_some(),
+        })
     }
 }
 
@@ -142,11 +153,11 @@ async fn check_for_services(file: &Path, wanted: &Wanted, notices: &Notices) -> 
 }
 
 /// A worker for each cluster. The error names all that cannot have one.
-fn workers(loaded: &Loaded) -> Result<Vec<Worker>, Error> {
+fn workers(loaded: &Loaded, notices: &Notices) -> Result<Vec<Worker>, Error> {
     let mut workers: BTreeMap<String, Worker> = BTreeMap::new();
     let mut errors = Vec::new();
     for cluster in &loaded.run.clusters {
-        match worker(cluster).map(|new| workers.insert(new.name.clone(), new)) {
+        match worker(cluster, notices).map(|new| workers.insert(new.name.clone(), new)) {
             Ok(None) => {}
             Ok(Some(other)) => errors.push(Error::input(format!(
                 "the workers of {} and {} would both be called {} (hint: rename one cluster)",
@@ -158,12 +169,13 @@ fn workers(loaded: &Loaded) -> Result<Vec<Worker>, Error> {
     errors.into_iter().reduce(Error::and).map_or(Ok(workers.into_values().collect()), Err)
 }
 
-fn worker(cluster: &ClusterSpec) -> Result<Worker, Error> {
+fn worker(cluster: &ClusterSpec, notices: &Notices) -> Result<Worker, Error> {
     if cluster.kubeconfig.is_none() {
         return Err(Error::input(format!("cluster `{}` has no kubeconfig", cluster.name))
             .hint("its worker needs one: name it in the run file"));
     }
     let kubeconfig = for_pod(&cluster.into()).or_fail(ErrorKind::Input)?;
+    credentials::check(&cluster.name, &kubeconfig, notices)?;
     let name = cluster.name.to_ascii_lowercase().replace(['.', '_'], "-");
     Ok(Worker { name: format!("worker-{name}"), cluster: cluster.clone(), kubeconfig })
 }

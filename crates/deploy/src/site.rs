@@ -12,7 +12,7 @@ use multibeam_runner::services::site::{COORDINATOR_HOST, ENDPOINT_FILE, PKI, USE
 use multibeam_runner::{Error, Notices};
 
 use crate::certificates::{Authority, remove};
-use crate::manifests::{self, CLUSTER_LABEL, NAMESPACE, secret};
+use crate::manifests::{self, CLUSTER_LABEL, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
 use crate::plan::{Plan, Wanted};
 
 const GENERATED: &str = "generated";
@@ -55,6 +55,8 @@ pub struct Written {
     /// Commands that delete what the site no longer has: `kubectl apply` leaves that in the
     /// cluster.
     pub deletions: Vec<String>,
+    /// When the first certificate expires.
+    pub expiry: jiff::Timestamp,
 }
 
 /// Writes a site, or brings it up to date.
@@ -101,8 +103,15 @@ pub async fn write(wanted: &Wanted, notices: &Notices) -> Result<Written, Error>
     if wanted.file.is_none() {
         write_file(&plan.run_file, &plan.run)?;
     }
+    let patches = to.join(KUSTOMIZATION);
+    if plan.has_mirror && !read_text(&patches)?.contains(WORKER_IMAGE) {
+        notices.warn(format_args!(
+            "workers run in {WORKER_IMAGE}:{WORKER_TAG}, which `images mirror` does not copy (hint: copy it to your mirror, and add `images: [{{name: {WORKER_IMAGE}, newName: {}/buildpack-deps}}]` to {})",
+            plan.registry, patches.display()
+        ));
+    }
     let clusters = plan.workers.into_iter().map(|worker| worker.cluster.name).collect();
-    Ok(Written { clusters, run_file: plan.run_file, deletions })
+    Ok(Written { clusters, run_file: plan.run_file, deletions, expiry: authority.expiry.get() })
 }
 
 /// Makes a folder that only its owner can enter, and in which git ignores some files.

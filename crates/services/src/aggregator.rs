@@ -27,7 +27,7 @@ use multibeam_runner::services::{connect, roles};
 use multibeam_runner::{Notices, Tls};
 use tokio::sync::mpsc;
 
-use crate::lifecycle::{Addresses, Cause, DAY, admin, announce, end, keep_fresh, signals};
+use crate::lifecycle::{Addresses, Cause, DAY, admin, announce, end, keep_fresh, or_ipv4, signals};
 
 /// How many events of other members may wait for the thread that owns the ledger.
 const EVENTS: usize = 1024;
@@ -69,7 +69,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
     let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
     let security = connect::security(&settings.tls)?;
-    let (mut incoming, bound) = listen(settings.addresses.listen, &security).await?;
+    let (mut incoming, bound) = listen(or_ipv4(settings.addresses.listen), &security).await?;
     let node = node(&settings)?;
     let (membership, address) = membership(&settings, node, bound, &security)?;
     let disk = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
@@ -156,9 +156,12 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
 /// Keeps the readiness up to date: without a leader, no call is answered here.
 async fn watch_leader(ledger: Handle, led: Latch) {
     loop {
-        match ledger.status().leader {
+        let status = ledger.status();
+        match status.leader {
             Some(_) if ledger.is_short() => led.unready("its disk is nearly full"),
             Some(_) => led.ready(),
+            // It has stored nothing yet, so replacing other members cannot lose anything.
+            None if status.last < status.first && status.term <= 1 => led.waiting("no leader"),
             None => led.unready("no leader"),
         }
         tokio::select! {

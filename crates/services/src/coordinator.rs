@@ -16,7 +16,7 @@ use multibeam_runner::services::server::{host_name, listen, spawn_server, url};
 use multibeam_runner::services::{connect, roles};
 use multibeam_runner::{Error, Notices, confirm_ended_runs};
 
-use crate::lifecycle::{Addresses, Cause, admin, announce, end, keep_fresh, signals};
+use crate::lifecycle::{Addresses, Cause, admin, announce, end, keep_fresh, or_ipv4, signals};
 
 /// How a coordinator runs.
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub async fn serve(
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
     let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
-    let (mut incoming, address) = listen(settings.addresses.listen, &security).await?;
+    let (mut incoming, address) = listen(or_ipv4(settings.addresses.listen), &security).await?;
     let aggregator = connect::endpoints_by(&settings.aggregator, &security)?;
     let tasks = TaskGroup::new();
     keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
@@ -73,7 +73,7 @@ pub async fn serve(
         loop {
             match watched.role_changed().await {
                 None => active.ready(),
-                Some(who) => active.unready(format!("standby; active coordinator: {who}")),
+                Some(who) => active.waiting(format!("standby; active coordinator: {who}")),
             }
         }
     });

@@ -1,6 +1,6 @@
 //! What all services have in common: addresses, pages for operators, signals, and shutdown.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -28,6 +28,13 @@ pub struct Addresses {
     pub file: Option<PathBuf>,
     /// The address for `/live`, `/ready`, and `/metrics`.
     pub admin: Option<SocketAddr>,
+}
+
+/// `[::]` accepts both address families. On a kernel without IPv6, `0.0.0.0` takes its place.
+pub(crate) fn or_ipv4(address: SocketAddr) -> SocketAddr {
+    let is_missing =
+        address.ip() == Ipv6Addr::UNSPECIFIED && UdpSocket::bind((address.ip(), 0)).is_err();
+    if is_missing { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
 }
 
 /// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
@@ -61,7 +68,7 @@ pub(crate) fn admin(
     readiness: &Readiness,
     metrics: &Metrics,
 ) -> Result<Option<Admin>, Error> {
-    let start = |address| Admin::start(address, readiness.clone(), metrics.clone());
+    let start = |address| Admin::start(or_ipv4(address), readiness.clone(), metrics.clone());
     address.map(start).transpose().or_fail(ErrorKind::Environment)
 }
 

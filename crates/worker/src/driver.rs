@@ -177,16 +177,16 @@ impl Driver {
         Self { excluded, descriptions: Descriptions::new(admission), ..self }
     }
 
-    /// Lets the process go through groups that are not its own: `unselected` ones and a `marker` for its reporting
+    /// Lets the process go through groups that are not its own: `unselected` ones and `markers` for its reporting
     /// nodes, and a serial `stand_in` that its filters select.
     pub(crate) fn add_extra(
         &mut self,
         unselected: impl Iterator<Item = GroupId>,
-        marker: Option<GroupId>,
+        markers: Vec<GroupId>,
         stand_in: Option<GroupId>,
     ) {
-        self.parallel.unselected.extend(unselected.chain(marker));
-        self.parallel.marker = marker;
+        self.parallel.unselected.extend(unselected.chain(markers.iter().copied()));
+        self.parallel.markers = markers;
         self.serial.stand_in = stand_in.and_then(|group| self.map.serial_place(group));
     }
 

@@ -13,11 +13,15 @@ use crate::terminal::print_text;
 pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let DeployArgs { file, clusters, image, schedule, to } = args;
     let wanted = Wanted { file, clusters: (&clusters).into(), image, schedule, to };
-    let Written { clusters, run_file, deletions } =
+    let Written { clusters, run_file, deletions, expiry } =
         multibeam_deploy::write(&wanted, &notices()).await?;
     let site = wanted.to.to_string_lossy();
     let endpoint = with_value("--endpoint", &site);
     let mut text = format!("{site} has the services, with workers for {}.\n", list(&clusters));
+    text += &format!(
+        "Its certificates expire on {}. To renew them, deploy and apply again before then.\n",
+        expiry.strftime("%F")
+    );
     let mut step = |what: &str, commands: &[String]| {
         if !commands.is_empty() {
             text += &format!("\n{what}:\n  {}\n", commands.join("\n  "));

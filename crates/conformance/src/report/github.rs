@@ -6,7 +6,7 @@ use multibeam_model::github;
 
 use super::outdated;
 use super::paint::printable;
-use crate::rules::Level;
+use crate::rules::{Level, Status};
 use crate::verify::Checked;
 
 pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
@@ -17,6 +17,14 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
         for outcome in &checked.outcomes {
             let level = if outcome.counts(checked.strict) { Level::Error } else { Level::Warning };
             let info = outcome.rule.info();
+            if let Status::CouldNotTell(reason) = &outcome.status {
+                writeln!(
+                    out,
+                    "::error title={}::could not tell: {}",
+                    property(info.id),
+                    data(reason)
+                )?;
+            }
             for finding in outcome.findings() {
                 let mut place = String::new();
                 if let Some(file) = &finding.file {

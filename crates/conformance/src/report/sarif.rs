@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use serde_json::{Value, json};
 
 use super::outdated;
-use crate::rules::{Finding, Level, Outcome, Rule};
+use crate::rules::{Finding, Level, Outcome, Rule, Status};
 use crate::verify::Checked;
 
 pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
@@ -19,6 +19,11 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
         .collect();
     let notifications = outdated(all)
         .map(|outdated| json!({"level": "warning", "message": {"text": outdated.to_string()}}));
+    let open = all.iter().flat_map(|checked| checked.outcomes.iter().filter_map(|outcome| {
+        let Status::CouldNotTell(reason) = &outcome.status else { return None };
+        let text = format!("{}: could not tell: {reason}", checked.place);
+        Some(json!({"level": "error", "message": {"text": text}, "associatedRule": {"id": outcome.rule.info().id}}))
+    }));
     let document = json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
@@ -30,7 +35,7 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
             }},
             "invocations": [{
                 "executionSuccessful": true,
-                "toolExecutionNotifications": Vec::from_iter(notifications),
+                "toolExecutionNotifications": Vec::from_iter(notifications.into_iter().chain(open)),
             }],
             "results": results,
         }],

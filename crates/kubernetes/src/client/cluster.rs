@@ -130,6 +130,15 @@ impl Cluster {
                 Err(error) if error.is_not_found() => {
                     return Err(odd("it has no namespace kube-system"));
                 }
+                // The suite does not need this right. The address tells clusters apart too, unless one has several.
+                Err(error) if error.is_refusal() => {
+                    let uid = self.server().to_owned();
+                    return Ok(Identity {
+                        uid,
+                        git_version: version.git_version,
+                        platform: version.platform,
+                    });
+                }
                 other => break other?,
             }
         };

@@ -186,6 +186,13 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
+    /// Whether the user's rights or an admission policy forbid a request. Policies choose among several statuses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_refusal(&self) -> bool {
+        matches!(self, Self::Forbidden { .. } | Self::Api { status: 400 | 422, .. })
+    }
+
     /// Whether the cause may go away by itself, so that a retry makes sense. Wrong input and refused
     /// credentials do not.
     pub fn is_transient(&self) -> bool {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use super::decide::{Decision, Departure, LeaseView, Member, depart, renewed};
-use super::places::{self, Place, is_refusal};
+use super::places::{self, Place};
 use super::{LockSettings, Policy, lease};
 use crate::client::{Cluster, ClusterError, Patience};
 
@@ -46,6 +46,22 @@ pub enum LockError {
     /// The Lease cannot be read or written.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
+}
+
+impl LockError {
+    /// The warning for a run that continues without the lock, because the plain suite needs none.
+    ///
+    /// # Errors
+    /// This error, unless it is for lack of permission.
+    #[doc(hidden)]
+    pub fn into_warning(self) -> Result<String, Self> {
+        match self {
+            Self::Cluster(error) if error.is_refusal() => {
+                Ok(format!("other runs are not kept out: {error}"))
+            }
+            other => Err(other),
+        }
+    }
 }
 
 /// A cluster that is reserved for one run. Dropping this does not release it: a crashed run keeps its
@@ -242,7 +258,7 @@ impl RunLock {
         for place in places {
             let next = renewed(place.now, place.view.as_ref(), self.settings.duration, &self.me);
             match self.write(place, &next, patience).await {
-                Err(error) if is_refusal(&error) => refused = refused.or(Some((place, Err(error)))),
+                Err(error) if error.is_refusal() => refused = refused.or(Some((place, Err(error)))),
                 written => return (place, written),
             }
         }

@@ -38,11 +38,6 @@ impl Place {
     }
 }
 
-/// Whether the user's rights or an admission policy forbid a request. Policies choose among several statuses.
-pub(super) fn is_refusal(error: &ClusterError) -> bool {
-    matches!(error, ClusterError::Forbidden { .. } | ClusterError::Api { status: 400 | 422, .. })
-}
-
 /// Reads the places that the user may read, the preferred one first. There is at least one.
 ///
 /// # Errors
@@ -58,7 +53,7 @@ pub(super) async fn read(
     for namespace in namespaces {
         match read_one(cluster, namespace, &settings.name, patience).await {
             Ok(place) => places.push(place),
-            Err(error) if is_refusal(&error) => refusal = refusal.or(Some(error)),
+            Err(error) if error.is_refusal() => refusal = refusal.or(Some(error)),
             Err(error) => return Err(error),
         }
     }

@@ -34,21 +34,32 @@ const PROXY_MODE: &str = "kube-proxy mode";
 /// The names of kube-proxy's ConfigMap: that of kubeadm, and that of EKS.
 const PROXY_CONFIGS: [&str; 2] = ["kube-proxy", "kube-proxy-config"];
 
+/// kube-proxy as static pods, as on GKE and RKE2.
+const STATIC_PROXIES: &str =
+    "/api/v1/namespaces/kube-system/pods?labelSelector=component%3Dkube-proxy&limit=20";
+
 type Fact = (&'static str, String);
 
 /// All values of each fact, such as `kernel`. What the cluster refuses, or does not say in time, is absent.
 pub async fn read(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
-    let (version, nodes, daemons, config) = tokio::join!(
+    let (version, nodes, daemons, config, pods) = tokio::join!(
         get(cluster, "/version"),
         list(cluster, "/api/v1/nodes"),
         list(cluster, "/apis/apps/v1/daemonsets"),
         proxy_mode(cluster),
+        get(cluster, STATIC_PROXIES),
     );
     let mut found = of_nodes(&nodes);
     found.extend(
         version["gitVersion"].as_str().map(|version| ("server version", version.to_owned())),
     );
     found.extend(daemons.iter().flat_map(of_daemon_set));
+    let containers = items(&pods["items"]).flat_map(|pod| items(&pod["spec"]["containers"]));
+    found.extend(containers.filter_map(mode_of));
+    // k3s embeds kube-proxy.
+    found.extend(nodes.iter().filter_map(|node| {
+        mode_flag(node["metadata"]["annotations"]["k3s.io/node-args"].as_str()?)
+    }));
     if found.iter().all(|(what, _)| *what != PROXY_MODE) {
         found.extend(config.map(|mode| (PROXY_MODE, mode)));
     }
@@ -110,14 +121,21 @@ fn of_daemon_set(set: &Value) -> Vec<Fact> {
         items(&pod["containers"]).chain(items(&pod["initContainers"])).filter(|_| is_system)
     {
         facts.extend(container["image"].as_str().map(|image| ("system images", image.to_owned())));
-        let words =
-            items(&container["command"]).chain(items(&container["args"])).filter_map(Value::as_str);
-        let mode = words
-            .flat_map(str::split_whitespace)
-            .find_map(|word| word.strip_prefix("--proxy-mode="));
-        facts.extend(mode.map(|mode| (PROXY_MODE, mode.to_owned())));
+        facts.extend(mode_of(container));
     }
     facts
+}
+
+fn mode_of(container: &Value) -> Option<Fact> {
+    items(&container["command"])
+        .chain(items(&container["args"]))
+        .find_map(|word| mode_flag(word.as_str()?))
+}
+
+fn mode_flag(arguments: &str) -> Option<Fact> {
+    let mut words = arguments.split([' ', '\n', '"']);
+    let mode = words.find_map(|word| word.trim_start_matches('-').strip_prefix("proxy-mode="))?;
+    Some((PROXY_MODE, mode.to_owned()))
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -165,6 +183,13 @@ mod tests {
                 "{config}"
             );
         }
+    }
+
+    #[test]
+    fn the_mode_is_found_among_the_arguments_of_k3s() {
+        let mode =
+            mode_flag(r#"["server","--kube-proxy-arg","proxy-mode=nftables","--token","x"]"#);
+        assert_eq!(mode, Some((PROXY_MODE, "nftables".to_owned())));
     }
 
     #[test]

@@ -40,7 +40,14 @@ impl fmt::Display for Unready {
 }
 
 /// Why a latch is held; `None` when it is released.
-type Held = Option<Cow<'static, str>>;
+type Held = Option<(Cow<'static, str>, Cause)>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    Problem,
+    /// The service is healthy, and waits for others.
+    Waiting,
+}
 
 impl Readiness {
     /// Creates a readiness without latches.
@@ -53,7 +60,7 @@ impl Readiness {
     /// as `leader`.
     #[must_use]
     pub fn latch(&self, name: &'static str) -> Latch {
-        let before = self.lock().insert(name, Some("starting".into()));
+        let before = self.lock().insert(name, Some(("starting".into(), Cause::Problem)));
         debug_assert!(before.is_none(), "two latches are called {name}");
         Latch { name, readiness: self.clone() }
     }
@@ -62,9 +69,13 @@ impl Readiness {
     #[must_use]
     pub fn unready(&self) -> Vec<Unready> {
         let unready = |(&name, held): (&&'static str, &Held)| {
-            held.clone().map(|reason| Unready { name, reason })
+            held.clone().map(|(reason, _)| Unready { name, reason })
         };
         self.lock().iter().filter_map(unready).collect()
+    }
+
+    pub(super) fn has_problem(&self) -> bool {
+        self.lock().values().flatten().any(|(_, cause)| *cause == Cause::Problem)
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<&'static str, Held>> {
@@ -76,7 +87,7 @@ impl Readiness {
         if before != held {
             match held {
                 None => tracing::info!(latch = name, "ready"),
-                Some(reason) => tracing::warn!(latch = name, %reason, "not ready"),
+                Some((reason, _)) => tracing::warn!(latch = name, %reason, "not ready"),
             }
         }
     }
@@ -90,13 +101,19 @@ impl Latch {
 
     /// Marks this part as not ready. `reason` is for people: `no leader`, `the disk is full`.
     pub fn unready(&self, reason: impl Into<Cow<'static, str>>) {
-        self.readiness.set(self.name, Some(reason.into()));
+        self.readiness.set(self.name, Some((reason.into(), Cause::Problem)));
+    }
+
+    /// Like [`Self::unready`], but `/ready?waiting=ok` still answers 200, so that a rollout continues.
+    #[doc(hidden)]
+    pub fn waiting(&self, reason: impl Into<Cow<'static, str>>) {
+        self.readiness.set(self.name, Some((reason.into(), Cause::Waiting)));
     }
 }
 
 impl Drop for Latch {
     fn drop(&mut self) {
-        self.readiness.lock().insert(self.name, Some("it has ended".into()));
+        self.readiness.lock().insert(self.name, Some(("it has ended".into(), Cause::Problem)));
     }
 }
 
@@ -133,6 +150,9 @@ mod tests {
         leader.unready("no leader since 3 s");
         let [unready] = &readiness.unready()[..] else { panic!("one is unready") };
         assert_eq!(unready.to_string(), "leader: no leader since 3 s");
+        assert!(readiness.has_problem());
+        leader.waiting("standby");
+        assert_eq!((readiness.unready().len(), readiness.has_problem()), (1, false));
         leader.ready();
         drop(disk);
         assert_eq!(readiness.unready()[0].to_string(), "disk: it has ended");

@@ -92,7 +92,9 @@ impl Pages {
             "/live" => text(StatusCode::OK, "live\n"),
             "/ready" => {
                 let unready = self.readiness.unready();
-                if unready.is_empty() {
+                if unready.is_empty()
+                    || request.uri().query() == Some("waiting=ok") && !self.readiness.has_problem()
+                {
                     return text(StatusCode::OK, "ready\n");
                 }
                 let lines: String = unready.iter().map(|what| format!("{what}\n")).collect();

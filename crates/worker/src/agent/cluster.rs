@@ -251,16 +251,9 @@ impl ClusterLink {
         run: &RunId,
         host: &str,
         worker: &str,
-    ) -> Result<RunLock, Trouble> {
+    ) -> Result<RunLock, LockError> {
         let me = Member { run: run.0.clone(), host: host.to_owned(), worker: worker.to_owned() };
-        let lock =
-            RunLock::acquire(&self.cluster, LockSettings::default(), me, Policy::Fail, |_| {});
-        Ok(lock.await?)
-    }
-
-    /// Lists the objects that are in the cluster now.
-    pub(super) async fn baseline(&self) -> Result<Baseline, Trouble> {
-        Ok(Baseline::take(&self.cluster).await?)
+        RunLock::acquire(&self.cluster, LockSettings::default(), me, Policy::Fail, |_| {}).await
     }
 
     /// Removes what dead processes have left, except for what others may still need. `alone` says that no

@@ -18,7 +18,7 @@ use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use tonic::{Code, Status};
 
-use super::process::extra::MARKER;
+use super::process::extra::is_marker;
 
 /// The most bytes that are kept whole for one session: enough for thousands of specs with their output. Further
 /// reports are cut, and get as much room again.
@@ -154,7 +154,8 @@ fn sum(processes: &[Bytes], specs: &[Bytes], has_marker: bool) -> Option<Vec<u8>
     }
     if has_marker {
         sum.specs.retain(|spec| {
-            !SpecSummary::parse(spec.get().as_bytes()).is_ok_and(|spec| spec.leaf_text == MARKER)
+            !SpecSummary::parse(spec.get().as_bytes())
+                .is_ok_and(|spec| is_marker(&spec.leaf_text, &spec.file))
         });
     }
     sum.to_json().ok()

@@ -46,7 +46,8 @@ impl Holds {
         self.wanted().remove(run);
     }
 
-    /// Takes the cluster for a run. Returns true if it was not taken before.
+    /// Takes the cluster for a run, as far as the credentials allow. Returns the warnings about that; `None` if it was
+    /// taken before.
     pub(super) async fn take(
         &self,
         cluster: &ClusterLink,
@@ -55,14 +56,17 @@ impl Holds {
         worker: &str,
         directory: &Path,
         cleanup: bool,
-    ) -> Result<bool, Trouble> {
+    ) -> Result<Option<Vec<String>>, Trouble> {
         let mut held = self.held.lock().await;
         if held.contains_key(run) {
-            return Ok(false);
+            return Ok(None);
         }
-        let lock = cluster.lock(run, host, worker).await?;
+        let (lock, mut warnings) = match cluster.lock(run, host, worker).await {
+            Ok(lock) => (Some(lock), Vec::new()),
+            Err(error) => (None, vec![error.into_warning()?]),
+        };
         let found = if cleanup {
-            cluster_as_found(cluster, directory).await.map(Some)
+            cluster_as_found(cluster, directory, &mut warnings).await
         } else {
             // Without clean-up, the credentials need not allow listing objects.
             Ok(None)
@@ -79,9 +83,9 @@ impl Holds {
             let message = "the run is over".to_owned();
             return Err(Trouble { message, is_transient: false });
         }
-        let lock = tokio::sync::Mutex::new(Some(lock));
+        let lock = tokio::sync::Mutex::new(lock);
         held.insert(run.clone(), Arc::new(Hold { lock, baseline }));
-        Ok(true)
+        Ok(Some(warnings))
     }
 
     pub(super) async fn get(&self, run: &RunId) -> Option<Arc<Hold>> {
@@ -145,32 +149,43 @@ impl Hold {
     }
 
     async fn release(&self) {
-        if let Some(lock) = self.lock.lock().await.take() {
-            release(lock).await;
-        }
+        release(self.lock.lock().await.take()).await;
     }
 }
 
-async fn release(lock: RunLock) {
-    if let Err(error) = lock.release().await {
+async fn release(lock: Option<RunLock>) {
+    if let Some(lock) = lock
+        && let Err(error) = lock.release().await
+    {
         tracing::warn!(%error, "cannot release the run lock; it expires by itself");
     }
 }
 
 /// The objects in the cluster when the run began. For a resumed run they were recorded the first time,
 /// because its own killed processes may have left some of those that are there now.
-async fn cluster_as_found(cluster: &ClusterLink, directory: &Path) -> Result<Baseline, Trouble> {
+async fn cluster_as_found(
+    cluster: &ClusterLink,
+    directory: &Path,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Baseline>, Trouble> {
     let file = directory.join(BASELINE);
     let noted = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    if let Some(noted) = noted {
+    if noted.is_some() {
         return Ok(noted);
     }
-    let baseline = cluster.baseline().await?;
+    let baseline = match Baseline::take(cluster.api()).await {
+        Err(error) if error.is_refusal() => {
+            warnings
+                .push(format!("resources that killed specs leave behind are not deleted: {error}"));
+            return Ok(None);
+        }
+        baseline => baseline?,
+    };
     let stored = multibeam_files::create_private_dir(directory)
         .and_then(|()| std::fs::write(&file, serde_json::to_vec(&baseline)?));
     let cannot = |error: std::io::Error| format!("cannot write {}: {error}", file.display());
     match stored.map_err(cannot) {
-        Ok(()) => Ok(baseline),
+        Ok(()) => Ok(Some(baseline)),
         Err(message) => Err(Trouble { message, is_transient: false }),
     }
 }

@@ -25,6 +25,9 @@ const STREAM_QUEUE: usize = 64;
 /// The first and the longest pause between two attempts to connect. The pause doubles each time.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
+/// The longest pause after reaching a standby. A Kubernetes Service picks one of the coordinators at random.
+const STANDBY_PAUSE: Duration = Duration::from_secs(1);
+
 /// How long after its start a worker does not warn of a missing coordinator: longer than a new one takes to become
 /// active.
 const START: Duration = Duration::from_secs(30);
@@ -132,6 +135,9 @@ impl Link {
                 }
                 Broken::Stream(status) => {
                     self.metrics.without_coordinator(innermost(&status));
+                    if status.metadata().contains_key(multibeam_proto::STANDBY) {
+                        pause = pause.min(STANDBY_PAUSE);
+                    }
                     let (code, message) = (status.code(), status.message());
                     // This is normal at first, because services may start in any order.
                     if self.epoch.is_none() && begun.elapsed() < START {

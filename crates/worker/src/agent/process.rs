@@ -92,7 +92,11 @@ pub(super) async fn run(
     driver.knows_disruptive = context.target.knows_disruptive();
     if is_first {
         let catalog = &context.target.catalog;
-        driver.add_extra(extra::unselected_groups(catalog), extra::marker_group(catalog), stand_in);
+        driver.add_extra(
+            extra::unselected_groups(catalog),
+            extra::marker_groups(catalog),
+            stand_in,
+        );
     }
     let mut nothing = Vec::new();
     for fact in &context.start.facts {

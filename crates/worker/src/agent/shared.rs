@@ -217,7 +217,12 @@ impl Shared {
         let cleanup = order.limits.cleanup;
         let take = || self.holds.take(cluster, run, &config.host, &worker, &directory, cleanup);
         let taken = cluster.persist(order.limits.cluster_unready, take).await?;
-        if taken && cleanup {
+        let Some(warnings) = taken else { return Ok(()) };
+        let remarks = RemarkSender::new(self.coordinator.clone(), run.clone(), order.target);
+        for warning in warnings {
+            remarks.warn(warning).await;
+        }
+        if cleanup {
             self.clean_up_earlier(run, earlier_processes(&directory)).await;
         }
         Ok(())

@@ -48,8 +48,8 @@ pub(super) struct Parallel {
     pub(super) unselected: VecDeque<GroupId>,
     /// Whether the process has begun with the groups in `unselected`.
     is_at_unselected: bool,
-    /// The one of those groups that is selected, and so runs.
-    pub(super) marker: Option<GroupId>,
+    /// Those of these groups that are selected, and so run.
+    pub(super) markers: Vec<GroupId>,
 }
 
 impl Parallel {
@@ -170,8 +170,9 @@ impl Parallel {
     /// Finds out where a spec report belongs.
     pub(super) fn place(&mut self, header: &SpecHeader) -> Placed {
         if self.is_at_unselected && self.current.is_none() {
-            let marker = self.marker.and_then(|group| self.map.parallel_group(group)?.first());
-            let is_marker = marker.is_some_and(|marker| marker.key == header.key());
+            let mut markers =
+                self.markers.iter().filter_map(|group| self.map.parallel_group(*group)?.first());
+            let is_marker = markers.any(|marker| marker.key == header.key());
             return Placed::ran_unselected(header)
                 .filter(|_| !is_marker)
                 .unwrap_or(Placed::Unselected);
@@ -251,7 +252,7 @@ impl Parallel {
             void: false,
         });
         self.asked = true;
-        if self.marker == Some(attempt.group) {
+        if self.markers.contains(&attempt.group) {
             self.unselected.retain(|group| *group != attempt.group);
         }
         (Answer::counter(attempt.group.0), attempt)

@@ -4,6 +4,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
+use multibeam_e2e::RunFile;
 use multibeam_e2e::{Scratch, program_path, suites};
 use serde_json::{Value, json};
 
@@ -288,4 +289,53 @@ fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
         "{}",
         runner.log
     );
+}
+
+#[test]
+fn the_examples_install_the_version_of_the_workspace() {
+    let examples =
+        fs::read_dir(root().join("examples/ci")).unwrap().map(|entry| entry.unwrap().path());
+    let text: String = examples
+        .chain([root().join("docs/ci.md")])
+        .map(|path| fs::read_to_string(path).unwrap())
+        .collect();
+    for before in ["multibeam@v", "multibeam/releases/download/v", " multibeam-"] {
+        let versions = Vec::from_iter(
+            text.split(before).filter(|rest| rest.starts_with(|sign: char| sign.is_ascii_digit())),
+        );
+        assert!(
+            !versions.is_empty() && versions.iter().all(|rest| rest.starts_with(VERSION)),
+            "{before}"
+        );
+    }
+}
+
+#[test]
+fn slow_results_carry_the_required_tests_of_an_unknown_release_to_another_machine() {
+    let (job, other) = (Scratch::new(), Scratch::new());
+    let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).processes(4).target("t", &["a"]);
+    let file = file
+        .env("SHAPED_SCALE", "100000")
+        .env("SHAPED_VERSION", "v1.80.0")
+        .env("SHAPED_SERVER_VERSION", "v1.80.0");
+    job.write(
+        "run.yaml",
+        &file
+            .set(&["certified"], true)
+            .set(&["suite", "focus"], json!([r"\[Conformance\]"]))
+            .text(),
+    );
+    for shard in ["1/2", "2/2"] {
+        let _ = job.run(["run", "-f", "run.yaml", "--shard", shard]).expect(0);
+    }
+    let _ = other.run(["merge", job.path().join("results").to_str().unwrap()]).expect(0);
+    let merged = format!("results/{}", other.results().run());
+    let _ = other.run(["verify", &merged]).expect(0);
+    other.write("product.yaml", &other.run(["init", "--example", "product"]).stdout);
+    let _ = other.run(["bundle"]).expect(0);
+    // A submission must not contain the list.
+    for format in ["text", "json", "junit", "sarif", "github"] {
+        let shown = other.run(["verify", "bundle", "--format", format]).expect(2).stdout;
+        assert!(shown.contains("--required"), "{shown}");
+    }
 }

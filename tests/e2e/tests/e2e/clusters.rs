@@ -275,9 +275,24 @@ fn without_clean_up_nothing_has_to_be_listed() {
     });
     let file = || small(1000).target_json(target("one", &[&a]));
     let (done, _) = run(&Scratch::new(), file());
-    assert_says(&done.expect(4), &["no lists"]);
+    assert_says(&done.expect(0), &["are not deleted", "no lists"]);
     let (done, _) = run(&Scratch::new(), file().set(&["cleanup"], "off"));
-    let _ = done.expect(0);
+    assert!(!done.expect(0).stdout.contains("are not deleted"));
+}
+
+#[test]
+fn a_run_continues_without_the_lock_if_that_is_forbidden() {
+    for (status, may_read) in [(403, false), (422, true)] {
+        let lab = Lab::new();
+        let a = lab.cluster("lab-a");
+        a.server.on(move |asked, _| {
+            let is_closed = asked.path.contains("/leases") || asked.path.contains("/kube-system");
+            (is_closed && !(may_read && asked.method == "GET"))
+                .then(|| Reply::failure(status, "", "managed"))
+        });
+        let (done, _) = run(&Scratch::new(), small(1000).target_json(target("one", &[&a])));
+        assert_says(&done.expect(0), &["other runs are not kept out"]);
+    }
 }
 
 /// An answer for which no single request waits.

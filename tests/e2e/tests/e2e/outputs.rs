@@ -88,8 +88,13 @@ fn ginkgo_2_28_0() {
 }
 
 #[test]
-fn slow_ginkgo_2_34_0() {
-    small_zoo("2.34.0");
+fn slow_ginkgo_2_32_0() {
+    small_zoo("2.32.0");
+}
+
+#[test]
+fn slow_ginkgo_2_33_0() {
+    small_zoo("2.33.0");
 }
 
 /// A run like those of vendors: a certified matrix of versions and kube-proxy modes, with a JUnit file for

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use multibeam_e2e::{Ended, Scratch};
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki;
@@ -354,4 +354,43 @@ fn an_endpoint_says_when_its_site_was_not_applied() {
     assert!(said.contains("`kubectl apply -k site` starts them"), "{said}");
     let said = scratch.run(["runs", "--endpoint", "site/pki"]).expect(3).stderr;
     assert!(said.contains("a directory that `multibeam deploy` has written"), "{said}");
+}
+
+#[test]
+fn credentials_do_not_expire_unnoticed() {
+    let now = jiff::Timestamp::now().as_second();
+    for (claims, status, said) in [
+        (json!({"exp": now - 60}), 3, Some("its token expired at")),
+        (json!({"exp": now + 48 * 3600}), 0, Some("its token expires at")),
+        (json!({"sub": "lasting"}), 0, None),
+    ] {
+        let (scratch, claims) = (Scratch::new(), URL_SAFE_NO_PAD.encode(claims.to_string()));
+        kubeconfig(
+            &scratch,
+            "east",
+            "{server: 'https://east.invalid'}",
+            &format!("{{token: e30.{claims}.c2ln}}"),
+        );
+        let Ended { stdout, stderr, .. } =
+            deploy(&scratch, "--kubeconfig east.yaml").expect(status);
+        assert!(stderr.contains(said.unwrap_or_default()) && !stderr.contains(&claims), "{stderr}");
+        assert_eq!(stderr.contains("service-account-token"), said.is_some(), "{stderr}");
+        assert_eq!(stdout.contains("Its certificates expire on 2"), status == 0, "{stdout}");
+    }
+}
+
+#[test]
+fn a_worker_gets_memory_for_its_processes() {
+    let scratch = clusters();
+    let target = "{name: t, processes: 25, clusters: [{name: east, kubeconfig: east.yaml}]}";
+    scratch.write("run.yaml", &format!("apiVersion: multibeam.dev/v1\nkind: Run\nsuite: {{focus: [a]}}\nimages: {{mirror: mirror.invalid}}\ntargets: [{target}]"));
+    assert!(
+        deploy(&scratch, "-f run.yaml")
+            .expect(0)
+            .stderr
+            .contains("newName: mirror.invalid/buildpack-deps")
+    );
+    let resources = &objects(&scratch)["Deployment/worker-east"]["spec"]["template"]["spec"]["containers"]
+        [0]["resources"];
+    assert_eq!([&resources["requests"]["memory"], &resources["limits"]["memory"]], ["7Gi", "14Gi"]);
 }

@@ -94,7 +94,7 @@ const TABLE: &[(&str, &[&str])] = &[
         "multibeam-services",
         &["model", "proto", "rt", "kubernetes", "worker", "coordinator", "aggregator", "runner"],
     ),
-    ("multibeam-deploy", &["rt", "runfile", "images", "kubernetes", "runner"]),
+    ("multibeam-deploy", &["trust", "rt", "runfile", "images", "kubernetes", "runner"]),
     ("multibeam-view", &["model", "ginkgo", "results", "pages", "reader", "runner"]),
     (
         "multibeam-web",

@@ -12,9 +12,9 @@ use super::Access;
 use crate::client::error::ClusterError;
 use crate::client::input;
 
-/// What to do about credentials that only work on this host.
-const OWN_CREDENTIALS: &str = "use a kubeconfig with a client certificate, or with the token of a \
-    service account that has the role cluster-admin";
+/// What to do about credentials that expire, or only work on this host.
+pub const LASTING_TOKEN: &str = "use the token of a service account with the role cluster-admin, from a Secret of type \
+    kubernetes.io/service-account-token; that of `kubectl create token` expires. See \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]
@@ -81,13 +81,13 @@ fn detach_cluster(cluster: &mut Cluster) -> Result<(), String> {
 fn detach_user(user: &mut AuthInfo) -> Result<(), String> {
     if user.exec.is_some() {
         return Err(format!(
-            "it runs an exec plugin, which the pod does not have (hint: {OWN_CREDENTIALS})"
+            "it runs an exec plugin, which the pod does not have (hint: {LASTING_TOKEN})"
         ));
     }
     if user.auth_provider.is_some() {
         return Err(format!(
             "it has an `auth-provider`, whose renewed tokens a pod cannot keep \
-             (hint: {OWN_CREDENTIALS})"
+             (hint: {LASTING_TOKEN})"
         ));
     }
     // As for kubectl, the file counts before a token in the kubeconfig.

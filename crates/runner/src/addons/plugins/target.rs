@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use multibeam_images::release_of;
 use multibeam_kubernetes::plugins::{PluginPlace, Settings, Trouble, create_namespace};
 use multibeam_kubernetes::pods::{RunPods, Site};
@@ -103,6 +103,12 @@ async fn on_cluster(
             }
         };
         let lock = RunLock::acquire(&cluster, LockSettings::default(), me, policy, waiting).await;
+        let lock = lock.map(Some).or_else(|error| {
+            error.into_warning().map(|warning| {
+                notices.warn(warning);
+                None
+            })
+        });
         Ok::<_, Error>((lock.or_fail(ErrorKind::Environment)?, turn, cluster, identity))
     };
     let Some(reserved) = shared.unless_stopped(reserve).await else { return Ok(Pods::Unknown) };
@@ -129,7 +135,7 @@ async fn on_cluster(
             };
             tokio::select! {
                 worked = shared.unless_stopped(work) => ran = worked.unwrap_or(ran),
-                lost = lock.hold() => ran = Err(Error::from_source(ErrorKind::Environment, lost)),
+                Some(lost) = OptionFuture::from(lock.as_ref().map(RunLock::hold)) => ran = Err(Error::from_source(ErrorKind::Environment, lost)),
             }
             // This also finds what a killed program has left.
             let removals = join_all(
@@ -147,7 +153,7 @@ async fn on_cluster(
         ));
     }
     // If this fails, it expires by itself.
-    let _ = lock.release().await;
+    let _ = OptionFuture::from(lock.map(RunLock::release)).await;
     ran.map(|()| Pods::Removed)
 }
 

@@ -6,16 +6,24 @@ use multibeam_model::GroupId;
 
 use crate::agent::start::serial_index;
 
-/// The text of an empty spec of Kubernetes. The suite checks its API server at the end only if it sees that this spec
-/// has passed.
-pub(in crate::agent) const MARKER: &str = "should enable checking invariant metrics";
+/// Whether this is one of Kubernetes' empty marker specs. The suite checks an invariant at its end only if it sees that
+/// the marker has passed.
+pub(in crate::agent) fn is_marker(leaf: &str, file: &str) -> bool {
+    leaf == "should enable checking invariant metrics"
+        || file.contains("kubernetes/test/e2e/invariants/")
+}
 
-/// The group of the [`MARKER`], if the filters select it. It runs on every cluster, because it may be assigned to
-/// another shard.
-pub(super) fn marker_group(catalog: &Catalog) -> Option<GroupId> {
-    let marker = catalog.specs.iter().find(|spec| spec.leaf == MARKER && spec.is_selected())?;
-    let Placement::Parallel(group) = marker.placement else { return None };
-    (catalog.groups[group.0 as usize].len() == 1).then_some(GroupId(group.0))
+/// The groups of the selected markers. They run on every cluster, because they may be assigned to another shard.
+pub(super) fn marker_groups(catalog: &Catalog) -> Vec<GroupId> {
+    let markers = catalog
+        .specs
+        .iter()
+        .filter(|spec| spec.is_selected() && is_marker(&spec.leaf, &spec.location.file));
+    let groups = markers.filter_map(|marker| {
+        let Placement::Parallel(group) = marker.placement else { return None };
+        (catalog.groups[group.0 as usize].len() == 1).then_some(GroupId(group.0))
+    });
+    groups.collect()
 }
 
 /// A serial group to run once more, if a process 1 with this share would select no spec. Ginkgo

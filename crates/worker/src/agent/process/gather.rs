@@ -5,7 +5,7 @@ use std::sync::Arc;
 use multibeam_ginkgo::protocol::Answer;
 use tokio::sync::oneshot;
 
-use super::extra::marker_group;
+use super::extra::marker_groups;
 use super::{Done, Shell};
 use crate::agent::end_reports::Question;
 use crate::driver::Ticket;
@@ -20,7 +20,7 @@ impl Shell {
             run: self.context.run.clone(),
             process: self.context.process,
             waits,
-            has_marker: marker_group(catalog).is_some(),
+            has_marker: !marker_groups(catalog).is_empty(),
         };
         let (patience, interrupted) = oneshot::channel();
         self.patience = Some(patience);

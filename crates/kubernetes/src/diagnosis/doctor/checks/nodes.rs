@@ -50,7 +50,7 @@ impl Report<'_> {
             0 => (Severity::Error, "the suite does not start"),
             _ => (
                 self.fatal(),
-                "conformance needs two: the spec `should have at least two untainted nodes` fails, and so do others that spread pods",
+                "conformance needs two, so a full run cannot pass: `should have at least two untainted nodes` and `Daemon set should rollback without unnecessary restarts` will fail",
             ),
         };
         let what = match nodes.len() {

@@ -2,7 +2,7 @@ module multibeam/suites
 
 go 1.25.0
 
-require github.com/onsi/ginkgo/v2 v2.34.0
+require github.com/onsi/ginkgo/v2 v2.33.0
 
 require (
 	github.com/Masterminds/semver/v3 v3.4.0 // indirect
