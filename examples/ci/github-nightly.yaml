@@ -1,4 +1,4 @@
-# Runs each cell of network-matrix.yaml in two shards. The workflow fails when tests fail steadily, when specs have
+# Runs each cell of network-matrix.yaml in two shards. The workflow fails when tests fail consistently, when specs have
 # stopped running, or when results are missing, unless network-notes.txt accepts it. Put both files into the root of your
 # repository. Replace OWNER with the owner of Multibeam's repository.
 name: nightly

@@ -52,7 +52,7 @@ const HOUSEKEEPING: u64 = 8;
 const REST: Duration = Duration::from_millis(5);
 
 /// How long a member that shuts down waits for open requests, and for another one to lead.
-const FAREWELL: Duration = Duration::from_secs(3);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 // The values of Limits::default; its fields explain them.
 const QUEUE: usize = 1024;
@@ -178,7 +178,7 @@ impl<D: Disk> Owner<D> {
                     let inputs: Vec<_> =
                         messages.drain(..).filter_map(|message| self.input(message)).collect();
                     if is_last || count == 0 {
-                        closing = Some(tokio::time::Instant::now() + FAREWELL);
+                        closing = Some(tokio::time::Instant::now() + SHUTDOWN_TIMEOUT);
                     }
                     self.handle_all(inputs)?;
                     if closing.is_some() {

@@ -30,6 +30,7 @@ mod runs;
 mod selection;
 mod shell;
 mod snapshot;
+pub(crate) mod suggest;
 mod web;
 mod worker;
 
@@ -141,15 +142,15 @@ impl From<ColorChoice> for Option<bool> {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Print an example of a run file or product file, with comments.
+    /// Print a commented example of a run file or product file.
     Init(InitArgs),
-    /// Say whether clusters are ready for a suite, and what would go wrong.
+    /// Check whether clusters are ready to run a suite.
     Doctor(DoctorArgs),
-    /// Remove what earlier runs have left in clusters, also those of Sonobuoy and Hydrophone.
+    /// Delete resources left behind by earlier runs, including those of Sonobuoy and Hydrophone.
     Clean(CleanArgs),
     /// List the specs of a run, without running them.
     List(ListArgs),
-    /// Show how long a run should take, and why, without running it.
+    /// Estimate how long a run will take, without running it.
     Plan(PlanArgs),
     /// Start a run, or resume one.
     Run(Box<RunArgs>),
@@ -161,23 +162,23 @@ pub enum Command {
     Logs(LogsArgs),
     /// Show the summary of a run and write its result files.
     ///
-    /// This also works while the run is still going on.
+    /// This also works while the run is in progress.
     Results(ResultsArgs),
-    /// Write a page that shows why specs failed, what ran when, and whether a run can be certified.
+    /// Generate the HTML report, with failure causes, a timeline, and the certification status.
     ///
-    /// Every run writes this page at its end. It works without other files, so it can be passed on.
+    /// Every run generates this report when it finishes. It is a single file that you can share.
     Report(ReportArgs),
-    /// Make one run of the results of several jobs, such as those of `run --shard`.
+    /// Merge the results of several jobs, such as shards, into one run.
     Merge(MergeArgs),
     /// Show how the results of targets differ, and which labels explain it.
     Compare(CompareArgs),
-    /// Show the history of tests: what is new, what fails steadily, and what is flaky.
+    /// Show the test history: regressions, consistent failures, and flakes.
     Grid(Box<GridArgs>),
     /// Export results for other tools, such as Sonobuoy or TestGrid.
     Export(ExportArgs),
     /// Follow a run in the live view.
     Attach(AttachArgs),
-    /// Show runs and their history in a browser, also while they go on.
+    /// Serve the web UI, with live runs and the test history.
     Web(WebArgs),
     /// Stop a run on this machine. `run --resume` continues it.
     ///
@@ -198,17 +199,17 @@ pub enum Command {
     Check(CheckArgs),
     /// Check results or submissions against the rules for Certified Kubernetes.
     Verify(Box<VerifyArgs>),
-    /// Make and verify submissions for Certified Kubernetes from the results of runs.
+    /// Create and verify Certified Kubernetes submissions from run results.
     Bundle(Box<BundleArgs>),
     /// Show which tests a release of Kubernetes requires, and how releases differ.
     Conformance(ConformanceArgs),
-    /// Show which operations of the Kubernetes API tests use, by the audit log of an API server.
+    /// Show which Kubernetes API operations the tests use, based on an audit log.
     Coverage(Box<CoverageArgs>),
     /// List the container images that a suite uses, or copy them to a mirror.
     Images(ImagesArgs),
-    /// Carry out a command line of Sonobuoy.
+    /// Run a Sonobuoy command unchanged.
     Sonobuoy(RawArgs),
-    /// Carry out a command line of Hydrophone.
+    /// Run a Hydrophone command unchanged.
     Hydrophone(RawArgs),
     /// Start a coordinator, which decides which spec runs where.
     Coordinator(CoordinatorArgs),
@@ -216,13 +217,13 @@ pub enum Command {
     Aggregator(Box<AggregatorArgs>),
     /// Start a worker, which runs suite processes against one cluster.
     Worker(WorkerArgs),
-    /// Make certificates for services and users.
+    /// Generate certificates for services and users.
     Pki(PkiArgs),
-    /// Copy this program to a directory, such as a volume that another container mounts.
+    /// Copy this binary to a directory, such as a volume that another container mounts.
     Install(InstallArgs),
     /// Print the completions for a shell.
     Completions(CompletionsArgs),
-    /// Print the manual page, or write those of all commands.
+    /// Print the man page, or write the man pages of all commands.
     Man(ManArgs),
 }
 

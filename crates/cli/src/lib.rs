@@ -45,7 +45,9 @@ pub use running::background::leave_terminal;
 /// # Errors
 /// When the line is wrong, or asks for help. Nothing was printed then.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Exit, clap::Error> {
-    let line = args::parse_line(args.into_iter().map(Into::into).collect())?;
+    let words: Vec<OsString> = args.into_iter().map(Into::into).collect();
+    let line =
+        args::parse_line(words.clone()).map_err(|error| args::suggest::improve(error, &words))?;
     Ok(commands::dispatch_line(line).unwrap_or_else(failed))
 }
 

@@ -16,19 +16,19 @@ pub enum Steadiness {
         /// How often it passed only after failed attempts.
         retried: usize,
     },
-    /// It fails, and has not before, but not often enough to be steady.
+    /// It fails, and has not before, but not often enough to be consistent.
     New {
         /// In how many earlier runs it passed.
         passed: usize,
     },
-    /// It fails steadily, but has not always.
+    /// It fails consistently, but has not always.
     Since {
         /// The first run in which it failed.
         run: String,
         /// In how many runs it failed, including this one.
         failed: usize,
     },
-    /// It fails steadily since the first run.
+    /// It fails consistently since the first run.
     Steady {
         /// In how many runs it failed, including this one.
         failed: usize,

@@ -32,7 +32,7 @@ impl Surroundings<'_> {
     }
 
     pub(crate) fn announce_page(&self, page: &Path) {
-        self.notices.note(format_args!("the page of the run is {}", page.display()));
+        self.notices.note(format_args!("the HTML report is {}", page.display()));
     }
 
     pub(crate) fn is_interrupted(&self) -> bool {

@@ -74,7 +74,7 @@ pub enum Request {
 pub enum ProtocolError {
     /// There is no such endpoint.
     #[error(
-        "expected an endpoint of Ginkgo's parallel protocol, got {method} {path} (hint: the suite may have been built with a Ginkgo that is too new for this program)"
+        "expected an endpoint of Ginkgo's parallel protocol, got {method} {path} (hint: the suite may have been built with a Ginkgo that is too new for this version of multibeam)"
     )]
     UnknownEndpoint {
         /// HTTP method.

@@ -17,7 +17,7 @@ pub fn markdown(digest: &Digest) -> String {
     News::from(digest).markdown()
 }
 
-/// An error for each test that has begun to fail steadily, a warning for each that may have, and the verdict.
+/// An error for each test that has started failing consistently, a warning for each that may have, and the verdict.
 #[must_use]
 pub fn github(digest: &Digest) -> String {
     News::from(digest).annotations()

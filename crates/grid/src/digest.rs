@@ -35,7 +35,7 @@ pub struct Digest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// No test has begun to fail steadily.
+    /// No test has started failing consistently.
     Passed,
     /// At least one has.
     Failed,
@@ -51,7 +51,7 @@ pub struct Cause {
     pub explanation: Option<String>,
     /// The numbers behind it.
     pub support: Option<String>,
-    /// Whether the tests fail steadily by now.
+    /// Whether the tests fail consistently by now.
     pub steady: bool,
     /// The tests.
     pub tests: Vec<String>,
@@ -120,13 +120,13 @@ pub struct TestNews {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// It has begun to fail, and fails steadily.
+    /// It has begun to fail, and fails consistently.
     Failing,
     /// It has begun to fail, and may be flaky.
     New,
     /// It is flaky.
     Flaky,
-    /// It has failed steadily since the first run that there is.
+    /// It has failed consistently since the first run that there is.
     Old,
     /// A note says that its failures are known.
     Known,
@@ -208,7 +208,7 @@ fn news(series: &Series<'_>) -> TargetNews {
 }
 
 /// A recent run that cannot be read, if a test has only failed since then. With its results, the test might have
-/// begun to fail steadily.
+/// started failing consistently.
 fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
     let unreadable = Reason::Unreadable.to_string();
     let is_unreadable = |at: &usize| series.runs[*at].state.reason() == Some(unreadable.as_str());

@@ -1,4 +1,4 @@
-//! The history of tests: which of them fail steadily, which are flaky, and what is new in the last runs.
+//! The history of tests: which of them fail consistently, which are flaky, and what is new in the last runs.
 //!
 //! [`load`] puts the runs that the reader finds into [`Results`]. [`Grid::new`] makes a table of tests × runs of it for
 //! each target, and judges every test by the [`Rules`]. [`Digest::of`] says what has changed. [`show`] writes

@@ -42,11 +42,11 @@ pub struct Series<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// The newest run is broken, or it is incomplete and no test fails steadily.
+    /// The newest run is broken, or it is incomplete and no test fails consistently.
     Broken,
     /// There was no run for a long time.
     Stale,
-    /// A test fails steadily.
+    /// A test fails consistently.
     Failing,
     /// Tests failed in some of the newest runs.
     Flaky,

@@ -356,8 +356,8 @@ fn all_formats_tell_the_news_and_obey_nothing() {
     look(&matrix(), |grid, digest| {
         let markdown = markdown::write(digest);
         for expected in [
-            "## 1 test has begun to fail steadily\n",
-            "### 1 test fails steadily: `mode=ipvs`\n",
+            "## 1 test has started failing consistently\n",
+            "### 1 test fails consistently: `mode=ipvs`\n",
             "- `[sig-net] serves <x>`\n",
             "```text\nlate after 3s <b>\n```",
             "| `cilium-ipvs` | failing | `r4` | `r1` | `suite: v1.36.0 → v1.36.1` |\n",
@@ -368,7 +368,7 @@ fn all_formats_tell_the_news_and_obey_nothing() {
         let github = github::write(digest);
         let expected = "::error title=calico-ipvs%3A [sig-net] serves <x>::failed 3 times since r2%0Alate after 3s <b>\n";
         assert!(github.starts_with(expected), "{github}");
-        assert!(github.ends_with("\n1 test has begun to fail steadily\n"), "{github}");
+        assert!(github.ends_with("\n1 test has started failing consistently\n"), "{github}");
         let junit = junit::write(grid, digest);
         assert_eq!(
             junit.matches("<failure message=\"failed 3 times since r2\">").count(),

@@ -64,8 +64,7 @@ impl Layout {
         } else if let Ok(list) = layout.files.open("manifest.json") {
             layout.read_docker(&list)?;
         } else {
-            let why =
-                "expected an OCI layout, an archive of `docker save`, or the program e2e.test";
+            let why = "expected an OCI layout, an archive of `docker save`, or the binary e2e.test";
             return Err(ImageError::malformed(&layout.name, why));
         }
         Ok(layout)

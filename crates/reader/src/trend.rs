@@ -52,14 +52,14 @@ pub enum Seen {
 /// What the results of a test say. Results are named by their index, the oldest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trend {
-    /// It fails steadily.
+    /// It fails consistently.
     Steady {
         /// The first failure.
         first: usize,
         /// How often it has failed since then.
         failures: usize,
     },
-    /// It fails, and has not before, but not often enough to be steady.
+    /// It fails, and has not before, but not often enough to be consistent.
     New {
         /// How often in a row.
         failures: usize,

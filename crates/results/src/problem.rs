@@ -95,7 +95,7 @@ impl fmt::Display for Problem {
             Kind::Unexamined => {
                 write!(f, "the results are not examined yet (hint: resume the run)")
             }
-            Kind::JobError => write!(f, "the run's program has ended with an error"),
+            Kind::JobError => write!(f, "the run exited with an error"),
             Kind::SuiteNode => write!(f, "a suite node failed"),
             Kind::Process => write!(f, "a suite process failed outside of its specs"),
             Kind::Masked => write!(f, "the suite fails without its known failures too: {subject}"),

@@ -140,7 +140,7 @@ pub(super) fn failures(
     if failing.len() > MAX_FAILURES {
         let rest = failing.len() - MAX_FAILURES;
         let place = if failing.iter().any(|one| is_plugin_test(one.spec)) {
-            "on the page of the run"
+            "in the HTML report"
         } else {
             "in the targets' e2e.log and junit_01.xml"
         };

@@ -61,7 +61,7 @@ impl JobView<'_> {
         }
         if failing.len() > MAX_FAILURES {
             parts.push(format!(
-                "And {} more, all on the page of the run.\n",
+                "And {} more, all in the HTML report.\n",
                 failing.len() - MAX_FAILURES
             ));
         }

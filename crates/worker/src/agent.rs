@@ -32,7 +32,7 @@ mod setup;
 mod shared;
 mod ship;
 mod start;
-mod starts;
+mod start_queue;
 mod target;
 mod teardown;
 mod tell;
@@ -65,7 +65,7 @@ pub use rejoin::serve_with_setup;
 use runs::Runs;
 #[doc(hidden)]
 pub use setup::Setup;
-use starts::Starts;
+use start_queue::Starts;
 
 use crate::host_load::{Host, USUAL_PROCESSES};
 use crate::memory::MemoryWatch;

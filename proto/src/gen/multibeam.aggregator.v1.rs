@@ -443,7 +443,7 @@ pub mod ledger_client {
                 .insert(GrpcMethod::new("multibeam.aggregator.v1.Ledger", "ReadRun"));
             self.inner.unary(req, path, codec).await
         }
-        /// The catalog of a target as it was admitted (JSON compressed with zstd), in order, cut anywhere.
+        /// The catalog of a target as it was admitted (JSON compressed with zstd), in order, in chunks of any size.
         /// NOT_FOUND when none was admitted. Caller: coordinator, user.
         pub async fn read_catalog(
             &mut self,
@@ -496,7 +496,7 @@ pub mod ledger_client {
                 .insert(GrpcMethod::new("multibeam.aggregator.v1.Ledger", "ListRuns"));
             self.inner.unary(req, path, codec).await
         }
-        /// How long specs took in earlier runs (a format byte, then the body), in order, cut anywhere.
+        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
         /// Caller: coordinator, user.
         pub async fn read_history(
             &mut self,
@@ -582,7 +582,7 @@ pub mod ledger_server {
             >
             + std::marker::Send
             + 'static;
-        /// The catalog of a target as it was admitted (JSON compressed with zstd), in order, cut anywhere.
+        /// The catalog of a target as it was admitted (JSON compressed with zstd), in order, in chunks of any size.
         /// NOT_FOUND when none was admitted. Caller: coordinator, user.
         async fn read_catalog(
             &self,
@@ -605,7 +605,7 @@ pub mod ledger_server {
             >
             + std::marker::Send
             + 'static;
-        /// How long specs took in earlier runs (a format byte, then the body), in order, cut anywhere.
+        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
         /// Caller: coordinator, user.
         async fn read_history(
             &self,
@@ -1513,7 +1513,7 @@ pub mod results_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Files made from the ledger.
+    /// Files generated from the ledger.
     #[derive(Debug, Clone)]
     pub struct ResultsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1594,7 +1594,7 @@ pub mod results_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// One file, in order, cut anywhere. Caller: coordinator, user.
+        /// One file, in order, in chunks of any size. Caller: coordinator, user.
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchRequest>,
@@ -1665,7 +1665,7 @@ pub mod results_server {
             >
             + std::marker::Send
             + 'static;
-        /// One file, in order, cut anywhere. Caller: coordinator, user.
+        /// One file, in order, in chunks of any size. Caller: coordinator, user.
         async fn fetch(
             &self,
             request: tonic::Request<super::FetchRequest>,
@@ -1682,7 +1682,7 @@ pub mod results_server {
             request: tonic::Request<super::FollowRequest>,
         ) -> std::result::Result<tonic::Response<Self::FollowStream>, tonic::Status>;
     }
-    /// Files made from the ledger.
+    /// Files generated from the ledger.
     #[derive(Debug)]
     pub struct ResultsServer<T> {
         inner: Arc<T>,
@@ -1940,7 +1940,7 @@ pub mod install_request {
     pub enum Part {
         #[prost(message, tag = "1")]
         Header(super::InstallHeader),
-        /// The state itself, cut anywhere.
+        /// The state itself, in chunks of any size.
         #[prost(bytes, tag = "2")]
         State(::prost::bytes::Bytes),
         #[prost(message, tag = "3")]
@@ -1972,7 +1972,7 @@ pub struct InstallHeader {
     pub entries: u64,
 }
 /// Entries of the log that the state refers to, by index: at most 512 KiB, where each part counts
-/// for its data and 32 bytes. A longer entry goes on in the next message.
+/// for its data and 32 bytes. A longer entry continues in the next message.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct InstallEntries {
     #[prost(message, repeated, tag = "1")]

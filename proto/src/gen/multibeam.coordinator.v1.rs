@@ -242,7 +242,7 @@ pub mod process_news {
         GivenBack(super::AttemptId),
     }
 }
-/// Part of what a process wrote is not kept: when that begins, and at its end with all of it.
+/// Output of a process was dropped. Sent when that starts, and with the totals at its exit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OutputCut {
     /// So far.
@@ -404,7 +404,7 @@ pub struct CleanedUp {
     #[prost(string, repeated, tag = "3")]
     pub removed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// How all processes of this worker stand: once in every epoch, after the welcome. News of the time
+/// The state of all processes of this worker, sent once per epoch, after the welcome. Updates from the time
 /// before are in here, and only what follows is new.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Standing {
@@ -447,7 +447,7 @@ pub struct StandingProcess {
     /// It will run no group.
     #[prost(bool, tag = "11")]
     pub spoiled: bool,
-    /// Its news that matter later on, in order.
+    /// Its updates that still matter, in order.
     #[prost(message, repeated, tag = "12")]
     pub told: ::prost::alloc::vec::Vec<ProcessNews>,
 }
@@ -486,7 +486,7 @@ pub mod coordinator_message {
     pub enum Kind {
         #[prost(message, tag = "1")]
         Welcome(super::Welcome),
-        /// Answers a heartbeat with what it carried.
+        /// Echoes a heartbeat.
         #[prost(message, tag = "2")]
         HeartbeatAck(super::Heartbeat),
         #[prost(message, tag = "3")]
@@ -663,7 +663,7 @@ pub struct StartProcess {
     #[prost(message, repeated, tag = "4")]
     pub facts: ::prost::alloc::vec::Vec<SessionFact>,
 }
-/// Let process 1 begin its serial share.
+/// Let process 1 start its serial share.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SerialPhase {
     /// In suite order.
@@ -738,7 +738,7 @@ pub enum StopHow {
     Hung = 2,
     /// Kill the whole tree now.
     Kill = 3,
-    /// Let the running group come to its end, and begin none after it.
+    /// Let the running group finish, and start no other.
     Recall = 4,
 }
 impl StopHow {
@@ -778,7 +778,7 @@ pub struct UploadCatalogRequest {
     /// In the first message only: SHA-256 of the catalog's canonical JSON, in lower-case hex.
     #[prost(string, tag = "3")]
     pub digest: ::prost::alloc::string::String,
-    /// The next piece of the catalog's JSON, compressed with zstd; cut anywhere.
+    /// The next piece of the catalog's JSON, compressed with zstd; a chunk of any size.
     #[prost(bytes = "bytes", tag = "4")]
     pub data: ::prost::bytes::Bytes,
 }
@@ -981,7 +981,7 @@ pub mod coordinator_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// The conversation with one worker; the worker begins with a hello. Caller: worker.
+        /// The stream of one worker, which sends a hello first. Caller: worker.
         pub async fn work(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::WorkerMessage>,
@@ -1188,7 +1188,7 @@ pub mod coordinator_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// How long specs took in earlier runs (a format byte, then the body), in order, cut anywhere.
+        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
         /// Caller: user.
         pub async fn read_history(
             &mut self,
@@ -1246,7 +1246,7 @@ pub mod coordinator_client {
             self.inner.unary(req, path, codec).await
         }
         /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
-        /// order, cut anywhere. Caller: user.
+        /// order, in chunks of any size. Caller: user.
         pub async fn read_timeline(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadTimelineRequest>,
@@ -1299,7 +1299,7 @@ pub mod coordinator_server {
             >
             + std::marker::Send
             + 'static;
-        /// The conversation with one worker; the worker begins with a hello. Caller: worker.
+        /// The stream of one worker, which sends a hello first. Caller: worker.
         async fn work(
             &self,
             request: tonic::Request<tonic::Streaming<super::WorkerMessage>>,
@@ -1362,7 +1362,7 @@ pub mod coordinator_server {
             >
             + std::marker::Send
             + 'static;
-        /// How long specs took in earlier runs (a format byte, then the body), in order, cut anywhere.
+        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
         /// Caller: user.
         async fn read_history(
             &self,
@@ -1386,7 +1386,7 @@ pub mod coordinator_server {
             + std::marker::Send
             + 'static;
         /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
-        /// order, cut anywhere. Caller: user.
+        /// order, in chunks of any size. Caller: user.
         async fn read_timeline(
             &self,
             request: tonic::Request<super::ReadTimelineRequest>,

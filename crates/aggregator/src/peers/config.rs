@@ -92,7 +92,7 @@ impl Default for PeerTiming {
             connect: CONNECT,
             settled: SETTLED,
             stalled: STALLED,
-            farewell: FAREWELL,
+            farewell: SHUTDOWN_TIMEOUT,
         }
     }
 }
@@ -104,7 +104,7 @@ const STATE_BYTES: u64 = 1 << 30;
 const CONNECT: Duration = Duration::from_secs(2);
 const SETTLED: Duration = Duration::from_secs(2);
 const STALLED: Duration = Duration::from_secs(30);
-const FAREWELL: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most bytes of one raft message: the largest entry, and what surrounds it.
 pub(crate) const MESSAGE_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES + (1 << 16);

@@ -13,15 +13,15 @@ use super::selection::time_limit;
 #[doc(hidden)]
 #[derive(Args, Debug, Default)]
 pub struct Added {
-    /// At the end, run each failed spec three times alone, and say whether it fails again. The verdict stays.
+    /// After the run, retry each failed spec three times in isolation. This does not change the verdict.
     #[arg(long, help_heading = FLAKES)]
     confirm_failures: bool,
 
-    /// With --confirm-failures: how many failed specs run again. Default: 10.
+    /// With --confirm-failures: maximum number of specs to retry. Default: 10.
     #[arg(long, value_name = "N", help_heading = FLAKES)]
     confirm_specs: Option<u32>,
 
-    /// With --confirm-failures: how long that may take. Default: 15m.
+    /// With --confirm-failures: time limit for all retries. Default: 15m.
     #[arg(long, value_name = "TIME", value_parser = time_limit, help_heading = FLAKES)]
     confirm_timeout: Option<Duration>,
 

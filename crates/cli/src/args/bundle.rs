@@ -25,7 +25,7 @@ Example:
   multibeam init --example product > product.yaml
   multibeam bundle RUN1 RUN2 --archive")]
 pub struct BundleArgs {
-    /// Runs to make submissions from: ids of runs in --results, or directories with a run.json. Default: the
+    /// Runs to create submissions from: ids of runs in --results, or directories with a run.json. Default: the
     /// newest run.
     #[arg(value_name = "RUN")]
     pub runs: Vec<String>,

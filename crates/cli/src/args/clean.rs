@@ -40,7 +40,7 @@ pub struct CleanArgs {
     #[arg(long)]
     pub force: bool,
 
-    /// How many seconds to wait until everything is gone.
+    /// Seconds to wait for the deletions to finish.
     #[arg(long, value_name = "SECONDS", default_value_t = 300,
           value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: u64,

@@ -23,7 +23,7 @@ pub struct CompareArgs {
     /// Directory with the results of runs.
     #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS_DIR, env = "MULTIBEAM_RESULTS")]
     pub results: PathBuf,
-    /// An earlier run, which shows whether a failure is new, flaky, or steady. Can be repeated.
+    /// An earlier run, to classify failures as new, flaky, or consistent. Can be repeated.
     #[arg(long, value_name = "RUN")]
     pub earlier: Vec<String>,
     /// Use only these labels in explanations.
@@ -35,7 +35,7 @@ pub struct CompareArgs {
     /// Print Markdown, for example for release notes.
     #[arg(long)]
     pub markdown: bool,
-    /// Also write an HTML page that needs no other files.
+    /// Also write a self-contained HTML report.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
 }

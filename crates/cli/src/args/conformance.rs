@@ -81,7 +81,7 @@ pub struct VerifyArgs {
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ReportFormat {
-    /// Text for people.
+    /// Human-readable text.
     Text,
     /// One JSON object.
     Json,

@@ -25,8 +25,8 @@ pub struct CoordinatorArgs {
     /// served.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
-    /// Address for web pages with the runs and their history. On a loopback address, browsers need a token; on
-    /// others, a user's certificate. Default: they are not served.
+    /// Address for the web UI. Browsers need a token on a loopback address, and a user certificate on any other.
+    /// Default: no web UI.
     #[arg(long, value_name = "ADDR")]
     pub web: Option<std::net::SocketAddr>,
     /// With --web: a file of known failures, as for `multibeam grid`.

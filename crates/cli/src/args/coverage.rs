@@ -24,7 +24,7 @@ pub struct CoverageArgs {
         global = true
     )]
     pub results: PathBuf,
-    /// The database with what was found. Default: coverage.db in the results directory.
+    /// The coverage database. Default: coverage.db in the results directory.
     #[arg(long, value_name = "FILE", global = true)]
     pub store: Option<PathBuf>,
     /// What to do.
@@ -35,7 +35,7 @@ pub struct CoverageArgs {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum CoverageCommand {
-    /// Read audit logs, or listen as an audit webhook. What was read before is not counted again.
+    /// Read audit logs, or listen as an audit webhook. Events are counted only once.
     Add(AddArgs),
     /// List the runs: the names under which logs were added.
     Runs(JsonArgs),
@@ -53,7 +53,7 @@ pub enum CoverageCommand {
     Operations(OperationsArgs),
     /// List the operations that a release added, with those that have no conformance test.
     New(ScopeArgs),
-    /// Show for each release what it added, and what its conformance tests covered.
+    /// Show the new operations and the conformance coverage of each release.
     Progress(JsonArgs),
     /// Show which operations tests use in only one of two runs or releases.
     Diff(DiffArgs),
@@ -61,7 +61,7 @@ pub enum CoverageCommand {
     Gate(GateArgs),
     /// List requests that belong to no operation, and why.
     Unmatched(ScopeArgs),
-    /// Write a web page with a map of the API, the progress over releases, and all operations.
+    /// Write an HTML report with a map of the API, the progress over releases, and all operations.
     Html(HtmlArgs),
     /// Show which operations a new test uses while it runs, and which of them no test used before.
     ///
@@ -96,7 +96,7 @@ pub struct AddArgs {
     /// `live` with --listen.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
-    /// The release of the API server. Default: what the programs in the log say.
+    /// The release of the API server. Default: detected from the log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<Minor>,
     /// Add the operations in this OpenAPI description (`kubectl get --raw /openapi/v2`).
@@ -118,7 +118,7 @@ pub struct WebhookArgs {
     /// See `multibeam coverage policy --for webhook`.
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "7490", value_parser = address)]
     pub listen: Option<SocketAddr>,
-    /// Listen with TLS, and accept only certificates of this authority (PEM). Needed on all but loopback addresses.
+    /// Listen with TLS, and accept only certificates from this CA (PEM). Required except on loopback addresses.
     #[arg(long, value_name = "FILE", requires_all = ["listen", "cert", "key"])]
     pub ca: Option<PathBuf>,
     /// Certificate of the webhook (PEM).
@@ -165,7 +165,7 @@ pub struct SummaryArgs {
     /// What it is about.
     #[command(flatten)]
     pub scope: ScopeArgs,
-    /// Show a line for each of these.
+    /// Group the operations by this property.
     #[arg(long, value_name = "WHAT", value_enum)]
     pub by: Option<Grouping>,
 }
@@ -236,7 +236,7 @@ pub struct DiffArgs {
     /// A run or a release.
     #[arg(value_name = "BEFORE")]
     pub before: String,
-    /// Another one.
+    /// The run or release to compare with.
     #[arg(value_name = "AFTER")]
     pub after: String,
     /// Print JSON.
@@ -277,7 +277,7 @@ pub struct GateArgs {
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum GateFormat {
-    /// Text for people.
+    /// Human-readable text.
     Text,
     /// One JSON object.
     Json,
@@ -332,7 +332,7 @@ pub struct SqlArgs {
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum SqlFormat {
-    /// A table for people.
+    /// A human-readable table.
     Table,
     /// CSV, with the names of the columns in the first line.
     Csv,

@@ -32,7 +32,7 @@ pub struct DeployArgs {
     #[command(flatten)]
     pub(crate) clusters: ClusterArgs,
 
-    /// The container image with this program. Default tag: this program's version.
+    /// The Multibeam container image. Default tag: the version of this binary.
     #[arg(long, value_name = "IMAGE")]
     pub(crate) image: String,
 

@@ -36,10 +36,10 @@ pub struct DoctorArgs {
     #[arg(long)]
     pub pull: bool,
 
-    /// Also try what specs need: pods, the network, Services, DNS, admission, and controllers. This creates two
-    /// namespaces with up to 12 pods on a node, some as root or with host ports, and a webhook, a custom resource
-    /// definition, and a PersistentVolume. It takes a minute, or two on small nodes, and first waits for a cluster that
-    /// is starting. The pods use the agnhost image among those of --pull.
+    /// Also probe the features that specs need: pods, networking, Services, DNS, admission, and controllers. This
+    /// creates two namespaces with up to 12 pods per node, some as root or with host ports, and a webhook, a CRD,
+    /// and a PersistentVolume. It waits for a cluster that is starting, and then takes a minute, or two on small
+    /// nodes. The pods use the agnhost image from the list for --pull.
     #[arg(long)]
     pub probe: bool,
 

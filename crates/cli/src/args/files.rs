@@ -32,7 +32,7 @@ pub enum Example {
 /// `multibeam install`
 #[derive(Args, Debug)]
 pub struct InstallArgs {
-    /// Directory to copy the program to. It will be called `multibeam`.
+    /// Directory to copy the binary to, as `multibeam`.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
 }

@@ -16,7 +16,7 @@ PATH is a directory with the results of many runs: of Multibeam, Sonobuoy, Hydro
 of Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
 
 Exit status with --gate:
-  0  no test has begun to fail steadily
+  0  no test has started failing consistently
   1  at least one has; with --strict also an old failure, or a spec that has stopped running
   2  the newest runs are inconclusive
 
@@ -41,43 +41,44 @@ pub struct GridArgs {
     /// Show only tests whose name contains this text.
     #[arg(long, value_name = "TEXT")]
     pub spec: Option<String>,
-    /// Put all targets with the same value of this label together.
+    /// Group targets by the value of this label.
     #[arg(long, value_name = "KEY", conflicts_with_all = ["gate", "junit"])]
     pub by: Option<String>,
-    /// After how many failures in a row a test fails steadily.
+    /// Number of consecutive failures after which a test is failing consistently.
     #[arg(long, value_name = "NUMBER", default_value = "3", value_parser = at_least_one)]
     pub failures: usize,
-    /// After how many passes in a row it counts as fixed.
+    /// Number of consecutive passes after which a test counts as fixed.
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = at_least_one)]
     pub passes: usize,
-    /// How many of the newest runs decide the status of a target.
+    /// Number of recent runs that decide the status of a target.
     #[arg(long, value_name = "NUMBER", default_value = "10", value_parser = at_least_one)]
     pub recent: usize,
-    /// After how many hours without a run a target is stale.
+    /// Hours without a run after which a target is stale.
     #[arg(long, value_name = "HOURS", default_value = "192")]
     pub stale_after: u32,
-    /// A file with known failures and fixed tests, one in each line.
+    /// A file with known failures and fixed tests, one per line. Default: those recorded by the newest run of each
+    /// target.
     #[arg(long, value_name = "FILE")]
     pub notes: Option<PathBuf>,
-    /// Exit with 1 if tests have begun to fail steadily.
+    /// Exit with 1 for a regression, and with 2 if results are missing or inconclusive.
     #[arg(long)]
     pub gate: bool,
-    /// Print JSON: the whole grid, or with --gate what is new.
+    /// Print JSON: the whole grid, or with --gate the verdict and the changes.
     #[arg(long, conflicts_with_all = ["markdown", "github"])]
     pub json: bool,
-    /// Print what is new as Markdown.
+    /// Print the verdict and the changes as Markdown.
     #[arg(long, conflicts_with = "github")]
     pub markdown: bool,
-    /// Print annotations for GitHub, and add what is new to the summary of the job.
+    /// Print GitHub annotations, and add the verdict and the changes to the job summary.
     #[arg(long)]
     pub github: bool,
-    /// Also write a web page that needs no other files.
+    /// Also write a self-contained HTML report.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Also write a JUnit file for GitLab or Jenkins, in which only what fails the gate fails.
+    /// Also write a JUnit file for GitLab or Jenkins. Only tests that fail the gate are failures in it.
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// Also write an SVG badge with the status.
+    /// Also write an SVG badge with the status, or with --gate the verdict.
     #[arg(long, value_name = "FILE")]
     pub badge: Option<PathBuf>,
 }

@@ -12,8 +12,8 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         &[
             ("run", "Start a run, or resume one"),
             ("ginkgo", "Run suites with the flags of the ginkgo command"),
-            ("plan, list", "Show how long a run should take; list its specs"),
-            ("init, check", "Print an example of a run file; check one"),
+            ("plan, list", "Estimate how long a run will take; list its specs"),
+            ("init, check", "Print an example run file; validate one"),
         ],
     ),
     (
@@ -21,44 +21,44 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         &[
             ("status, attach", "Show the state of a run; follow it live"),
             ("logs", "Print the log of a run"),
-            ("runs, web", "List all runs; show them in a browser"),
-            ("stop, cancel", "Stop a run so that it can be resumed; end it for good"),
+            ("runs, web", "List all runs; serve the web UI"),
+            ("stop, cancel", "Stop a run so that it can be resumed; cancel it permanently"),
         ],
     ),
     (
         "Results",
         &[
-            ("results, report", "Write the files of a run; write its page, with why specs failed"),
-            ("merge, compare", "Make one run of shards; show how the results of targets differ"),
-            ("grid", "Show the history of tests: new, steady, and flaky failures"),
+            ("results, report", "Write the result files; generate the HTML report"),
+            ("merge, compare", "Merge shards into one run; compare the results of targets"),
+            ("grid", "Show the test history: regressions, failures, and flakes"),
             ("durations", "Show, export, or import how long specs took (also: history)"),
-            ("coverage", "Show which operations of the Kubernetes API tests use"),
+            ("coverage", "Show which Kubernetes API operations the tests use"),
             ("export", "Export results for Sonobuoy or TestGrid"),
         ],
     ),
     (
         "Certify",
         &[
-            ("verify, bundle", "Check results against the CNCF's rules; make a submission"),
-            ("sonobuoy, hydrophone", "Carry out a command line of one of these tools"),
+            ("verify, bundle", "Check results against the CNCF's rules; create a submission"),
+            ("sonobuoy, hydrophone", "Run Sonobuoy or Hydrophone commands unchanged"),
             ("conformance", "Show which tests a release of Kubernetes requires"),
         ],
     ),
     (
         "Clusters",
         &[
-            ("doctor, clean", "Say whether clusters are ready; remove what runs have left"),
+            ("doctor, clean", "Check cluster readiness; delete resources left by runs"),
             ("images", "List the images of a suite, or copy them to a mirror"),
         ],
     ),
     (
         "Services and set-up",
         &[
-            ("deploy", "Write the files that start the services on Kubernetes"),
+            ("deploy", "Generate Kubernetes manifests for the services"),
             ("coordinator, worker", "Start a service"),
             ("aggregator", "Start an aggregator, or manage a group of them"),
-            ("pki, install", "Make certificates; copy this program to a volume"),
-            ("completions, man", "Print completions for a shell; print manual pages"),
+            ("pki, install", "Generate certificates; copy this binary to a volume"),
+            ("completions, man", "Print shell completions; print man pages"),
         ],
     ),
 ];
@@ -70,8 +70,8 @@ const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
     ("file", "A run file, in place of flags for the suite and its clusters"),
     ("suite", "A Ginkgo test binary, or a release. Default: the cluster's release"),
     ("focus", "Run the specs whose name matches, such as '\\[sig-network\\]'"),
-    ("skip", "Leave out the specs whose name matches"),
-    ("mode", "Run a usual set of specs"),
+    ("skip", "Skip the specs whose name matches"),
+    ("mode", "Run a predefined set of specs"),
     ("processes", "Suite processes per cluster, or auto"),
     ("results", "Directory for the results"),
     ("registry", "A mirror of Kubernetes' images, such as localhost:5000/k8s"),
@@ -94,7 +94,7 @@ const RUN_FLAGS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Results", &["name", "label", "report_dir", "report_prefix"]),
-    ("Probe of the clusters", &["require_ready", "no_probe"]),
+    ("Cluster probe", &["require_ready", "no_probe"]),
     ("Follow", &["detach", "web", "json", "plain"]),
     ("Resume or repeat", &["resume", "force", "rerun_failed", "spec"]),
     ("Shards", &["target", "shard", "durations"]),
@@ -103,6 +103,10 @@ const RUN_FLAGS: &[(&str, &[&str])] = &[
     ("Snapshot", &["snapshot", "journal_pod"]),
     ("Services and TLS", &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];
+
+pub(super) fn command_names() -> impl Iterator<Item = &'static str> {
+    GROUPS.iter().flat_map(|(_, commands)| *commands).flat_map(|(names, _)| names.split(", "))
+}
 
 /// The template of `multibeam --help`.
 pub(super) fn overview() -> StyledStr {

@@ -35,7 +35,7 @@ impl RunLocation {
 /// Certificates.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TlsArgs {
-    /// Certificate of the certificate authority (PEM).
+    /// CA certificate (PEM).
     #[arg(long, value_name = "FILE", env = "MULTIBEAM_CA")]
     pub ca: Option<PathBuf>,
     /// Certificate of this service or user (PEM).

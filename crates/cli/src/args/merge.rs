@@ -12,8 +12,8 @@ use super::added::Added;
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Shards")]
 pub struct ShardArgs {
-    /// Only part I of N of the specs, such as 2/4. `multibeam merge` makes one run of the results of all parts.
-    /// Default: $MULTIBEAM_SHARD.
+    /// Select shard I of N, such as 2/4. `multibeam merge` combines the results of all shards. Default:
+    /// $MULTIBEAM_SHARD.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
     /// Divide the specs by the durations in this file, which `merge` writes. Default: $MULTIBEAM_DURATIONS, or
@@ -42,16 +42,16 @@ Examples:
   multibeam merge shard-1 shard-2                      # the results of two shards
   multibeam merge artifacts --durations durations.csv  # and keep the durations for the next night")]
 pub struct MergeArgs {
-    /// Directories, and zip or tar archives, with the results of the jobs somewhere in them.
+    /// Directories, zip files, or tar archives to search for job results.
     #[arg(value_name = "PATH", required = true)]
     pub paths: Vec<PathBuf>,
-    /// Directory that gets the merged run.
+    /// Directory to write the merged run to.
     #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS_DIR, env = "MULTIBEAM_RESULTS")]
     pub results: PathBuf,
     /// Add the durations of the specs to this file, for `run --durations`.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
-    /// The run is incomplete unless it has this many targets. Only this or --file shows that all jobs of one are missing.
+    /// Expected number of targets. Without this or --file, a target whose jobs left no results goes unnoticed.
     #[arg(long, value_name = "N")]
     pub targets: Option<usize>,
     /// Print run.json instead of the summary.

@@ -15,13 +15,13 @@ pub struct PkiArgs {
 /// What to make.
 #[derive(Debug, Subcommand)]
 pub enum PkiCommand {
-    /// Make a certificate authority.
+    /// Create a certificate authority (CA).
     Ca {
         /// Directory to write it to.
         #[arg(long, value_name = "DIR", default_value = "pki")]
         dir: PathBuf,
     },
-    /// Make a certificate for a service or user.
+    /// Issue a certificate for a service or user.
     Issue {
         /// Who the certificate is for.
         #[arg(value_enum)]

@@ -18,17 +18,17 @@ Examples:
   multibeam report 202601010000_sonobuoy_*.tar.gz      # results of Sonobuoy
   multibeam report report.json -o /tmp/report.html     # what `ginkgo --json-report` has written")]
 pub struct ReportArgs {
-    /// Runs and results that get a page. Default: the newest run.
+    /// Runs or results to generate reports for. Default: the newest run.
     #[arg(value_name = "RUN")]
     pub runs: Vec<String>,
     /// Directory with the results of runs.
     #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS_DIR, env = "MULTIBEAM_RESULTS")]
     pub results: PathBuf,
-    /// Write the page to this file. Works for one run at a time.
+    /// Write the HTML report to this file. Works for one run at a time.
     #[arg(short, long, visible_alias = "html", value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Instead of the page, print annotations for GitHub Actions, and add a summary to $GITHUB_STEP_SUMMARY. Works
-    /// for runs of Multibeam.
+    /// Instead of HTML, print annotations for GitHub Actions, and add a summary to $GITHUB_STEP_SUMMARY. Works for
+    /// Multibeam runs.
     #[arg(long, conflicts_with = "output")]
     pub github: bool,
 }

@@ -26,7 +26,7 @@ pub struct PlanArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
-    /// Also write the plan as an HTML page that needs no other files.
+    /// Also write the plan as a self-contained HTML report.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
     /// Use the specs that this mode selects. The run file must not select specs itself.
@@ -123,7 +123,7 @@ pub struct RunArgs {
     #[arg(long)]
     pub plain: bool,
 
-    /// Resume a run that has not ended. Default: the newest one. Specs that have a result are not run again.
+    /// Resume an unfinished run. Default: the newest one. Specs that have a result are not run again.
     #[arg(long, value_name = "RUN", conflicts_with_all = ["file", "rerun_failed"],
           conflicts_with_all = INSTEAD_OF_A_FILE)]
     pub resume: Option<Option<String>>,
@@ -145,12 +145,12 @@ pub struct RunArgs {
     #[arg(long, value_parser = clap::value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
 
-    /// End the run if the probe beside its first specs finds that a cluster is broken.
+    /// Stop the run if the probe finds that a cluster is broken.
     #[arg(long, conflicts_with_all = ["resume", "no_probe"])]
     pub require_ready: bool,
 
-    /// Do not probe the clusters of Kubernetes' suite. The probe creates two namespaces with up to 12 pods on a node,
-    /// some as root or with host ports, and a webhook, a custom resource definition, and a PersistentVolume.
+    /// Do not probe the clusters when running Kubernetes' suite. The probe creates two namespaces with up to 12
+    /// pods per node, some as root or with host ports, and a webhook, a CRD, and a PersistentVolume.
     #[arg(long, conflicts_with = "resume")]
     pub no_probe: bool,
 

@@ -56,7 +56,7 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "REGEX")]
     pub focus: Vec<String>,
 
-    /// Leave out the specs whose name matches this Go regular expression. Can be repeated.
+    /// Skip the specs whose name matches this Go regular expression. Can be repeated.
     #[arg(long, value_name = "REGEX")]
     pub skip: Vec<String>,
 
@@ -68,7 +68,7 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
     pub label: Vec<(String, String)>,
 
-    /// The name of the run and, if it has one target, of that.
+    /// Name of the run. Also names the target if there is only one.
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
 
@@ -105,12 +105,12 @@ pub struct SelectionArgs {
 /// A fixed place for reports.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ReportDirArgs {
-    /// Also put junit_01.xml here, and all that the suite writes to its own --report-dir, such as the logs of a
-    /// failed spec's pods.
+    /// Also write junit_01.xml here, with the files from the suite's own --report-dir, such as pod logs of failed
+    /// specs.
     #[arg(long, value_name = "DIR")]
     pub report_dir: Option<PathBuf>,
 
-    /// Call that file junit_<PREFIX>01.xml.
+    /// Name the JUnit file junit_<PREFIX>01.xml.
     #[arg(long, value_name = "PREFIX", requires = "report_dir")]
     pub report_prefix: Option<String>,
 }

@@ -25,7 +25,7 @@ Examples:
   multibeam man | man -l -
   multibeam man ~/.local/share/man/man1     # then `man multibeam-run`")]
 pub struct ManArgs {
-    /// Directory to write a page for each command to. Default: print the page of `multibeam`.
+    /// Directory to write all man pages to. Default: print the man page of `multibeam`.
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
 }

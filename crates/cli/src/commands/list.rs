@@ -8,6 +8,7 @@ use multibeam_runner::run_file::origin::Origin;
 use multibeam_runner::suites::discovery::{SEED, discover_all, distinct};
 use multibeam_runner::suites::releases::fetch;
 
+use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, ListArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
@@ -32,7 +33,10 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
         fetch(&mut loaded, &notices()).await?;
         Ok::<_, CliError>((loaded, shards, targets))
     };
-    let (loaded, shards, targets) = block_on(loading).or_fail(Exit::ENVIRONMENT)??;
+    let (loaded, shards, targets) =
+        block_on(loading).or_fail(Exit::ENVIRONMENT)?.map_err(|error| {
+            with_run_file(error, "list", args.file.is_none() && args.selection.is_empty())
+        })?;
     let run = &loaded.run;
     let seed = args.seed.or(run.seed).unwrap_or(SEED);
     let suites = distinct(run, &targets);

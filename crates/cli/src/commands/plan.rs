@@ -21,6 +21,7 @@ use multibeam_runner::shards::{Settings, Shard, Sharding};
 use multibeam_runner::suites::discovery::{SEED, catalogs};
 use multibeam_runner::suites::releases::fetch;
 
+use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, PlanArgs};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
@@ -47,7 +48,9 @@ pub(super) fn run(
         fetch(&mut loaded, &notices()).await?;
         Ok::<_, CliError>((loaded, shared))
     };
-    let (loaded, shared) = block_on(loading).or_fail(Exit::ENVIRONMENT)??;
+    let (loaded, shared) = block_on(loading).or_fail(Exit::ENVIRONMENT)?.map_err(|error| {
+        with_run_file(error, "plan", args.file.is_none() && args.selection.is_empty())
+    })?;
     let history =
         recall(&(&args.location).into(), loaded.results_at(&(&args.location).into()), &notices())?;
     let history = shared.add_to(history);

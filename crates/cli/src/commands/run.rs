@@ -6,6 +6,7 @@ use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
 use multibeam_web::{Source, serve_during};
 
 use crate::args::added::Added;
+use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, RunArgs};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
@@ -49,7 +50,7 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
         ),
         (.., Some(file)) => Run::from_file(file),
         _ if args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty() => {
-            return Err(nothing_named().into());
+            return Err(with_run_file(nothing_named().into(), "run", true));
         }
         _ => Run::from_selection((&args.selection).into()),
     };

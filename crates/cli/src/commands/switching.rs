@@ -27,7 +27,7 @@ async fn carry_out(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
         _ = signals.asked() => {
             let ends = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
             Err(CliError::environment("interrupted")
-                .hint(format!("a run that has started goes on; `{ends}` ends it")))
+                .hint(format!("a run that has started continues; `{ends}` ends it")))
         }
     }
 }

@@ -13,7 +13,7 @@ pub(super) async fn run(args: WebArgs) -> Result<Exit, CliError> {
     let source = Source::at((&args.location).into(), notices()).await?;
     let mut signals = signals()?;
     let asked = async {
-        say("press Ctrl-C to stop; runs go on");
+        say("press Ctrl-C to stop; runs continue");
         signals.asked().await;
         Ok(Exit::SUCCESS)
     };

@@ -75,7 +75,7 @@ pub(crate) async fn go_on(
         return Err(CliError::Printed(code.map_or(Exit::ENVIRONMENT, Exit)));
     }
     let run = directory.name();
-    say("the run goes on in the background; follow it with");
+    say("the run continues in the background; follow it with");
     say(format_args!("  {}", command(&["attach", &run], RunAt::Here(directory.results()))));
     print_line(format_args!("{run}"))?;
     Ok(Exit::SUCCESS)

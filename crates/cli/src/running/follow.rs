@@ -149,7 +149,7 @@ async fn show<T>(
                         view.finish(handle.status()).map_err(output)?;
                         return Ok(Shown::UntilLeft);
                     }
-                    // The run goes on without this program.
+                    // The run continues without this program.
                     CtrlC::Cancels if asked == Asked::Hangup => return Err(UNWATCHED),
                     CtrlC::Stops(resume) if !has_had_signal && (stopping_for.is_zero() || asked != Asked::Terminate) => {
                         (is_stopping, has_had_signal) = (true, true);

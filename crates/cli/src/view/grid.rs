@@ -178,7 +178,7 @@ fn said(test: &TestNews) -> (Role, String) {
 
 fn one_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
     let tests = count(cause.tests.len(), "test");
-    let how = if cause.steady { "steadily" } else { "for the first time" };
+    let how = if cause.steady { "consistently" } else { "for the first time" };
     let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
     let mut line = Line::of(Role::Bold, &format!("{tests} {fails} {how}"));
     if let Some(explanation) = &cause.explanation {
@@ -256,14 +256,14 @@ ipvs      failing  2 of 5     night-2, 3d12h ago
   ✗✗✗✓✓  fails 3×    [sig-network] Services…ld serve should serve  [Conformance]
   ✓✗✓✓✓  1 of 5      flaky
 
-1 test fails steadily: mode=ipvs
+1 test fails consistently: mode=ipvs
   fails in the only target with mode=ipvs, but not in the other one
   ✗ [sig-network] Services should…serve should serve should serve  [Conformance]
   | late\\u{1b}[2J
   | no pod
 
 ipvs: 1 test fails consistently (hint: fix the tests, or list them as known failures)
-1 test has begun to fail steadily
+1 test has started failing consistently
 ";
         assert_eq!(String::from_utf8(out).unwrap(), expected);
     }

@@ -36,9 +36,9 @@ fn a_gate_fails_for_new_steady_failures_and_says_it_everywhere() {
     for expected in [
         "ipvs      failing  2 of 5 ",
         "  ✗✗✗✓✓  fails 3×    serves\n",
-        "1 test fails steadily: kube-proxy=ipvs\n",
+        "1 test fails consistently: kube-proxy=ipvs\n",
         "  | late after 5s",
-        "\n1 test has begun to fail steadily\n",
+        "\n1 test has started failing consistently\n",
     ] {
         assert!(text.contains(expected), "{expected:?} in\n{text}");
     }
@@ -53,7 +53,7 @@ fn a_gate_fails_for_new_steady_failures_and_says_it_everywhere() {
         "{text}"
     );
     let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap();
-    assert!(read("summary.md").starts_with("## 1 test has begun to fail steadily\n"));
+    assert!(read("summary.md").starts_with("## 1 test has started failing consistently\n"));
     assert_eq!(read("gate.xml").matches("<failure").count(), 1);
     assert!(read("badge.svg").contains("3 targets: 1 failing"));
     // A failure links to the page of its run, where there is one.

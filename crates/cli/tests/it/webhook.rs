@@ -72,7 +72,8 @@ fn the_recipe_tells_the_news_and_ends_as_the_gate_does() {
     let (status, text) = follow(at, 200);
     assert_eq!((status, follow(at, 500).0), (1, 1));
     assert!(
-        text.contains("1 test has begun to fail steadily") && text.contains("&lt;!channel&gt;"),
+        text.contains("1 test has started failing consistently")
+            && text.contains("&lt;!channel&gt;"),
         "{text}"
     );
 }

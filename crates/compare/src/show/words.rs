@@ -190,11 +190,11 @@ fn steadiness(kind: &Steadiness) -> String {
             times(*retried)
         ),
         Steadiness::New { passed: 0 } => {
-            "new: it has never passed, but is not steady yet".to_owned()
+            "new: it has never passed, but is not consistent yet".to_owned()
         }
         Steadiness::New { passed } => format!("new: passed in {}", count(*passed, "earlier run")),
         Steadiness::Since { run, failed } => {
-            format!("steady since {run}: failed {}", times(*failed))
+            format!("consistent since {run}: failed {}", times(*failed))
         }
         Steadiness::Steady { failed } => format!("steady: failed {}", times(*failed)),
         Steadiness::Unknown => "no earlier result".to_owned(),

@@ -367,7 +367,7 @@ impl Process {
 
 fn unknown_protocol(error: MessageError) -> Error {
     let why = error.explain(None);
-    Error::input(format!("a suite process cannot go on: {why}"))
+    Error::input(format!("a suite process cannot continue: {why}"))
 }
 
 /// What a process prints outside of its reports.

@@ -11,7 +11,7 @@ pub enum ReadError {
     /// The file is incomplete, damaged, or not a catalog.
     #[error("expected a stored catalog")]
     Json(#[from] serde_json::Error),
-    /// Written by another version of this program.
+    /// Written by another version of multibeam.
     #[error("expected a catalog of format {FORMAT}, got {found}")]
     Format {
         /// Format of the file.

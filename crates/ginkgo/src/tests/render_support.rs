@@ -13,7 +13,7 @@ use crate::report::parse_reports;
 use crate::version::Version;
 
 /// The versions that the suites and the oracle are built with.
-pub(crate) fn versions() -> [Version; 7] {
+pub(crate) fn versions() -> [Version; 8] {
     assert_eq!(Version::parse(suites::NEWEST), Some(Version::NEWEST));
     suites::VERSIONS.map(|version| Version::parse(version).unwrap())
 }

@@ -1,4 +1,4 @@
-//! Judges a test by its results over many runs, such as whether it fails steadily or is flaky.
+//! Judges a test by its results over many runs, such as whether it fails consistently or is flaky.
 
 use multibeam_reader::trend::{Judgement, Mark, Rules, Seen, Trend, judge, marks};
 
@@ -8,7 +8,7 @@ use crate::results::Sign;
 /// What the results of a test say. Runs are named by their place in the series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It fails steadily.
+    /// It fails consistently.
     Steady {
         /// How often it has failed since then.
         failures: usize,
@@ -19,7 +19,7 @@ pub enum State {
         /// Whether it began to fail after the first run that there is.
         is_new: bool,
     },
-    /// It fails, and has not before, but not often enough to be steady.
+    /// It fails, and has not before, but not often enough to be consistent.
     New {
         /// How often in a row.
         failures: usize,
@@ -51,7 +51,7 @@ pub(super) struct Judge<'a> {
 // === impl State ===
 
 impl State {
-    /// Whether the test fails steadily.
+    /// Whether the test fails consistently.
     #[must_use]
     pub fn is_steady(self) -> bool {
         matches!(self, Self::Steady { .. })

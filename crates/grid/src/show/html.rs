@@ -112,7 +112,7 @@ fn objections(all: &[Objection]) -> Markup {
 fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>) -> Markup {
     html! {
         @for (cause, number) in causes.iter().zip(first_number..) {
-            @let how = if cause.steady { "steadily" } else { "for the first time" };
+            @let how = if cause.steady { "consistently" } else { "for the first time" };
             @let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
             @let what = format!("{} {fails} {how}", count(cause.tests.len(), "test"));
             @let heading = match &cause.explanation {
@@ -239,7 +239,7 @@ fn legend(grid: &Grid<'_>) -> Markup {
     html! {
         p.signs { @for (look, meaning) in signs { (badge(look, meaning)) } }
         p {
-            "The newest run is on the left. A test fails steadily after " (count(rules.failures, "failure"))
+            "The newest run is on the left. A test fails consistently after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
             (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a steady "
             "failure do not count for that. In older runs, a line continues the sign before it."

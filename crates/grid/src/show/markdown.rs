@@ -61,7 +61,7 @@ impl News {
 
 fn one_cause(out: &mut String, cause: &Cause) {
     let what = count(cause.tests.len(), "test");
-    let how = if cause.steady { "steadily" } else { "for the first time" };
+    let how = if cause.steady { "consistently" } else { "for the first time" };
     let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
     let explanation = cause.explanation.as_deref().map(|text| format!(": {}", code(text)));
     let _ = writeln!(out, "### {what} {fails} {how}{}\n", explanation.unwrap_or_default());

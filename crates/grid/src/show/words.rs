@@ -26,9 +26,9 @@ pub fn verdict(digest: &Digest) -> String {
     tests.sort_unstable();
     tests.dedup();
     match (digest.verdict, tests.len()) {
-        (Verdict::Failed, 1) => "1 test has begun to fail steadily".to_owned(),
-        (Verdict::Failed, tests) => format!("{tests} tests have begun to fail steadily"),
-        (Verdict::Passed, _) => "no test has begun to fail steadily".to_owned(),
+        (Verdict::Failed, 1) => "1 test has started failing consistently".to_owned(),
+        (Verdict::Failed, tests) => format!("{tests} tests have started failing consistently"),
+        (Verdict::Passed, _) => "no test has started failing consistently".to_owned(),
         (Verdict::Unknown, _) => {
             let unclear = digest.deciding().find_map(|target| {
                 let reason = target.unclear.as_ref()?;
@@ -45,7 +45,7 @@ impl News {
     #[must_use]
     pub fn sentence(&self) -> String {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
-            return "no test fails steadily or has stopped running, except for known ones"
+            return "no test fails consistently or has stopped running, except for known ones"
                 .to_owned();
         }
         if let Some(first) =
@@ -101,8 +101,8 @@ pub fn change(change: &Change) -> String {
 #[must_use]
 pub fn heading(kind: Kind) -> &'static str {
     match kind {
-        Kind::Failing => "Begun to fail steadily",
-        Kind::New => "Failing, but not often enough to be steady",
+        Kind::Failing => "Regressions",
+        Kind::New => "Failing, but not often enough to be consistent",
         Kind::Flaky => "Flaky",
         Kind::Old => "Failing since the first run",
         Kind::Known => "Known failures",

@@ -104,7 +104,7 @@ fn a_smaller_selection_becomes_the_usual_one() {
 }
 
 #[test]
-fn a_test_that_failed_steadily_before_does_not_fail_for_the_first_time() {
+fn a_test_that_failed_consistently_before_does_not_fail_for_the_first_time() {
     look(&of(&[("a", "PFFFPFF")]), |_, digest| {
         assert_eq!((digest.targets[0].tests[0].kind, digest.causes.len()), (Kind::Flaky, 0));
     });

@@ -16,8 +16,8 @@ fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
     look(&matrix(), |grid, digest| {
         let page = html::page(grid, digest, &link);
         for expected in [
-            "1 test has begun to fail steadily.",
-            "1 test fails steadily: mode=ipvs</h3>",
+            "1 test has started failing consistently.",
+            "1 test fails consistently: mode=ipvs</h3>",
             "suite: v1.36.0 → v1.36.1",
             "1 test never failed",
             "href=\"r4/index.html?find=[sig-net] serves &lt;x&gt;\"",

@@ -38,7 +38,7 @@ impl Logins {
     pub(super) async fn find(files: &[PathBuf], host: &str) -> Self {
         let (files, host) = (files.to_owned(), host.to_owned());
         let found = tokio::task::spawn_blocking(move || Self::read(&files, &host));
-        let problem = " (the program that keeps the login does not answer)";
+        let problem = " (the credential helper does not answer)";
         match tokio::time::timeout(HELPER, found).await {
             Ok(Ok(found)) => found,
             _ => Self { by_path: BTreeMap::new(), problem },
@@ -97,9 +97,7 @@ impl Logins {
             Ok(DockerCredential::IdentityToken(_)) => {
                 " (the stored login is an identity token, which is not supported: log in with a name and a password)"
             }
-            Err(E::HelperCommunicationError) => {
-                " (the program that keeps the login cannot be started)"
-            }
+            Err(E::HelperCommunicationError) => " (the credential helper cannot be started)",
             // Helpers also fail when they have no login.
             Err(E::HelperFailure { .. } | E::NoCredentialConfigured) => return,
             Err(_) => UNREADABLE,

@@ -37,7 +37,7 @@ pub(crate) enum TlsError {
     )]
     NoAuthority,
     #[error(
-        "the kubeconfig names no `certificate-authority`, and this host has no list of trusted authorities (hint: add one to the kubeconfig, or set SSL_CERT_FILE)"
+        "the kubeconfig names no `certificate-authority`, and this host has no list of trusted CAs (hint: add one to the kubeconfig, or set SSL_CERT_FILE)"
     )]
     NoSystemAuthorities,
     #[error("the client certificate holds no certificate, expected PEM")]

@@ -43,7 +43,7 @@ pub(super) struct Packed {
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
     /// The file cannot be read.
-    #[error("cannot read the program {path}")]
+    #[error("cannot read the binary {path}")]
     Unreadable {
         /// The file.
         path: PathBuf,

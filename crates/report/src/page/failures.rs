@@ -80,7 +80,7 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
         @for card in &cards { div data-group="" { (card) } }
         (retried(run))
         @if !budget.is_left() {
-            p { "The page has no room for the details of all failures. They are in the e2e.log of each target." }
+            p { "Some failure details were omitted to keep this report small. They are in the e2e.log of each target." }
         }
     }
 }

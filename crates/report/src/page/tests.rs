@@ -278,7 +278,7 @@ fn the_chart_has_the_plan_and_when_things_went_wrong() {
     }
     let text = text(&page);
     for part in [
-        "4.0s, against 1m00s in the plan, which goes on beyond the chart",
+        "4.0s, against 1m00s in the plan, which extends beyond the chart",
         "t, 2s to 4s: the API server was not ready (&lt;503&gt;)",
         "t, 3s: a worker was gone (w)",
         "idle, 00:00:01 UTC: the cluster was given up",

@@ -47,7 +47,7 @@ pub(crate) static PODS: Object = Object {
             Ty::List { item: &TEXT, min: 0 },
             "Secrets in the existing namespace with logins for the registry of the image.",
         ),
-        optional("cpu", Ty::Scalar, "Processor time that each pod requests. Default 100m."),
+        optional("cpu", Ty::Scalar, "CPU request of each pod. Default 100m."),
         optional("memory", Ty::Text, "Memory that each pod requests. Default 512Mi."),
         optional(
             "program",

@@ -77,12 +77,14 @@ fn first_limit_text(
     let why = free.map_or(
         "no usable node is known".to_owned(),
         |Capacity { millicores, memory, pods, .. }| {
-            let how = if measured.is_some() { "free" } else { "assumed" };
+            let how = if measured.is_some() { "available" } else { "assumed" };
             let processors = f64::from(millicores) / 1000.0;
-            format!("{how}: {processors:.1} processors, {}, {pods} pods", size(memory))
+            format!("{processors:.1} CPUs, {}, and {pods} pods {how}", size(memory))
         },
     );
     let (who, first) = (list(clusters), Bounds::of(free).first);
     let shared = if clusters.len() > 1 { " share a host" } else { "" };
-    format!("{who}{shared}: at first {first} busy specs at once, or more that mostly wait ({why})")
+    format!(
+        "{who}{shared}: starting with {first} concurrent specs, more if they are mostly idle ({why})"
+    )
 }

@@ -187,7 +187,7 @@ fn is_of_unknown_kind(error: &serde_json::Error) -> bool {
 
 fn unreadable(what: &str) -> Error {
     Error::environment(format!("cannot read an update from the coordinator: {what}"))
-        .hint("does it have the same version as this program?")
+        .hint("does it have the same version as this binary?")
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ pub(crate) struct Options {
     pub(super) snapshot: bool,
     /// Empty for the suite's busybox.
     pub(super) journal_pod: Option<String>,
-    pub(super) notes: Option<PathBuf>,
+    pub(crate) notes: Option<PathBuf>,
     pub(super) repeat: Option<u32>,
     pub(crate) confirm_failures: bool,
     pub(super) confirm_specs: Option<u32>,

@@ -91,7 +91,7 @@ const TABLE: [Row; 15] = [
     refused(
         Limit::OtherTries,
         "a change of `--confirm-specs` or `--confirm-timeout` with `--resume`",
-        "the coordinator starts the tries that a run began with",
+        "the coordinator runs the retries that were set at submission",
         "leave it out",
     ),
     refused(

@@ -170,7 +170,7 @@ impl Pods {
     }
 }
 
-/// Starts the workers of all clusters. A run goes on without those that fail, if each target has another one.
+/// Starts the workers of all clusters. A run continues without those that fail, if each target has another one.
 async fn begin_all(
     spec: &RunSpec,
     common: &Arc<Common>,
@@ -196,7 +196,7 @@ async fn begin_all(
     let _ = notices.announce(error);
     let places = common.places.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for (_, cluster) in (0..).zip(&spec.clusters).filter(|(index, _)| !has_workers(index)) {
-        notices.warn(format_args!("the run goes on without {}", cluster.name));
+        notices.warn(format_args!("the run continues without {}", cluster.name));
         if let Some(place) = places.iter().find(|place| place.name() == cluster.name) {
             // What stays is named when the run ends.
             let _ = place.remove(Duration::ZERO).await;

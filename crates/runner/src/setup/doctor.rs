@@ -311,7 +311,7 @@ async fn try_one(
     let room = Room::read(cluster, Company::Nobody).await;
     if room.is_short {
         notices.info(format_args!(
-            "{}: nodes have few places for pods, so the checks take turns",
+            "{}: nodes have little pod capacity, so the checks run one after another",
             cluster.name()
         ));
     }

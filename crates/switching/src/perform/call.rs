@@ -54,7 +54,7 @@ pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<Strin
         .await
         .map_err(|error| Error::environment("cannot call multibeam").caused_by(error))?;
     if status.code() == Some(READER_GONE.into()) {
-        return Err(Error::environment("nobody reads the output any more, and the run goes on"));
+        return Err(Error::environment("nobody reads the output any more, and the run continues"));
     }
     Ok(status.success().then_some(text))
 }

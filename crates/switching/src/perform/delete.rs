@@ -142,7 +142,7 @@ async fn until_gone(
         let names = list(&Vec::from_iter(left.into_iter().map(|namespace| namespace.name)));
         if begun.elapsed() >= limit {
             return Err(Error::environment(format!(
-                "the time to wait is over, and these namespaces are still terminating: {names}"
+                "timed out waiting, and these namespaces are still terminating: {names}"
             ))
             .hint("`kubectl describe namespace` shows what holds them"));
         }

@@ -98,7 +98,7 @@ pub(super) async fn wait(current: &Current, how: &Wait, notices: &Notices) -> Re
         run.results()
     };
     let late =
-        |_| Error::environment("the time to wait is over, and the run goes on").hint(hint(current));
+        |_| Error::environment("timed out waiting, and the run continues").hint(hint(current));
     let found = tokio::time::timeout(how.limit, ended).await.map_err(late)??;
     let conclusion = conclude(&found)?;
     if !conclusion.is_complete() {

@@ -13,7 +13,7 @@ use super::flags::{Flags, Syntax, expected, refused};
 use crate::request::{Action, Images, Place, Request, Tool, Translated, Wait};
 
 const HELP: &str = "\
-Hydrophone's command line, carried out by Multibeam. See docs/switching.md.
+Hydrophone's commands, run by Multibeam. See docs/switching.md.
 
 Usage: hydrophone [--conformance | --focus REGEX | --cleanup | --list-images | --continue] [flags]
 

@@ -12,7 +12,7 @@ use super::sonobuoy_run::{DAY, USUAL, release, run, wait};
 use crate::request::{Action, Images, Place, Request, ResultsMode, ResultsQuery, Tool, Translated};
 
 const HELP: &str = "\
-Sonobuoy's command line, carried out by Multibeam. See docs/switching.md.
+Sonobuoy's commands, run by Multibeam. See docs/switching.md.
 
 Commands:
   run        Start a run in the background: --mode, --e2e-focus, --e2e-skip, --plugin, --wait, ...

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::link::Received;
 use super::runs::Runs;
-use super::starts::ToProcess;
+use super::start_queue::ToProcess;
 use super::teardown::Teardowns;
 use super::{Agent, lease};
 

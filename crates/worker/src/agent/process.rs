@@ -26,7 +26,7 @@ use tracing::Instrument as _;
 use self::hung::HungWatch;
 use super::executions::Executions;
 use super::start::{Context, StartError, Started, start};
-use super::starts::{self, Inbox, Starts, ToProcess, TurnRequest};
+use super::start_queue::{self, Inbox, Starts, ToProcess, TurnRequest};
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::spool::Loss;
 use crate::suite::last_words::ErrorPipe;
@@ -70,7 +70,7 @@ pub(super) async fn run(
     };
     context.start.serial_share.extend(stand_in);
     let mut inbox = Inbox::new(inbox);
-    let (turn, node_flags) = starts::turn_after(node_flags, queue, &mut inbox).await.unzip();
+    let (turn, node_flags) = start_queue::turn_after(node_flags, queue, &mut inbox).await.unzip();
     let started = match node_flags {
         Some(node_flags) => start(&context, node_flags).await,
         None => Err(StartError::Stopped),
@@ -128,7 +128,7 @@ pub(super) async fn run(
     };
     shell.starting = turn.map(|turn| {
         shell.waits.spawn(async move {
-            tokio::time::sleep(starts::LONGEST).await;
+            tokio::time::sleep(start_queue::LONGEST).await;
             drop(turn);
             Done::Answered
         })

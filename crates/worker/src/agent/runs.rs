@@ -34,7 +34,7 @@ use super::gauge::Gauge;
 use super::holds::{Holds, directories_of_processes};
 use super::prepare::DiscoveryTools;
 use super::shared::Shared;
-use super::starts::ToProcess;
+use super::start_queue::ToProcess;
 use super::tell::RemarkSender;
 use super::uploads::Uploads;
 use super::{AgentConfig, Setup, lease};

@@ -140,7 +140,10 @@ impl Shared {
         let facts = serde_json::to_vec(&facts).unwrap_or_default();
         let sent = self.files.send(run, *target, CLUSTER_JSON, facts.into(), UPLOAD_TIMEOUT).await;
         if let Err(status) = sent {
-            tracing::warn!(error = status.message(), "cannot send what the cluster is made of");
+            tracing::warn!(
+                error = status.message(),
+                "cannot send the cluster versions and components"
+            );
         }
     }
 

@@ -398,3 +398,20 @@ fn install_copies_the_program_for_other_containers() {
     let ended = scratch.run(["install", "file"]).expect(3);
     assert!(ended.stderr.contains("file:\nerror: "), "{}", ended.stderr);
 }
+
+#[test]
+fn a_wrong_command_line_shows_what_to_type() {
+    let scratch = Scratch::new();
+    assert!(scratch.run(["rnu"]).expect(3).stderr.contains("exists: 'run'"));
+    for has_file in [false, true] {
+        for command in ["run", "check", "plan", "list"] {
+            let said = scratch.run([command]).expect(3).stderr;
+            assert_eq!(
+                said.contains(&format!("multibeam {command} -f run.yaml")),
+                has_file,
+                "{said}"
+            );
+        }
+        scratch.write("run.yaml", "");
+    }
+}

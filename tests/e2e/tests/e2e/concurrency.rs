@@ -46,7 +46,7 @@ fn auto_says_what_it_begins_with_and_runs_everything() {
         .target("t", &["a"]);
     let (ended, results) = scratch.run_to_end(file);
     let ended = ended.expect(0);
-    assert!(ended.stderr.contains("a: at first 4 busy specs at once"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("a: starting with 4 concurrent specs"), "{}", ended.stderr);
     assert!(results.report("t").suite_succeeded);
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);

@@ -247,7 +247,7 @@ fn slow_a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() 
     let file = file(1000, &[&east, &west]).set(&["pods", "namespace"], "prepared");
     let ended = start(&scratch, file).wait().expect(0);
     for text in
-        ["cluster `west`: not allowed", "the run goes on without west", "delete pods -n prepared"]
+        ["cluster `west`: not allowed", "the run continues without west", "delete pods -n prepared"]
     {
         assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
     }

@@ -116,7 +116,7 @@ fn only_failures_of_one_test_in_a_row_are_steady() {
         same_message.path(),
         &[],
         1,
-        "1 test fails steadily\n  ✗ a\n  | late\n\n1 test fails for the first time\n  ✗ b\n",
+        "1 test fails consistently\n  ✗ a\n  | late\n\n1 test fails for the first time\n  ✗ b\n",
     );
 }
 
@@ -201,7 +201,7 @@ fn compare_and_grid_call_the_same_history_steady() {
     }
     gate(home.path(), &[], 1, "fails 3×");
     let text = crate::common::run(&mut compare).1;
-    assert!(text.contains("steady since job/10: failed 3 times"), "{text}");
+    assert!(text.contains("consistent since job/10: failed 3 times"), "{text}");
 }
 
 #[test]

@@ -173,7 +173,7 @@ impl<'a> Start<'a> {
         })
     }
 
-    /// The flags with which the suite goes on without the nodes that are not usable now.
+    /// The flags with which the suite continues without the nodes that are not usable now.
     pub(super) fn flags(&self) -> Vec<String> {
         if self.usable() == 0 {
             return Vec::new();

@@ -26,7 +26,7 @@ const NO_SECOND_WAIT: &str = "--node-schedulable-timeout=1s";
 /// How the suite has to start after the wait.
 #[derive(Clone, Debug, Default)]
 pub struct Awaited {
-    /// The flags with which it goes on without some nodes.
+    /// The flags with which it continues without some nodes.
     pub flags: Vec<String>,
     /// How many nodes can run the pods of specs.
     pub usable_nodes: usize,
@@ -82,7 +82,7 @@ pub async fn await_start<Said: Future<Output = ()>>(
             say(format!("cluster {name} is not ready: no node has become usable")).await;
         } else if announced.is_some() && !flags.is_empty() {
             say(format!(
-                "cluster {name}: the suite goes on without some nodes, with {}",
+                "cluster {name}: the suite continues without some nodes, with {}",
                 flags.join(" ")
             ))
             .await;

@@ -138,7 +138,7 @@ const VERSION: u32 = 1;
 /// A stored baseline of a format that this program does not know.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the baseline has format version {0}, expected {VERSION} (hint: it was written by another version of this program)"
+    "the baseline has format version {0}, expected {VERSION} (hint: it was written by another version of multibeam)"
 )]
 pub struct UnknownFormat(u32);
 

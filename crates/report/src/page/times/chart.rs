@@ -54,7 +54,7 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
             "From " (clock(start)) " to " (clock(to)) " UTC: " (span(to - start))
             @if let Some(planned) = planned_end {
                 ", against " (span(planned - start)) " in the plan"
-                @if planned > end { ", which goes on beyond the chart" }
+                @if planned > end { ", which extends beyond the chart" }
             }
             ". " span.on-screen { "Point at a bar, or use the arrow keys, to see what it is." }
         }

@@ -43,7 +43,7 @@ pub(crate) struct Ledger {
     pub(crate) resumed: bool,
     /// Every hand-out, in order.
     pub(crate) handed_out: Vec<(AttemptId, ProcessId)>,
-    /// Attempts with a report, and attempts after which their process goes on without a seal.
+    /// Attempts with a report, and attempts after which their process continues without a seal.
     pub(crate) reported: BTreeSet<AttemptId>,
     pub(crate) let_go: BTreeSet<AttemptId>,
     /// Attempts that were sealed with a skip. One that is returned now was reopened.

@@ -55,7 +55,7 @@ impl Shell {
     /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
     pub(super) async fn refuse(&mut self, error: &MessageError) {
         let why = error.explain(self.context.target.catalog.ginkgo.exact);
-        let message = format!("suite process {} cannot go on: {why}", self.context.process);
+        let message = format!("suite process {} cannot continue: {why}", self.context.process);
         tell(&self.context, ProcessNews::Mismatch { message }).await;
         self.control.kill().await;
     }

@@ -41,7 +41,7 @@ fn the_crates_keep_their_promises() {
     faults.extend(new_outside_of(LIBRARIES, &released, &today));
     assert!(
         faults.is_empty(),
-        "{}\n(hint: CONTRIBUTING.md, \"Public items\", says what to do){}",
+        "{}\n(hint: docs/releasing.md, \"Public items\", says what to do){}",
         faults.join("\n"),
         format_hint(&documents)
     );

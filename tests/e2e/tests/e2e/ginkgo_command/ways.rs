@@ -33,7 +33,7 @@ pub(super) fn read(project: &Scratch, name: &str) -> String {
 }
 
 pub(super) fn page(project: &Scratch, ended: &Ended) -> String {
-    let path = ended.stderr.split("the page of the run is ").nth(1).expect(&ended.stderr);
+    let path = ended.stderr.split("the HTML report is ").nth(1).expect(&ended.stderr);
     read(project, path.lines().next().unwrap())
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
-use multibeam_e2e::{Ended, Scratch, program_path, wait_for};
+use multibeam_e2e::{Ended, Scratch, program_path};
 use serde_json::json;
 
 use super::{prepared, sh};
