@@ -22,6 +22,7 @@ use multibeam_rt::reverse::{Open, Opener};
 use multibeam_rt::tasks::{Spawner, Task};
 use multibeam_text::count;
 use tokio::io::DuplexStream;
+use tokio::sync::RwLock;
 use tokio::task::JoinSet;
 
 use super::inputs::{self, Inputs};
@@ -39,10 +40,9 @@ const PHASE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Pods {
     places: Vec<RunPods>,
     connections: Vec<Task>,
-    grace: Duration,
+    common: Arc<Common>,
     /// Whether everything was removed.
     is_removed: AtomicBool,
-    notices: Notices,
 }
 
 /// What the pods of all clusters have in common.
@@ -56,6 +56,8 @@ struct Common {
     grace: Duration,
     /// Where something may have been created.
     places: Mutex<Vec<RunPods>>,
+    /// Whether the pods are being removed, and must not be replaced. Locked while one is created.
+    is_ending: RwLock<bool>,
     notices: Notices,
 }
 
@@ -112,6 +114,7 @@ impl Pods {
             secret: settings.docker_config.as_deref().map(pulls::secret).transpose()?,
             grace,
             places: Mutex::default(),
+            is_ending: RwLock::default(),
             notices: notices.clone(),
         });
         let begun = tokio::select! {
@@ -122,8 +125,7 @@ impl Pods {
         };
         let places = common.places.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let is_removed = AtomicBool::new(false);
-        let mut this =
-            Self { places, connections: Vec::new(), grace, is_removed, notices: notices.clone() };
+        let mut this = Self { places, connections: Vec::new(), common, is_removed };
         match begun {
             Ok(members) => {
                 let connections = members.into_iter().map(|member| member.keep(opener, spawner));
@@ -144,14 +146,10 @@ impl Pods {
         if self.is_removed.load(Ordering::Relaxed) {
             return;
         }
-        for connection in &self.connections {
-            // Otherwise it would replace its pod. A worker can still say that it leaves.
-            connection.abort();
-            connection.ended().await;
-        }
+        *self.common.is_ending.write().await = true;
         let mut removals = JoinSet::new();
         for place in self.places.clone() {
-            let grace = self.grace;
+            let grace = self.common.grace;
             removals.spawn(async move { (place.remove(grace).await, place) });
         }
         while let Some(removed) = removals.join_next().await {
@@ -162,9 +160,14 @@ impl Pods {
             } else {
                 format!("pods -n {namespace} -l {RUN}={run}")
             };
-            self.notices.warn(format_args!(
+            self.common.notices.warn(format_args!(
                 "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {what}` removes them)"
             ));
+        }
+        // Not before: a worker may need another connection to report what it has interrupted.
+        for connection in &self.connections {
+            connection.abort();
+            connection.ended().await;
         }
         self.is_removed.store(true, Ordering::Relaxed);
     }
@@ -356,7 +359,11 @@ impl Open for Member {
 
     /// Connects to the worker. If its pod is gone, it gets another one first.
     async fn open(&mut self) -> Result<DuplexStream, Unconnected> {
-        if let Progress::Over(why) = self.place.look(&self.pod).await.map_err(PodError::from)? {
+        let progress = self.place.look(&self.pod).await.map_err(PodError::from)?;
+        if let Progress::Over(why) = progress
+            && let is_ending = self.common.is_ending.read().await
+            && !*is_ending
+        {
             if !self.may_start().await? {
                 return Err(Unconnected::NotNow(why));
             }
