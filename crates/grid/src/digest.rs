@@ -223,6 +223,10 @@ fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
 pub(crate) fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
     let of = |at: usize| &series.runs[at].column.facts;
     let (old, now) = (of(old), of(now));
+    // A run without results says nothing about its suite or its cluster.
+    if now.is_empty() {
+        return Vec::new();
+    }
     let mut keys: Vec<&String> = old.keys().chain(now.keys()).collect();
     keys.sort_unstable();
     keys.dedup();

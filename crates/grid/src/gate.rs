@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::digest::{Kind, Verdict};
 use crate::grid::Grid;
-use crate::history::{History, Standing};
+use crate::history::{Histories, History, Standing};
 use crate::news::News;
 use crate::results::End;
 
@@ -42,6 +42,20 @@ pub(crate) struct Doubt {
 }
 
 impl Doubt {
+    /// The targets that have never run, although the newest run is a part of their run file.
+    pub(crate) fn never_run(all: &Histories<'_>) -> Vec<Self> {
+        let records =
+            all.values().flat_map(|target| &target.runs).filter_map(|run| run.recorded.as_ref());
+        let part = records.max_by_key(|run| run.created).filter(|run| run.scope == Scope::Target);
+        let listed = part.into_iter().flat_map(|run| &run.run_file).flat_map(|file| &file.targets);
+        let doubts = listed.filter(|name| !all.contains_key(name.as_str())).map(|name| {
+            let message = "the run file has this target, but it has no results".to_owned();
+            let hint = "run it, remove it from the run file, or select the others with --target";
+            Self { objection: Objection::unknown(name, message, hint), is_minor: true }
+        });
+        doubts.collect()
+    }
+
     pub(crate) fn find(history: &History<'_>, grid: &Grid<'_>) -> Option<Self> {
         let run = history.newest()?;
         let (column, recorded) = (&run.column, run.recorded.as_ref()?);

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_model::Timestamp;
 use multibeam_reader::recorded::{Recorded, Scope};
 
 use crate::grid::Wanted;
@@ -40,24 +41,50 @@ impl<'a> History<'a> {
 }
 
 pub(crate) fn histories<'a>(results: &'a Results, wanted: &Wanted) -> Histories<'a> {
-    let all = once_each(results);
+    let (all, ages) = (once_each(results), Ages::new(results));
     let mut targets: BTreeMap<&str, Vec<&Filled>> = BTreeMap::new();
     for run in all.iter().filter(|run| wanted.has(&run.column)) {
         targets.entry(&run.column.target).or_default().push(run);
     }
     let histories = targets.into_iter().map(|(name, runs)| {
-        let standing = standing(runs[0], &all).unwrap_or(Standing::Unknown);
+        let standing = standing(runs[0], &all, &ages).unwrap_or(Standing::Unknown);
         (name, History { renames: renames::find(&runs, results), standing, runs })
     });
     histories.collect()
 }
 
+/// When each job was first recorded. Repeating the merge of an old night does not make that night newer.
+struct Ages<'a>(BTreeMap<&'a String, Timestamp>);
+
+impl<'a> Ages<'a> {
+    fn new(results: &'a Results) -> Self {
+        let mut all =
+            Vec::from_iter(results.columns.iter().filter_map(|run| run.recorded.as_ref()));
+        all.sort_by_key(|run| Reverse(run.created));
+        Self(
+            all.into_iter().flat_map(|run| run.jobs.iter().map(|job| (job, run.created))).collect(),
+        )
+    }
+
+    /// What runs are ordered by, the oldest first.
+    fn order(&self, run: &Recorded) -> (Timestamp, Timestamp) {
+        (
+            run.all_jobs
+                .iter()
+                .filter_map(|job| self.0.get(job).copied())
+                .max()
+                .unwrap_or(run.created),
+            run.created,
+        )
+    }
+}
+
 /// All columns, the newest first. A copy does not count, and a merge replaces all that has one of its jobs.
 fn once_each(results: &Results) -> Vec<&Filled> {
-    let mut all = Vec::from_iter(&results.columns);
+    let (mut all, ages) = (Vec::from_iter(&results.columns), Ages::new(results));
     // A copy may be from before the run was resumed.
     all.sort_by_key(|run| {
-        Reverse(run.recorded.as_ref().map(|recorded| (recorded.created, run.is_whole)))
+        Reverse(run.recorded.as_ref().map(|recorded| (ages.order(recorded), run.is_whole)))
     });
     let (mut copies, mut counted) = (BTreeSet::new(), BTreeSet::new());
     let mut merged: BTreeMap<&str, BTreeSet<&String>> = BTreeMap::new();
@@ -85,20 +112,19 @@ fn once_each(results: &Results) -> Vec<&Filled> {
     all
 }
 
-fn standing(newest: &Filled, all: &[&Filled]) -> Option<Standing> {
+fn standing(newest: &Filled, all: &[&Filled], ages: &Ages<'_>) -> Option<Standing> {
     let own = newest.recorded.as_ref()?;
-    let old = own.run_file.as_ref()?;
+    let (old, own_order) = (own.run_file.as_ref()?, ages.order(own));
     let later = all.iter().filter_map(|run| {
-        let other = run.recorded.as_ref().filter(|other| other.created > own.created)?;
+        let other = run.recorded.as_ref().filter(|other| ages.order(other) > own_order)?;
         let new = other
             .run_file
             .as_ref()
             .filter(|new| (&new.name, &new.file) == (&old.name, &old.file))?;
         // Each job may generate a file of the same name, with only its own target.
-        (other.scope == Scope::Merged || !new.targets.is_disjoint(&old.targets))
-            .then_some((other.created, new))
+        (!new.targets.is_disjoint(&old.targets)).then_some((ages.order(other), new))
     });
-    let (_, file) = later.max_by_key(|(created, _)| *created)?;
+    let (_, file) = later.max_by_key(|(order, _)| *order)?;
     Some(if file.targets.contains(&newest.column.target) {
         Standing::Listed
     } else {

@@ -35,6 +35,8 @@ impl News {
     #[must_use]
     pub fn new(grid: &Grid<'_>, results: &Results, wanted: &Wanted, notes: &Notes) -> Self {
         let mut histories = histories(results, wanted);
+        let wants_all = wanted.targets.is_empty() && wanted.labels.is_empty();
+        let mut doubts = if wants_all { Doubt::never_run(&histories) } else { Vec::new() };
         histories.retain(|_, target| {
             target.runs.retain(|run| {
                 run.column.end != End::Running && wanted.series_of(&run.column).is_some()
@@ -43,7 +45,7 @@ impl News {
         });
         let retired = histories.iter().filter(|(_, target)| target.standing == Standing::Retired);
         let retired = BTreeSet::from_iter(retired.map(|(name, _)| (*name).to_owned()));
-        let doubts = histories.values().filter_map(|target| Doubt::find(target, grid)).collect();
+        doubts.extend(histories.values().filter_map(|target| Doubt::find(target, grid)));
         let gaps = gaps(grid, results, histories, wanted, notes);
         let mut digest = Digest::of(grid);
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {

@@ -34,7 +34,11 @@ pub(crate) fn find(runs: &[&Filled], results: &Results) -> Renames {
         let by_line = pair(&mut sides, |cell| cell.location).into_iter().filter(|(old, new)| {
             !matches!((old.outcome, new.outcome), (Outcome::Failed(_, a), Outcome::Failed(_, b)) if a != b)
         });
-        for (old, new) in by_name.into_iter().chain(by_line) {
+        // IPv6 may have replaced IPv4. If it skips itself, it must not count as having stopped.
+        let by_name = by_name.into_iter().filter(|(old, new)| {
+            old.location == new.location || !matches!(new.outcome, Outcome::Skipped(_))
+        });
+        for (old, new) in by_name.chain(by_line) {
             renames.0.insert(old.test, renames.newest(new.test));
         }
     }

@@ -48,7 +48,15 @@ fn a_night_without_the_results_of_a_cell_is_inconclusive() {
     assert_has(&suite.output(STRICT, 2), &["is only one shard"]);
     suite.output("run -f run.yaml --target ipvs --results history", 0);
     assert_gate(&suite, 0, "ipvs");
-    assert_eq!(Night::of(&["", ""]).run(&suite), Some(3));
+    suite.output("grid artifacts --gate --strict", 2);
+    suite.output("grid artifacts --gate --strict --target iptables", 0);
+}
+
+#[test]
+fn a_night_without_any_results_stays_the_newest_when_an_older_one_is_merged_again() {
+    let suite = history(&[Night::of(&["P"])]);
+    suite.output("merge nothing -f run.yaml --results history", 3);
+    suite.output("merge artifacts -f run.yaml --results history", 0);
     assert_gate(&suite, 2, "has no results for this target");
 }
 

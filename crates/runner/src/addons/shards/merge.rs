@@ -82,12 +82,33 @@ impl Merge {
     ) -> Result<Outcome, Error> {
         let file = run_file.map(|path| load(path, None, Extent::NOTHING, notices)).transpose()?;
         let notes = notes.or_else(|| file.as_ref()?.options.notes.as_deref());
-        let notes = notes.map(past::notes_text).transpose()?;
+        let notes = notes.map(past::notes_text).transpose();
         let listed = file.as_ref().map_or(&[][..], |file| &file.run.targets);
-        let mut record = Expected {
-            notes: notes.clone(),
+        let record = Expected {
+            notes: notes.as_ref().ok().cloned().flatten(),
             ..expected::new(Scope::Merged, listed, file.as_ref())
         };
+        let directory = RunDirectory::new(&self.results, &multibeam_coordinator::new_run_id());
+        notes.and_then(|_| self.write(directory.clone(), record.clone(), notices)).inspect_err(
+            |_| {
+                // Otherwise a gate would take the night before for the newest.
+                if file.is_some()
+                    && !directory.path().exists()
+                    && fs::create_dir_all(directory.path()).is_ok()
+                {
+                    let _ = expected::write(&Owner::unlocked(directory.path()), Some(record));
+                }
+            },
+        )
+    }
+
+    fn write(
+        &self,
+        directory: RunDirectory,
+        mut record: Expected,
+        notices: &Notices,
+    ) -> Result<Outcome, Error> {
+        let notes = record.notes.clone();
         let Merge { paths, results, targets, durations } = self;
         // A file that cannot be used stops the merge before it has made anything.
         if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
@@ -98,26 +119,14 @@ impl Merge {
         let scratch = Scratch::new(results)?;
         let staged = scratch.path().join("run");
         fs::create_dir(&staged).map_err(failed)?;
-        let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
         let found = find(paths, scratch.path(), notices);
         if notes.is_some() && found.jobs.iter().flat_map(|job| &job.summary).any(is_certified) {
             return Err(notes_in_certified_run());
         }
         let owner = Owner::unlocked(&staged);
-        let written = write_run(&found, &directory.name(), *targets, &mut record, &staged)?;
+        let (summary, of_jobs, warnings) =
+            write_run(&found, &directory.name(), *targets, &mut record, &staged)?;
         expected::write(&owner, Some(record))?;
-        let Some((summary, of_jobs, warnings)) = written else {
-            // Otherwise a gate would take the night before for the newest.
-            if file.is_some() {
-                fs::rename(&staged, directory.path()).map_err(failed)?;
-            }
-            let none = Error::input("found no run to merge")
-                .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
-            return Err(found
-                .problems
-                .iter()
-                .fold(none, |error, problem| error.and(Error::input(problem))));
-        };
         write_summary(&owner, &summary)?;
         let merged = RunResults::in_directory(staged.clone())?;
         let mut triage = examine(&merged, &Criteria { notes, rerun: None }, notices)?;
@@ -144,18 +153,21 @@ impl Merge {
     }
 }
 
-/// Writes the files of the merged run, and gives its summary, what its jobs have found out, and warnings; `None`
-/// if there is no job.
+/// Writes the files of the merged run, and gives its summary, what its jobs have found out, and warnings.
 fn write_run(
     found: &Found,
     id: &str,
     expected: Option<usize>,
     record: &mut Expected,
     to: &Path,
-) -> Result<Option<(RunJson, Triage, Vec<String>)>, Error> {
+) -> Result<(RunJson, Triage, Vec<String>), Error> {
     let invocations: Vec<_> = found.directories.iter().map(|job| invocation(job)).collect();
     let mut targets = into_targets(&found.jobs, &invocations);
-    let Some(mut summary) = Summary::new(id, &targets) else { return Ok(None) };
+    let mut summary = Summary::new(id, &targets).ok_or_else(|| {
+        let none = Error::input("found no run to merge")
+            .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
+        found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
+    })?;
     let mut used = BTreeSet::new();
     let mut triage = Triage::default();
     let mut unread = Vec::new();
@@ -202,7 +214,7 @@ fn write_run(
     let runs = BTreeSet::from_iter(runs).into_iter().collect();
     write_json(&to.join(MERGED_JSON), &Merged { format: FORMAT, runs })?;
     write_json(&to.join(TIMELINE), &summary.timeline)?;
-    Ok(Some((summary.run, triage, warnings)))
+    Ok((summary.run, triage, warnings))
 }
 
 /// Adds durations to a file. Merges that end at the same time wait for each other.
