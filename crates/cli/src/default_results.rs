@@ -1,4 +1,4 @@
-//! The results directory of commands that get no run file.
+//! Commands that get no run file: their results directory, and a hint at the usual run file.
 
 use std::path::{Path, PathBuf};
 
@@ -6,12 +6,18 @@ use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::run_file::disk::Extent;
 use multibeam_runner::run_file::load::{Source, examine, load};
 
+use crate::args::suggest::run_file_tip;
 use crate::args::{Command, ConformanceArgs, ConformanceCommand, HistoryCommand, RunLocation};
 use crate::error::CliError;
 use crate::notices::notices;
 
 /// The usual run file.
 const RUN_FILE: &str = "run.yaml";
+
+/// Adds a hint to the error of a command that `is_bare`: it names neither a run file nor what to run.
+pub(crate) fn with_run_file(error: CliError, command: &str, is_bare: bool) -> CliError {
+    run_file_tip(command).into_iter().filter(|_| is_bare).fold(error, CliError::hint)
+}
 
 /// Sets the results directory where the user has not named one, so that all commands that are called in one
 /// directory find the same runs.

@@ -16,6 +16,9 @@ use multibeam_runner::{Error, ErrorKind, Notices};
 /// A certificate with less time left is renewed, so that this can happen before services stop.
 const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
 
+/// The same if the CA's key is kept elsewhere, and the user has to fetch it.
+const URGENT_WINDOW: Duration = Duration::from_secs(30 * 24 * 3600);
+
 /// A certificate authority in a directory, with what it has issued.
 pub(crate) struct Authority<'a> {
     directory: PathBuf,
@@ -45,7 +48,9 @@ impl<'a> Authority<'a> {
     ) -> Result<PemFiles, Error> {
         let holder = Identity { role, name: name.to_owned() };
         let files = pki::files_of(&self.directory, &holder);
-        let soon = (SystemTime::now() + RENEWAL_WINDOW).duration_since(UNIX_EPOCH);
+        let key = self.directory.join(AUTHORITY_KEY);
+        let window = if key.exists() { RENEWAL_WINDOW } else { URGENT_WINDOW };
+        let soon = (SystemTime::now() + window).duration_since(UNIX_EPOCH);
         let soon = soon.unwrap_or_default().as_secs();
         let is_good = |found: Credentials| {
             *found.identity() == holder && found.not_after().is_none_or(|end| end > soon)
@@ -53,7 +58,7 @@ impl<'a> Authority<'a> {
         if Credentials::read(&files).is_ok_and(is_good) {
             return self.in_use(files);
         }
-        let (key, shown) = (self.directory.join(AUTHORITY_KEY), files.certificate.display());
+        let shown = files.certificate.display();
         if !key.exists() {
             return Err(Error::input(format!("expected {} to issue {shown}", key.display()))
                 .hint("put it back while this command runs"));

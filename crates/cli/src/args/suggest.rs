@@ -8,7 +8,6 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use multibeam_text::shell::word;
 
 use super::help::command_names;
-use crate::error::CliError;
 
 /// Adds the command that was probably meant. `line` starts with the name of the binary.
 pub(crate) fn improve(mut error: clap::Error, line: &[OsString]) -> clap::Error {
@@ -45,12 +44,8 @@ pub(crate) fn improve(mut error: clap::Error, line: &[OsString]) -> clap::Error 
     error
 }
 
-/// Adds a hint to the error of a command that `is_bare`: it names neither a run file nor what to run.
-pub(crate) fn with_run_file(error: CliError, command: &str, is_bare: bool) -> CliError {
-    run_file_tip(command).into_iter().filter(|_| is_bare).fold(error, CliError::hint)
-}
-
-fn run_file_tip(command: &str) -> Option<String> {
+/// Suggests the usual run file, if this directory has it.
+pub(crate) fn run_file_tip(command: &str) -> Option<String> {
     Path::new("run.yaml")
         .is_file()
         .then(|| format!("`multibeam {command} -f run.yaml` uses the run file in this directory"))

@@ -8,8 +8,8 @@ use multibeam_runner::run_file::origin::Origin;
 use multibeam_runner::suites::discovery::{SEED, discover_all, distinct};
 use multibeam_runner::suites::releases::fetch;
 
-use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, ListArgs};
+use crate::default_results::with_run_file;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
 use crate::terminal::{print, style};

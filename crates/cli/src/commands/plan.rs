@@ -21,8 +21,8 @@ use multibeam_runner::shards::{Settings, Shard, Sharding};
 use multibeam_runner::suites::discovery::{SEED, catalogs};
 use multibeam_runner::suites::releases::fetch;
 
-use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, PlanArgs};
+use crate::default_results::with_run_file;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::notices;
 use crate::terminal::{columns, print, style};

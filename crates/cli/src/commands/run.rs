@@ -6,8 +6,8 @@ use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
 use multibeam_web::{Source, serve_during};
 
 use crate::args::added::Added;
-use crate::args::suggest::with_run_file;
 use crate::args::{ColorChoice, RunArgs};
+use crate::default_results::with_run_file;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::running::follow::follow;

@@ -3,12 +3,11 @@
 use multibeam_model::status::RunStatus;
 use multibeam_rt::drain::Signals;
 use multibeam_runner::runs::access::{RunAccess, wait_while};
-use multibeam_runner::runs::conclusion::written;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::services::served::Served;
 use multibeam_runner::{Conclusion, Notice, Notices, await_tries};
-use multibeam_state::{Activity, Phase, observe};
+use multibeam_state::{Activity, Phase, Step, observe};
 use multibeam_view::layout::status_text;
 use multibeam_view::summary::findings;
 
@@ -68,14 +67,21 @@ async fn through_phases(
                 }
                 watched => break (directory, watched),
             },
-            RunAccess::Finishing(directory, step) => {
-                say(format_args!("waiting for the run, which is {step}"));
-                break (directory, Ok(RunStatus::default()));
-            }
+            RunAccess::Finishing(directory, _) => break (directory, Ok(RunStatus::default())),
             RunAccess::Idle(_) => return Ok(Some(RunStatus::default())),
         }
     };
-    if !unless_left(written(&directory)).await? {
+    let mut shown = None;
+    let is_busy = |phase: &Phase| {
+        // The other steps are short.
+        if let Phase::Active(Activity::Finishing(step @ (Step::Plugins | Step::Tries))) = *phase
+            && shown.replace(step) != Some(step)
+        {
+            say(format_args!("waiting for the run, which is {step}"));
+        }
+        phase.is_active()
+    };
+    if !unless_left(wait_while(&directory, is_busy)).await? {
         return Ok(None);
     }
     let is_only_stopped = |error: &CliError| {

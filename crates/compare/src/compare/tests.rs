@@ -61,7 +61,8 @@ fn what_a_cancel_interrupted_has_not_failed() {
         });
         serde_json::from_value(serde_json::json!({
             "format": 1, "run": "r", "name": "n", "rerunOf": null, "notCertifiable": [],
-            "started": "2026-01-01T00:00:00Z", "ended": null, "cancelledBy": by, "resumed": [],
+            "started": "2026-01-01T00:00:00Z", "ended": "2026-01-01T01:00:00Z",
+            "cancelledBy": by, "resumed": [],
             "verdict": null, "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
         }))
         .unwrap()

@@ -54,18 +54,14 @@ async fn a_refused_token_says_so() {
 }
 
 #[tokio::test]
-async fn a_forbidden_namespace_says_what_is_not_allowed() {
+async fn a_cluster_that_hides_kube_system_is_known_by_its_address() {
     let server = StandIn::start().await;
     server.on(|asked, _| {
         let forbidden = "namespaces \"kube-system\" is forbidden";
         (asked.path != "/version").then(|| Reply::failure(403, "Forbidden", forbidden))
     });
-    let error = refused(&server.access(TOKEN), patient()).await;
-    let text = error.to_string();
-    assert!(
-        matches!(error, ClusterError::Forbidden { .. }) && text.contains("read the namespace"),
-        "{text}"
-    );
+    let cluster = Cluster::open(&server.access(TOKEN), patient()).await.unwrap();
+    assert_eq!(cluster.identify().await.unwrap().uid, cluster.server());
 }
 
 #[tokio::test]

@@ -5,7 +5,8 @@
 
 use super::{AttemptRecord, AttemptState, GroupRecord, NodeRecord, ReportRecord};
 use crate::command::{Report, SuiteNode};
-use crate::{AttemptId, ProcessId, SpecIndex, SpecState};
+use crate::ids::{AttemptId, ProcessId, SpecIndex};
+use crate::outcome::SpecState;
 
 impl Report {
     /// The provisional report of a spec.

@@ -263,7 +263,7 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
                 "No cause is known. The heading is the message."
                 @if let Some(stood) = cause.first().stood_at() {
                     @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
-                    " stood for " (visible(&stood)) "."
+                    " was stuck for " (visible(&stood)) "."
                 }
             }
         }

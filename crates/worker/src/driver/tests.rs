@@ -402,8 +402,19 @@ fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     assert_eq!(bench.input(Input::Leave), [], "what has not begun goes with the worker");
     let (ticket, out) = bench.ask(report(0, "a", "interrupted", "by the worker"));
-    let given_back = Output::News(ProcessNews::NotRun { attempt: attempt(0) });
-    assert_eq!(out, [given_back, Output::Answer(ticket, Answer::Ok)]);
+    let [Output::Ship(_, Shipment::Report(shipped)), ..] = &out[..] else { panic!("{out:?}") };
+    assert_eq!(
+        *shipped,
+        multibeam_model::command::Report::provisional(
+            attempt(0),
+            0,
+            shipped.spec,
+            shipped.payload.clone()
+        )
+    );
+    assert!(news(&out).is_empty(), "the attempt stays open until the report is stored");
+    let out = bench.input(Input::Shipped { ticket, reply: Reply::Done });
+    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(0) }]);
     for (state, message) in [("interrupted", "again"), ("skipped", ""), ("passed", "")] {
         let (ticket, out) = bench.ask(report(0, "a", state, message));
         assert_eq!(

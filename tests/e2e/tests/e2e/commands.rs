@@ -253,7 +253,7 @@ fn one_ctrl_c_lets_specs_clean_up_and_leaves_no_mark_on_the_run() {
     assert_eq!((&summary["ended"], &summary["cancelledBy"]), (&Value::Null, &Value::Null));
     let target = results.target("zoo");
     assert_eq!(target["lostAttempts"], serde_json::json!([]));
-    assert_eq!(states(&target["specs"]["states"]), BTreeMap::from([("passed".to_owned(), 1)]));
+    assert_eq!(target["specs"]["states"], serde_json::json!({"interrupted": 1, "passed": 1}));
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("zoo"));
 }
 

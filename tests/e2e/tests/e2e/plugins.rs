@@ -378,7 +378,7 @@ fn a_killed_run_takes_its_pods_over_and_gets_a_large_result_whole() {
     fs::remove_dir_all(site.path("plugins")).unwrap();
     let _ = site.scratch.run(["run", "--resume", "--detach"]).expect(0);
     let attached = site.scratch.start(["attach"]);
-    wait_for("attach", || attached.stderr().contains("such as its plugins").then_some(()));
+    wait_for("attach", || attached.stderr().contains("running its plugins").then_some(()));
     site.cluster.server.cut_long_outputs(2);
     site.scratch.write("go", "");
     let _ = attached.wait().expect(0);

@@ -227,7 +227,7 @@ fn certificates_that_are_damaged_or_end_soon_are_renewed() {
     let folder = scratch.path().join("site/pki");
     let day = Duration::from_secs(24 * 3600);
     pki::make_ca(&folder, day * 1000).unwrap();
-    for (name, days) in [("east", 29), ("west", 31)] {
+    for (name, days) in [("east", 179), ("west", 181)] {
         let holder = Identity { role: Role::Worker, name: name.to_owned() };
         pki::issue(&folder, &holder, &[], day * days).unwrap();
     }

@@ -67,11 +67,10 @@ fn assert_resumable(suite: &Generated) {
     let results = suite.results();
     assert_eq!(results.target("t")["specs"]["states"], json!({"interrupted": 2}));
     assert!(suite.read("reports/junit_01.xml").contains(r#"errors="2""#));
-    for text in
-        [results.log("t"), suite.read("reports/junit_01.xml"), suite.output("logs --failed", 0)]
-    {
+    for text in [results.log("t"), suite.read("reports/junit_01.xml")] {
         assert!(text.contains("waiting for the last pod"), "{text}");
     }
+    assert!(suite.output("logs --failed", 0).contains("interrupted drains a node"));
     assert!(results.log("t").contains("effects_test.go"), "there is no stack");
     suite.output("run --resume", 0);
     assert_eq!(results.target("t")["specs"]["states"], json!({"passed": 2}));

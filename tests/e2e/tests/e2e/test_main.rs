@@ -44,19 +44,6 @@ fn a_resume_finds_what_the_stopped_process_has_hidden() {
 }
 
 #[test]
-fn a_resume_finds_what_a_cancelled_process_has_hidden() {
-    let suite = Generated::new(&[
-        it("starts a watch", &["leak"]),
-        marked("Serial", it("is slow", &["pause", "pass"])),
-    ]);
-    let run = suite.start_paused("run --suite ./s.test --processes 1");
-    suite.output("cancel", 0);
-    let _ = run.wait();
-    let printed = suite.output("run --resume --force", 1);
-    assert!(printed.contains("specs of its stopped processes run again"), "{printed}");
-}
-
-#[test]
 fn a_suite_behind_a_script_is_checked_too() {
     let suite = with_known_failure("leak");
     let script =

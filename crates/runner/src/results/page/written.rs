@@ -104,7 +104,7 @@ impl Written {
         let has_cause = self.causes.iter().any(|cause| cause.specs.contains(&failure.name));
         match failure.stood_at().filter(|_| !has_cause) {
             Some(stood) => {
-                format!("{}\nno cause is known; the spec stood for {stood}", failure.message)
+                format!("{}\nno cause is known; the spec was stuck for {stood}", failure.message)
             }
             None => failure.message.clone(),
         }

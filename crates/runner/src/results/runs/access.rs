@@ -174,7 +174,7 @@ pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, E
 }
 
 /// Waits until a run has left the phases for which `holds` is true.
-pub async fn wait_while(directory: &RunDirectory, holds: fn(&Phase) -> bool) {
+pub async fn wait_while(directory: &RunDirectory, mut holds: impl FnMut(&Phase) -> bool) {
     while holds(&observe(directory)) {
         sleep(POLL_INTERVAL).await;
     }

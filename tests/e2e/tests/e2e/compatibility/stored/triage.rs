@@ -70,8 +70,13 @@ fn a_merge_keeps_findings_and_its_failures_run_again() {
             assert_eq!(states(&run), json!({"failed": 1, "panicked": 1, "passed": 4}), "{place}");
             assert_eq!(tallies(&run, "alone"), [(0, 3); 2], "{place}");
         }
-        let triage = |place| stored.only_run(place).read("triage.json");
-        assert_eq!(triage("again"), triage("confirmed-merged"));
+        let triage = |place| {
+            stored.only_run(place).read("triage.json").parse::<serde_json::Value>().unwrap()
+        };
+        let mut expected = triage("confirmed-merged");
+        // These jobs had no notes, so they did not look behind their failures.
+        expected["testMainUnchecked"] = json!(["v1.34"]);
+        assert_eq!(triage("again"), expected);
         let shown = output(&stored, "results --results confirmed-merged", 0);
         assert!(shown.contains("fails alone, 3 of 3"), "{shown}");
 
