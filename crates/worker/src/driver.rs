@@ -88,6 +88,8 @@ pub struct Driver {
     journal: Journal,
     report_before_suite: Option<SpecState>,
     before_suite: Option<Bytes>,
+    /// Whether process 1 has announced its before-suite as skipped.
+    is_skip_announced: bool,
     /// How many suite nodes were reported so far.
     suite_nodes: u32,
     waiting: Vec<(Ticket, Waiting)>,
@@ -145,6 +147,7 @@ impl Driver {
             journal: Journal::default(),
             report_before_suite: None,
             before_suite: None,
+            is_skip_announced: false,
             suite_nodes: 0,
             waiting: Vec::new(),
             postponed: None,
@@ -375,7 +378,8 @@ impl Driver {
     fn fact(&mut self, fact: SessionFact) {
         match fact {
             SessionFact::ReportBeforeSuite { state } => self.report_before_suite = Some(state),
-            SessionFact::BeforeSuite { data, .. } => {
+            SessionFact::BeforeSuite { data, state } => {
+                self.is_skip_announced = state == SpecState::Skipped;
                 self.before_suite = Some(data.unwrap_or_default().into());
             }
         }

@@ -5,7 +5,7 @@ use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
 use multibeam_ginkgo::spec::{SpecHeader, SpecState};
 use multibeam_model::command::{Report, SuiteNode};
 use multibeam_model::link::ProcessNews;
-use multibeam_model::{AttemptId, SpecIndex};
+use multibeam_model::{AttemptId, ProcessNumber, SpecIndex};
 
 use super::convert::is_own_failure;
 use super::reports::Placed;
@@ -42,6 +42,14 @@ impl Driver {
         self.parallel.is_running() || self.serial.is_in_list()
     }
 
+    /// Whether a signal came just before this before-suite. Ginkgo then reports it as skipped, almost as after `Skip()`.
+    pub(crate) fn is_skipped_by_signal(&self, node: &SpecHeader) -> bool {
+        let follows_first = self.is_skip_announced && self.process.number != ProcessNumber::FIRST;
+        matches!(&*node.leaf_node_type, "BeforeSuite" | "SynchronizedBeforeSuite")
+            && node.was_passed_over()
+            && !follows_first
+    }
+
     /// Takes the report of a suite node. Only one that has failed by itself after specs counts: no later process would
     /// see what these have left behind. A `ReportAfterSuite` sees the stop itself, and runs again later.
     pub(super) fn node_while_leaving(
@@ -55,10 +63,13 @@ impl Driver {
         let has_failed = is_own_failure(node)
             && message != Some(TURNED_AWAY)
             && !node.leaf_node_type.ends_with("BeforeSuite");
-        if has_failed
-            && self.parallel.has_begun()
-            && node.leaf_node_type != "ReportAfterSuite"
-            && message != Some(OUT_OF_GRACE)
+        // Otherwise the suite would pass as one that has skipped itself.
+        let corrects_skip = self.is_skip_announced && self.is_skipped_by_signal(node);
+        if corrects_skip
+            || has_failed
+                && self.parallel.has_begun()
+                && node.leaf_node_type != "ReportAfterSuite"
+                && message != Some(OUT_OF_GRACE)
         {
             self.suite_node(ticket, report, out);
         } else if (has_failed || node.state == SpecState::Interrupted) && !self.may_have_old_ledger

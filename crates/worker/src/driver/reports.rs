@@ -237,7 +237,12 @@ impl Driver {
     }
 
     pub(super) fn suite_node(&mut self, ticket: Ticket, report: SpecReport, out: &mut Vec<Output>) {
-        let state = state_of(report.header.state);
+        let is_ordered = self.stop.is_some() && !self.leaving;
+        let state = if !is_ordered && self.is_skipped_by_signal(&report.header) {
+            SpecState::Interrupted
+        } else {
+            state_of(report.header.state)
+        };
         // Or the message of Skip().
         let message = report.header.failure_message().unwrap_or_default();
         let done = ProcessNews::SuiteNodeDone {

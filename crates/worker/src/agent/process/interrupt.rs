@@ -124,20 +124,29 @@ impl Shell {
             (Request::DidRun(report), Stage::Assumed(since)) if report.header.was_passed_over() => {
                 *since = Instant::now();
             }
+            (Request::DidRun(report), stage @ Stage::NotDue)
+                if driver.is_skipped_by_signal(&report.header) =>
+            {
+                *stage = Stage::Received;
+                return self.worker_follows(inbox).await;
+            }
             (Request::ProgressReport(json), stage) => {
                 let report = serde_json::from_slice::<ProgressReport>(json).ok();
                 if let Some(report) =
                     report.filter(|report| report.message.contains(FIRST_INTERRUPT))
                 {
                     (*stage, driver.progress_at_interrupt) = (Stage::Received, Some(report));
-                    // Unless the worker leaves, the interrupted spec has failed for good.
-                    return !self.interrupted
-                        && timeout(WORKER_SIGNAL_TIMEOUT, self.worker_leaves(inbox)).await.is_ok();
+                    return self.worker_follows(inbox).await;
                 }
             }
             _ => {}
         }
         false
+    }
+
+    /// Whether the signal reaches the worker too. If not, what it has interrupted has failed for good.
+    async fn worker_follows(&mut self, inbox: &mut Inbox) -> bool {
+        !self.interrupted && timeout(WORKER_SIGNAL_TIMEOUT, self.worker_leaves(inbox)).await.is_ok()
     }
 
     async fn worker_leaves(&mut self, inbox: &mut Inbox) {

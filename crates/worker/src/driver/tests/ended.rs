@@ -158,3 +158,34 @@ fn a_process_that_fails_at_start_up_has_failed_by_itself() {
     let out = bench.input(ended(ProcessEnd::Exit(2), "panic: port is taken"));
     assert!(matches!(out[..], [Output::Ship(..)]), "{out:?}");
 }
+
+#[test]
+fn a_before_suite_that_a_signal_skips_is_no_skip_of_the_suite() {
+    use SpecState::{Interrupted, Passed, Skipped};
+    for (number, announced, calls_skip, leaves, expected) in [
+        (2, None, false, false, Some(Interrupted)),
+        (2, None, false, true, None),
+        (2, None, true, false, Some(Skipped)),
+        (2, Some(Passed), false, false, Some(Interrupted)),
+        (2, Some(Skipped), false, false, Some(Skipped)),
+        (1, Some(Skipped), true, false, Some(Skipped)),
+        (1, Some(Skipped), false, true, Some(Interrupted)),
+    ] {
+        let mut bench = Bench::new(number, None);
+        if let Some(state) = announced {
+            bench.input(Input::Fact(SessionFact::BeforeSuite { state, data: None }));
+        }
+        if leaves {
+            bench.input(Input::Leave);
+        }
+        let node = if announced.is_some() { "SynchronizedBeforeSuite" } else { "BeforeSuite" };
+        let failure = if calls_skip { r#","Failure":{"Message":"no GPU"}"# } else { "" };
+        let raw = format!(r#"{{"LeafNodeType":"{node}","State":"skipped"{failure}}}"#);
+        let (_, out) = bench.ask(Request::DidRun(SpecReport::parse(raw.into()).unwrap()));
+        let shipped = out.iter().find_map(|output| match output {
+            Output::Ship(_, Shipment::SuiteNode(node)) => Some(node.state),
+            _ => None,
+        });
+        assert_eq!(shipped, expected, "{number} {announced:?} {calls_skip} {leaves}");
+    }
+}
