@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::FailedProcess;
+use multibeam_model::SpecState;
 use multibeam_model::spec_text::squeeze;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
@@ -217,7 +218,12 @@ pub(super) fn title(status: &RunStatus, failing: &[Failing<'_>]) -> String {
         (processes > 0).then(|| count(processes, "suite process")),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    format!("{} failed", parts.join(", "))
+    let is_stopped = |one: &Failing<'_>| {
+        one.state == SpecState::Interrupted
+            && one.targets.iter().all(|at| status.targets[*at].ended.is_none())
+    };
+    let outcome = if failing.iter().all(is_stopped) { "interrupted" } else { "failed" };
+    format!("{} {outcome}", parts.join(", "))
 }
 
 /// Whether a name is that of a node such as `SynchronizedAfterSuite` or `DeferCleanup (Suite)`.

@@ -89,7 +89,10 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
             let took = short(between(status.started, status.updated));
             time.push(verdict_role(verdict), &verdict.to_string());
             brief.append(time.clone());
-            time.push(Role::Plain, &format!(" in {took}{}", since_resumed(status)));
+            // A stopped run has no end time.
+            if status.updated != Timestamp::default() {
+                time.push(Role::Plain, &format!(" in {took}{}", since_resumed(status)));
+            }
         }
         // If nobody serves the run, the time of its last work is unknown.
         None if status.updated == Timestamp::default() => {

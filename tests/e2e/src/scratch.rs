@@ -56,9 +56,10 @@ impl Scratch {
         self.write(name, &file.text())
     }
 
-    /// Writes a file.
+    /// Writes a file, and creates its directory.
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path.join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(&path, text).unwrap();
         path
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use multibeam_model::SpecState;
 use multibeam_model::spec_text::finds;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
@@ -91,10 +92,16 @@ pub(crate) fn reported(
     let mut reported = Reported { causes: written.causes.clone(), ..Reported::default() };
     for (index, target) in found.targets.iter().enumerate() {
         for (spec, failure) in written.failures(index, target) {
+            // `--resume` runs these, and `--rerun-failed` does not.
+            let is_stopped = target.ended.is_none()
+                && target
+                    .failures
+                    .iter()
+                    .any(|one| one.spec == spec && one.state == SpecState::Interrupted);
             let reason = Reason {
                 message: written.message(failure),
                 place: failure.place.clone(),
-                again: if is_plugin_test(spec) {
+                again: if is_stopped || is_plugin_test(spec) {
                     String::new()
                 } else {
                     command(&[&rerun[..], &["--spec", selector(spec, &failed)]].concat(), place)

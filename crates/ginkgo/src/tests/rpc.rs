@@ -41,7 +41,10 @@ fn slow_reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
         stream.set_nodelay(true).unwrap();
         stream.read_exact(&mut [0; CONNECT.len()]).unwrap();
         stream.write_all(CONNECTED).unwrap();
-        let mut codec = Codec::new(1 << 30, NewerFields::IfRecent);
+        // A worker learns this from the binary.
+        let has_old_json = ["2.32.0", "2.33.0"].contains(&&*version.to_string());
+        let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
+        let mut codec = Codec::new(1 << 30, fields);
         let (mut input, mut chunk, mut groups, mut specs) =
             (BytesMut::new(), [0; 999], 0.., Vec::new());
         while let Ok(length @ 1..) = stream.read(&mut chunk) {

@@ -210,7 +210,7 @@ fn slow_if_everything_fails_the_page_is_small_and_the_first_failures_have_detail
     let page = large(7_500);
     assert!(page.len() < 5_000_000, "{}", page.len());
     assert!(page.contains("<details class=\"failure\" id=\"failure-1\""));
-    assert!(page.contains("id=\"failure-7500\"") && page.contains("no room for the details"));
+    assert!(page.contains("id=\"failure-7500\"") && page.contains("failure details were omitted"));
 }
 
 #[test]
@@ -242,8 +242,7 @@ fn a_spec_has_its_description_and_own_message_and_a_suite_node_has_no_commands()
     target.reported.outcomes.suite_nodes.insert("[BeforeSuite]".to_owned());
     target.reported.failures[1].message = "late after 7s".to_owned();
     let text = text(&page(&run(vec![target])));
-    for part in
-        ["Required since v1.9 What it demands It MUST work.", "late after 7s", "again --spec a"]
+    for part in ["Required since v1.9 Requirement It MUST work.", "late after 7s", "again --spec a"]
     {
         assert!(text.contains(part), "{part}: {text}");
     }

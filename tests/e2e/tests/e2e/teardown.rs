@@ -82,7 +82,11 @@ fn check(suite: &Generated, stop: impl FnOnce(&Generated, &Program)) {
     let run = start(suite);
     stop(suite, &run);
     let summary = run.wait().expect(2).stdout;
-    assert!(summary.contains("drains a node"), "{summary}");
+    assert!(
+        summary.contains("2 specs interrupted") && summary.contains("drains a node"),
+        "{summary}"
+    );
+    assert!(!summary.contains("--rerun-failed"), "{summary}");
     assert_torn_down(suite);
     assert_resumable(suite);
 }

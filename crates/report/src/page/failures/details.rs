@@ -69,7 +69,7 @@ fn listed(target: &Target, name: &str) -> Markup {
     let Some(listed) = listed else { return html! {} };
     facts(&[
         ("Required since", html! { (visible(&listed.since)) }),
-        ("What it demands", html! { (visible(&listed.description)) }),
+        ("Requirement", html! { (visible(&listed.description)) }),
     ])
 }
 
@@ -104,7 +104,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
         ("Described at", place(&failure.source, target)),
         ("Cluster", html! { (visible(cluster(&run.summary.targets[index], target, failure))) }),
         ("When", lasted),
-        ("Stood", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
+        ("Stuck for", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
     ]);
     let directory = &run.summary.targets[index].dir;
     let (kept, left) = failure.message.split_at(failure.message.floor_char_boundary(share / 3));

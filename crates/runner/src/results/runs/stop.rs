@@ -75,4 +75,5 @@ pub async fn cancel(
 
 fn not_under_way() -> Error {
     Error::input("the run is not under way")
+        .hint("a stopped run holds no cluster; `multibeam status` shows whether it can be resumed")
 }

@@ -84,5 +84,5 @@ fn slow_a_service_keeps_the_notes_of_a_run() {
 
     suite.scratch.write("notes", "known ships");
     let followed = system.run(&["run", "-f", "run.yaml"]).expect(0);
-    assert_has(&followed.stderr, "cannot tell whether a known failure hides one of TestMain");
+    assert_has(&followed.stdout, "cannot tell whether a TestMain would fail");
 }
