@@ -3,8 +3,7 @@
 //! A run has one stored [`Phase`], which [`observe`] reads. Whoever writes the run's files or opens its ledger needs
 //! its [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
 
-#![doc(hidden)]
-
+#[doc(hidden)]
 pub mod compat;
 mod owner;
 mod phase;
@@ -12,6 +11,9 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
 pub use owner::{Owner, has_run_here};
+#[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
+#[doc(hidden)]
 pub use store::observe;

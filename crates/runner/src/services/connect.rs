@@ -98,6 +98,9 @@ fn is_unanswered(status: &Status) -> bool {
     status.source().is_some()
 }
 
+/// How often the answer of a standby is retried at once, and without a message.
+const QUIET_RETRIES: usize = 8;
+
 /// Looks for the active coordinator. Gives up after `tries` failures, unless one of them is a standby or
 /// hangs.
 ///
@@ -137,6 +140,12 @@ async fn await_active(
         if failures >= tries {
             if !waits || tokio::time::Instant::now() >= end {
                 return Err(status);
+            }
+            // A Service picks the standby as often as the active one.
+            if status.metadata().contains_key(multibeam_proto::STANDBY)
+                && failures < tries + QUIET_RETRIES
+            {
+                continue;
             }
             if !std::mem::replace(&mut has_warned, true) {
                 notices.info(format_args!(
