@@ -119,7 +119,9 @@ fn a_reader_that_is_gone_ends_the_command_and_is_no_success() {
         let _ = module.run(&format!("{way} --until-it-fails unit/unit.test | head -3")).expect(141);
     }
     // From here on, the file 3 is a pipe without a reader.
-    let unread = |line: &str| module.run(&format!("exec 3> >(:); wait $!; {line} >&3"));
+    let unread = |line: &str| {
+        module.run(&format!("mkfifo pipe; exec 4<>pipe 3>pipe 4<&-; rm pipe; {line} >&3"))
+    };
     let _ = module.run("rm -r results").expect(0);
     assert!(unread(RUN).expect(2).stderr.contains("the run was stopped"));
     let _ = module.run("WITNESS=waits multibeam run --resume --detach").expect(0);
