@@ -41,7 +41,8 @@ impl<'a> History<'a> {
 }
 
 pub(crate) fn histories<'a>(results: &'a Results, wanted: &Wanted) -> Histories<'a> {
-    let (all, ages) = (once_each(results), Ages::new(results));
+    let ages = Ages::new(results);
+    let all = once_each(results, &ages);
     let mut targets: BTreeMap<&str, Vec<&Filled>> = BTreeMap::new();
     for run in all.iter().filter(|run| wanted.has(&run.column)) {
         targets.entry(&run.column.target).or_default().push(run);
@@ -80,8 +81,8 @@ impl<'a> Ages<'a> {
 }
 
 /// All columns, the newest first. A copy does not count, and a merge replaces all that has one of its jobs.
-fn once_each(results: &Results) -> Vec<&Filled> {
-    let (mut all, ages) = (Vec::from_iter(&results.columns), Ages::new(results));
+fn once_each<'a>(results: &'a Results, ages: &Ages<'_>) -> Vec<&'a Filled> {
+    let mut all = Vec::from_iter(&results.columns);
     // A copy may be from before the run was resumed.
     all.sort_by_key(|run| {
         Reverse(run.recorded.as_ref().map(|recorded| (ages.order(recorded), run.is_whole)))
@@ -137,7 +138,7 @@ impl Results {
     #[doc(hidden)]
     #[must_use]
     pub fn recorded_notes(&self) -> Notes {
-        let newest = once_each(self)
+        let newest = once_each(self, &Ages::new(self))
             .into_iter()
             .rev()
             .map(|run| (&run.column.target, run.recorded.as_ref()));
