@@ -5,7 +5,7 @@ use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
 use multibeam_ginkgo::spec::{SpecHeader, SpecState};
 use multibeam_model::command::{Report, SuiteNode};
 use multibeam_model::link::ProcessNews;
-use multibeam_model::{AttemptId, ProcessNumber, SpecIndex};
+use multibeam_model::{AttemptId, SpecIndex};
 
 use super::convert::is_own_failure;
 use super::reports::Placed;
@@ -44,7 +44,7 @@ impl Driver {
 
     /// Whether a signal came just before this before-suite. Ginkgo then reports it as skipped, almost as after `Skip()`.
     pub(crate) fn is_skipped_by_signal(&self, node: &SpecHeader) -> bool {
-        let follows_first = self.is_skip_announced && self.process.number != ProcessNumber::FIRST;
+        let follows_first = self.is_skip_announced && !self.process.number.is_first();
         matches!(&*node.leaf_node_type, "BeforeSuite" | "SynchronizedBeforeSuite")
             && node.was_passed_over()
             && !follows_first

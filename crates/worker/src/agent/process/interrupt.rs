@@ -73,6 +73,11 @@ impl Shell {
         }
     }
 
+    async fn send_interrupt(&mut self) {
+        self.control.signal(Signal::Interrupt).await;
+        self.enter_for(Stage::Sent, DELIVERY_TIME);
+    }
+
     fn enter_for(&mut self, stage: Stage, time: Duration) {
         self.signal.stage = stage;
         self.waits.spawn(async move {
@@ -85,10 +90,7 @@ impl Shell {
     pub(super) async fn advance_interrupt(&mut self) {
         self.signal.stage = match self.signal.stage {
             Stage::Due if self.control.is_guard_interrupted() => Stage::Assumed(Instant::now()),
-            Stage::Due => {
-                self.control.signal(Signal::Interrupt).await;
-                return self.enter_for(Stage::Sent, DELIVERY_TIME);
-            }
+            Stage::Due => return self.send_interrupt().await,
             _ => Stage::Received,
         };
         let mut held = std::mem::take(&mut self.signal.held);
@@ -101,8 +103,7 @@ impl Shell {
             && since.elapsed() >= REACTION_TIMEOUT
             && (driver.is_at_specs() || !self.signal.is_past_set_up)
         {
-            self.control.signal(Signal::Interrupt).await;
-            self.enter_for(Stage::Sent, DELIVERY_TIME);
+            self.send_interrupt().await;
         }
     }
 
