@@ -47,6 +47,13 @@ mod tests {
     }
 
     #[test]
+    fn long_resource_names_stay() {
+        let text = "validatingwebhookconfigurations.admissionregistration.k8s.io is forbidden";
+        assert_eq!(redact(text, []), text);
+        assert_eq!(redact(&format!("{}.k8s.io", "a1B2".repeat(10)), []), "[redacted]");
+    }
+
+    #[test]
     fn given_secrets_go() {
         assert_eq!(
             redact("cannot use hunter22 here", ["hunter22", "he"]),

@@ -38,9 +38,15 @@ pub fn mask_error<'a>(text: &str, given: impl IntoIterator<Item = &'a str>) -> S
     let text = without_pem(&Redactor::with_shortest(given, SHORTEST_GIVEN).redact(text));
     let ends_word = |letter: char| !letter.is_ascii_alphanumeric() && !"_-+=.~".contains(letter);
     // A JSON web token begins with `{"` in Base64, and can be short.
-    let is_token =
-        |word: &str| word.len() >= LONG_WORD || (word.starts_with("eyJ") && word.len() >= 12);
+    let is_jwt = |word: &str| word.starts_with("eyJ") && word.len() >= 12;
+    let is_token = |word: &str| is_jwt(word) || (word.len() >= LONG_WORD && !is_api_resource(word));
     mask_words(&replace_words(&text, ends_word, is_token))
+}
+
+/// Whether a word names a built-in resource, such as `clusterrolebindings.rbac.authorization.k8s.io`.
+fn is_api_resource(word: &str) -> bool {
+    word.strip_suffix(".k8s.io")
+        .is_some_and(|name| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'.'))
 }
 
 fn mask_nested(text: &str, encodings: u8) -> String {
