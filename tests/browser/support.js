@@ -49,7 +49,7 @@ export function scratch(t) {
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => { program.output += text; });
     program.address = () => waitFor('the address of the pages', () => {
       assert.equal(child.exitCode, null, program.output);
-      return program.output.match(/web pages: (\S+)\n/)?.[1];
+      return program.output.match(/web UI: (\S+)\n/)?.[1];
     });
     programs.push(program);
     return program;

@@ -1,5 +1,7 @@
 //! The aggregator: stores the ledger durably, and serves it to everybody who needs it.
 //!
+//! Rendering holds at most one payload in memory, and the owner thread never waits for another member.
+//!
 //! One thread owns the log and is the only one that writes ([`Aggregator::start`]). Proposals wait in a
 //! bounded queue. The thread takes all that are waiting, makes them durable with one flush, applies them to
 //! [`multibeam_ledger::Ledger`], and only then answers. Readers copy what they need and read payloads

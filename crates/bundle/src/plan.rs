@@ -46,7 +46,7 @@ pub enum PlanError {
     },
     /// A suite without a version.
     #[error(
-        "expected a version such as v1.36.0 from the suite of target {target}, but it reports none (hint: only Kubernetes' own e2e.test can be used for a certificate)"
+        "expected a version such as v1.36.0 from the suite of target {target}, but it reports none (hint: only Kubernetes' own e2e.test can be used for certification)"
     )]
     NoRelease {
         /// Its name.

@@ -165,7 +165,7 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
         let how = match session.lost {
             Some(false) => "complete",
             Some(true) => "lost; its unfinished specs ran in another session",
-            None => "not ended",
+            None => "unfinished",
         };
         let _ = writeln!(out, "| {} | {} | {how} |", session.session, cell(&session.cluster));
     }
@@ -186,7 +186,7 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
         let _ = writeln!(out, "Specs that passed only at a later attempt: {flaked}.\n");
     }
     if !of.run.not_certifiable.is_empty() {
-        out.push_str("The results of this run cannot be used for a certificate:\n\n");
+        out.push_str("The results of this run cannot be used for certification:\n\n");
         for why in &of.run.not_certifiable {
             let _ = writeln!(out, "- {}", code(why));
         }

@@ -57,7 +57,7 @@ pub fn bundle(
         for why in &run.not_certifiable {
             let run = clean(&run.run);
             notices
-                .note(format_args!("run {run} cannot be used for a certificate: {}", clean(why)));
+                .note(format_args!("run {run} cannot be used for certification: {}", clean(why)));
         }
     }
     let mut request = request(args, &submissions, notices)?;

@@ -74,7 +74,7 @@ pub(crate) fn only_a_part(run: &RunJson) -> Option<String> {
     let repeated = run.is_repeated().then(|| "it runs its specs several times".to_owned());
     let shortened = run.skips_idle_waits().then(|| "it had --skip-idle-waits".to_owned());
     let why = shard.map(Shard::warning).or(repeated).or(shortened)?;
-    Some(format!("run {} cannot be used for a certificate: {why}", clean(&run.run)))
+    Some(format!("run {} cannot be used for certification: {why}", clean(&run.run)))
 }
 
 /// Skips results without conformance tests, and those of plugins, unless there are no others.

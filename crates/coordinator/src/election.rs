@@ -96,7 +96,7 @@ impl Hub {
     }
 
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, it takes over
-    /// all runs that are under way. With `take_over` it does not wait for that the first time. `host` appears
+    /// all runs that are in progress. With `take_over` it does not wait for that the first time. `host` appears
     /// in the lock objects of the clusters.
     #[must_use]
     pub fn stand_by(
@@ -125,7 +125,7 @@ impl Hub {
         Self { spawner: spawner.clone(), ledger, role, metrics, has_logged: false }
     }
 
-    /// Registers `coordinator_*`: what is under way while it is active, and how much it has assigned and lost.
+    /// Registers `coordinator_*`: what is in progress while it is active, and how much it has assigned and lost.
     pub fn register(&self, registry: &mut Registry) {
         self.metrics.register(registry);
     }
@@ -302,7 +302,7 @@ impl Candidate {
         match open {
             Ok(runs) => task.take_over(runs),
             Err(status) => {
-                tracing::error!(code = ?status.code(), message = status.message(), "cannot read the runs under way from the ledger");
+                tracing::error!(code = ?status.code(), message = status.message(), "cannot read the runs in progress from the ledger");
                 return;
             }
         }

@@ -214,7 +214,7 @@ impl Task {
     fn begin(&mut self, begin: Begin, now: Moment) -> Result<(), Status> {
         let id = begin.run.clone();
         if self.runs.get(&id).is_some_and(|run| !run.has_shown_end()) {
-            return Err(Status::already_exists("this run is under way"));
+            return Err(Status::already_exists("this run is in progress"));
         }
         self.add(begin);
         self.activate_runs(now);

@@ -37,7 +37,7 @@ pub(crate) enum ToHub {
     Disconnected { worker: WorkerId, stream: u64 },
     /// A worker sent a target's catalog.
     Catalog { run: RunId, target: TargetId, sent: Box<SentCatalog> },
-    /// Asks for the names of the clusters that serve a target. `None` if the run is not under way or has no
+    /// Asks for the names of the clusters that serve a target. `None` if the run is not running or has no
     /// such target.
     ServedBy { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
     /// A worker of a target has something for the watchers or the scheduler.

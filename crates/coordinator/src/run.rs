@@ -93,7 +93,7 @@ impl Begin {
     }
 }
 
-/// A run that is under way, or over and can still be watched.
+/// A run that is in progress, or over and can still be watched.
 #[derive(Debug)]
 pub(crate) struct ActiveRun {
     id: RunId,

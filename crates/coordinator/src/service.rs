@@ -144,7 +144,7 @@ impl CoordinatorService {
     ) -> Result<(), Status> {
         let ask = |reply| ToHub::ServedBy { run: run.clone(), target, reply };
         let clusters = self.hub.ask(ask).await?.ok_or_else(|| {
-            Status::not_found(format!("run {run} is not under way, or has no target {target}"))
+            Status::not_found(format!("run {run} is not running, or has no target {target}"))
         })?;
         if peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve(name))) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Reads the runs that an earlier coordinator has left under way from the ledger.
+//! Reads the runs that an earlier coordinator has left in progress from the ledger.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

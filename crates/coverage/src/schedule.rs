@@ -20,7 +20,7 @@ pub type Process = [u32; 2];
 pub struct Schedule {
     /// The id of the run.
     pub run: String,
-    /// When it was under way.
+    /// When it was in progress.
     pub period: Period,
     /// All that ran.
     pub turns: Vec<Turn>,
@@ -55,7 +55,7 @@ pub(crate) struct Aligned {
     schedule: Schedule,
     /// The least and the most that the API server's clock can be ahead.
     ahead: [i64; 2],
-    /// When the run was under way by that clock.
+    /// When the run was in progress by that clock.
     period: Period,
     senders: BTreeSet<(Process, [String; 2])>,
 }
@@ -176,7 +176,7 @@ impl Aligned {
         turns[..begun].last().filter(|turn| turn.process == process)
     }
 
-    /// The only turn that can have been under way at a time.
+    /// The only turn that can have been in progress at a time.
     fn alone(&self, time: i64) -> Option<&Turn> {
         let mut possible =
             self.schedule.turns.iter().filter(|turn| has(shift(turn.period, self.ahead), time));

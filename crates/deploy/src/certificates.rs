@@ -32,8 +32,7 @@ impl<'a> Authority<'a> {
     pub(crate) fn open(directory: PathBuf, notices: &'a Notices) -> Result<Self, Error> {
         if !directory.join(AUTHORITY_CERTIFICATE).exists() {
             pki::make_ca(&directory, pki::AUTHORITY_VALID).or_fail(ErrorKind::Input)?;
-            notices
-                .info(format_args!("created a certificate authority in {}", directory.display()));
+            notices.info(format_args!("created a CA in {}", directory.display()));
         }
         Ok(Self { directory, notices, expiry: Cell::new(Timestamp::MAX) })
     }

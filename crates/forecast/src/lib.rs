@@ -1,7 +1,7 @@
 //! How long a run should take, and why: the real scheduler (`multibeam_sched`) runs against modelled workers
 //! in virtual time.
 //!
-//! The same code is used for four things: `multibeam plan`, the remaining time of a run under way, how close
+//! The same code is used for four things: `multibeam plan`, the remaining time of a run in progress, how close
 //! the schedule comes to the theoretical limit (tests/benchmarks/packing), and the effect of changes in the
 //! scheduler. It is pure: it reads no clock and does no I/O, and the same scene gives the same course.
 

@@ -1,4 +1,4 @@
-//! How long a run under way will still take.
+//! How long a run in progress will still take.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -208,7 +208,7 @@ mod tests {
         let said = moments.map(|at| {
             let now = Moment::default() + at;
             let scheduler = Environment::default().replay(scene, takes, &[now]).remove(0);
-            let left = rest(&scheduler, scene, now).expect("it is under way")[&TARGET];
+            let left = rest(&scheduler, scene, now).expect("it is in progress")[&TARGET];
             (left.as_secs_f64(), (end - at).as_secs_f64())
         });
         said.collect()

@@ -53,15 +53,15 @@ pub use self::surroundings::Surroundings;
 use self::surroundings::{Watched, raise};
 
 const USAGE: &str = "\
-Runs Ginkgo suites with the flags of the ginkgo command, also if this program is called ginkgo.
+Runs Ginkgo suites with the flags of the ginkgo command, and can be symlinked as ginkgo.
 
 Usage: multibeam ginkgo [FLAGS] [PACKAGES or BINARIES] [-- ARGUMENTS OF THE SUITE]
        multibeam ginkgo build [FLAGS] [PACKAGES]
        multibeam ginkgo version
 
-Long specs start first, and each run gets a page. Other commands, such as watch and generate, go
+Long specs start first, and each run gets an HTML report. Other commands, such as watch, go
 to the ginkgo of your go.mod. So does `help run`, which lists the flags.
-Exit status: 0 passed, 1 failed, 197 passed with focus in the source, 141 the reader is gone.
+Exit status: 0 passed, 1 failed, 197 passed with programmatic focus, 141 broken pipe.
 
 MULTIBEAM_SHARD=I/N    Run one of N parts; `multibeam merge` joins their results
 MULTIBEAM_NAME=NAME    Tells the cells of a matrix apart, for `multibeam merge`

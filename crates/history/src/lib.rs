@@ -1,5 +1,7 @@
 //! How long specs took in earlier runs, and how long they should take in the next one.
 //!
+//! Until a history is full, the order and repetition of its inputs make no difference.
+//!
 //! [`History`] is what is remembered: a few recent durations of each spec for each set of labels. The ledger
 //! keeps one, and a results directory has one as a [file](mod@file). [`Durations`] is made from it: an
 //! expected duration with a spread for every spec, known or not. The scheduler, plans, and forecasts all use

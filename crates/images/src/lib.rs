@@ -1,5 +1,7 @@
 //! Container images: the suite of a Kubernetes release, and the images that its specs use.
 //!
+//! This crate writes only inside the directories that it is given.
+//!
 //! No container runtime is needed. Images come from a registry, from an archive, or from a folder, and
 //! everything that is read is checked against its digest first. A function either leaves a whole result or
 //! nothing: what a killed process leaves is removed by the next one.

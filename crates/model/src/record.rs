@@ -371,7 +371,7 @@ impl GroupRecord {
         u32::try_from(self.attempts.len()).unwrap_or(u32::MAX).saturating_add(1)
     }
 
-    /// The attempt that is under way, if any.
+    /// The attempt that is in progress, if any.
     #[must_use]
     pub fn live(&self) -> Option<&AttemptRecord> {
         self.attempts.last().filter(|attempt| attempt.state == AttemptState::Live)

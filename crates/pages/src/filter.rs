@@ -16,7 +16,7 @@ pub fn filter(id: &str, label: &str, rows: &str) -> Markup {
         div.filter role="search" aria-label=(label) data-rows=(rows) hidden[true] {
             label for=(id) { (label) }
             input id=(id) type="search" autocomplete="off" spellcheck="false"
-                title="All words must occur. A word after a - must not.";
+                title="All words must match. Prefix a word with - to exclude it.";
             output for=(id) aria-live="polite" {}
         }
     }

@@ -1,4 +1,4 @@
-//! What ran when: a time axis, and a row for each process.
+//! Timeline: a time axis, and a row for each process.
 //!
 //! A run has ten thousand bars, so each takes only some thirty bytes, and the texts of all bars stand once in
 //! a hidden list. The script shows the text of the bar under the pointer, or of the one that the arrow keys
@@ -170,7 +170,7 @@ impl Timeline<'_> {
         kinds.dedup();
         let mut known: Vec<_> = kinds.iter().map(|kind| (kind.class(), kind.word())).collect();
         if bars().any(|bar| bar.is_critical) {
-            known.push(("c", "decides when its target ends"));
+            known.push(("c", "on the critical path"));
         }
         html! {
             div.legend {
@@ -187,7 +187,7 @@ impl Timeline<'_> {
                     @if let Some(mark) = self.lanes.iter().flat_map(|lane| &lane.marks).next() {
                         li {
                             svg aria-hidden="true" { rect.mark.(mark.state.class()) width="22" height="14" {} }
-                            "trouble on the cluster"
+                            "cluster incident"
                         }
                     }
                 }

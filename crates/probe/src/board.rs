@@ -1,4 +1,4 @@
-//! The state of a probe that is under way: which checks there are, and for how long each has failed.
+//! The state of a probe that is in progress: which checks there are, and for how long each has failed.
 
 mod plan;
 

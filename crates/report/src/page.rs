@@ -72,12 +72,12 @@ pub fn render(
         .style(STYLE)
         .wide()
         .introduction(html! { (introduction(run, conclusion)) (clusters::findings(&by_cluster)) (failures::known(&causes)) })
-        .section("triage", "Flaky, steady, or known?", triage)
+        .section("triage", "Flakes and known failures", triage)
         .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
         .section("losses", "Lost, cancelled, and left out", losses)
         .section("skipped", "What did not run", omissions)
-        .section("times", "What ran when", times)
+        .section("times", "Timeline", times)
         .section("targets", "Targets", targets::section(run))
         .section("clusters", "Clusters", clusters::section(&by_cluster))
         .section("plugins", "Plugins", plugins::section(run, plugins))
@@ -131,9 +131,9 @@ fn introduction(run: &Run, conclusion: &Conclusion) -> Markup {
     html! {
         p {
             @if let Some(verdict) = summary.verdict { (badge(state(verdict), &verdict.to_string())) (conclusion.caveat()) " " }
-            @else { (badge(State::Missing, "not ended")) " " }
+            @else { (badge(State::Missing, "unfinished")) " " }
             (visible(&summary.run))
-            @if !summary.started.is_zero() { ", began " (clock_with_date(&summary.started)) }
+            @if !summary.started.is_zero() { ", started " (clock_with_date(&summary.started)) }
             @if let Some(ended) = &summary.ended { ", took " (span(ended.since(&summary.started))) }
             (visible(&by))
         }

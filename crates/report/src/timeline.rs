@@ -20,7 +20,7 @@ pub struct Session<'a> {
     pub to: i64,
     /// The processes, by number.
     pub lanes: Vec<Lane<'a>>,
-    /// What decided how long it took.
+    /// Critical path.
     pub phases: Phases<'a>,
 }
 

@@ -97,7 +97,7 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
         // If nobody serves the run, the time of its last work is unknown.
         None if status.updated == Timestamp::default() => {
             // The same is true before the first event.
-            let text = if status.run.is_empty() { "" } else { "not under way" };
+            let text = if status.run.is_empty() { "" } else { "not running" };
             time.push(Role::Warn, text);
             brief.append(time.clone());
         }

@@ -127,7 +127,7 @@ impl Narrator {
                     lasting(Role::Warn, &subject, text)
                 }
             }
-            What::TargetPrepared { target, selected, total, serial, done, expected, .. } => {
+            What::TargetPrepared { target, selected, total, serial, done, .. } => {
                 let mut text = format!("{selected} of {} selected", count(*total as usize, "spec"));
                 if *serial > 0 {
                     text += &format!(", {serial} serial");
@@ -135,13 +135,10 @@ impl Narrator {
                 if *done > 0 {
                     text += &format!(", {done} done before");
                 }
-                if !expected.is_zero() {
-                    text += &format!(", about {}", short(*expected));
-                }
                 passing(&target_name(status, *target), text)
             }
             What::TargetPlanned { target, planned } if planned.is_guess() => {
-                let text = "no planned time: most durations are unknown, and this run learns them";
+                let text = "no time estimate: most specs have no timing history yet";
                 passing(&target_name(status, *target), text.to_owned())
             }
             What::TargetPlanned { target, planned } => {

@@ -50,7 +50,7 @@ pub fn text(
         lines.push(Line::of(Role::Plain, "results in ").with(Role::Bold, results));
     }
     if !reported.page.is_empty() {
-        lines.push(Line::of(Role::Plain, "all details in ").with(Role::Bold, &reported.page));
+        lines.push(Line::of(Role::Plain, "HTML report: ").with(Role::Bold, &reported.page));
     }
     lines.iter().map(|line| line.paint(style) + "\n").collect()
 }
@@ -108,7 +108,7 @@ pub(super) fn table(status: &RunStatus) -> Vec<Line> {
     let shown: Vec<&Column> = shown.collect();
     let names: Vec<String> = status.targets.iter().map(|target| clean(&target.name)).collect();
     let names = fit_apart(&names, MAX_NAME);
-    let unfinished = if is_known(&status.updated) { "running" } else { "not ended" };
+    let unfinished = if is_known(&status.updated) { "running" } else { "unfinished" };
     let head = ["target", "verdict"].map(text::Column::left).into_iter();
     let head = head.chain(shown.iter().map(|(title, ..)| text::Column::right(title)));
     let mut table = text::Table::new(head.chain([text::Column::right("time").at_least(6)]));
@@ -192,7 +192,7 @@ fn verdict(status: &RunStatus) -> Line {
     let mut line = Line::of(Role::Plain, &format!("run {run}: "));
     match status.verdict {
         Some(verdict) => line.push(verdict_role(verdict), &verdict.to_string()),
-        None => line.push(Role::Plain, "not ended"),
+        None => line.push(Role::Plain, "unfinished"),
     }
     let targets = count(status.targets.len(), "target");
     line.push(Role::Plain, &format!(", {targets}"));

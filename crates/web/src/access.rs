@@ -73,7 +73,7 @@ impl Access {
                 .filter(|holder| holder.role == Role::User)
                 .map(|holder| Visitor(holder.name))
                 .ok_or(
-                    "This certificate is not that of a user. `multibeam pki issue user` makes one.",
+                    "This is not a user certificate. Create one with `multibeam pki issue user`.",
                 ),
         }
     }

@@ -46,7 +46,7 @@ impl Server {
             Security::MutualTls(_) => (security.clone(), Access::Certificate),
             Security::Plaintext => {
                 let what =
-                    format!("{address} is not a loopback address, so the pages would need TLS");
+                    format!("{address} is not a loopback address, so the web UI would need TLS");
                 return Err(Error::input(what).hint(
                     "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
                 ));
@@ -59,11 +59,7 @@ impl Server {
     /// Tells the address of the pages, and serves them until the tasks of `spawner` end.
     pub fn serve(self, source: Source, spawner: &Spawner) {
         let Self { mut incoming, address, security, access, notes } = self;
-        source.notices.info(format_args!(
-            "web pages: {}{}/",
-            url(address, &security),
-            access.base()
-        ));
+        source.notices.info(format_args!("web UI: {}{}/", url(address, &security), access.base()));
         let site = Site::new(source, access.base(), notes, spawner.drain());
         let router = router(site.clone(), access);
         spawn_server(spawner, "web site", incoming.cutter(), async move {
@@ -90,7 +86,7 @@ pub async fn serve_during<T, E: From<Error>>(
     Server::open(address, &Security::Plaintext, notes).await?.serve(source, &tasks.spawner());
     let done = work.await;
     if let Err(error) = tasks.shutdown(GRACE).await {
-        tracing::warn!(%error, "the server of the pages has failed");
+        tracing::warn!(%error, "the web server failed");
     }
     done
 }

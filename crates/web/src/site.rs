@@ -64,7 +64,7 @@ impl Site {
             let _ = done.send(work.await);
             drop(turn);
         });
-        result.await.map_err(|_| Error::environment("the page could not be made"))?
+        result.await.map_err(|_| Error::environment("the page could not be rendered"))?
     }
 
     /// Waits until the work of [`Self::in_turn`] is done.

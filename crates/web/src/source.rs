@@ -89,7 +89,7 @@ impl Source {
         }
     }
 
-    /// The status of a run, and whether it is under way. No ledger is opened for this: a page that is left open
+    /// The status of a run, and whether it is in progress. No ledger is opened for this: a page that is left open
     /// must not keep a run from being resumed.
     pub(super) async fn status(&self, run: &str) -> Result<(RunStatus, bool), Error> {
         let from_files = |directory: &RunDirectory| match RunResults::of(directory.path()) {

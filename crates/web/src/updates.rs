@@ -107,7 +107,7 @@ struct Watcher {
     site: Arc<Site>,
     subject: Subject,
     log: Option<Followed>,
-    /// The status and the page of a run that is not under way, so that its reports are read only once.
+    /// The status and the page of a run that is not running, so that its reports are read only once.
     ended: Option<(RunStatus, Document)>,
     /// What the browser has.
     sent: BTreeMap<&'static str, String>,

@@ -226,7 +226,7 @@ impl Agent {
         // Output gets too old even if no run ends.
         let mut tidying = tokio::time::interval(TIDYING);
         tidying.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        // A coordinator names the runs that are under way before it answers the first heartbeat.
+        // A coordinator names the runs that are in progress before it answers the first heartbeat.
         let mut knows_its_runs = false;
         tokio::pin!(shutdown);
         let end = loop {

@@ -56,7 +56,7 @@ use retirement::Retirement;
 use serial::Serial;
 pub use suite_map::{Expected, SuiteMap};
 
-/// A request whose answer depends on something under way.
+/// A request whose answer depends on something in progress.
 #[derive(Debug)]
 enum Waiting {
     /// A report on its way to the ledger. `goes_on` says that the process does not wait for it.

@@ -71,7 +71,7 @@ impl WorkerMetrics {
     pub fn register(&self, registry: &mut Registry, data: PathBuf) {
         let registry = registry.sub_registry_with_prefix("worker");
         for (name, help, gauge) in [
-            ("processes", "Suite processes under way", &self.processes),
+            ("processes", "Suite processes in progress", &self.processes),
             ("news_waiting", "News that waits for the coordinator", &self.news_waiting),
             ("reports_waiting", "Reports on their way to the ledger", &self.reports_waiting),
         ] {

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use multibeam_model::RunId;
 
 /// Output that was written within this time is kept, because a worker that has just started may not know yet
-/// that its run is under way.
+/// that its run is in progress.
 const LATELY: Duration = Duration::from_secs(60 * 60);
 
 /// How much output is kept.

@@ -121,7 +121,7 @@ fn slow_what_was_durable_is_there() {
         lives.pop();
 
         // It is as it was after some step: not before the last one that was synced, and at most
-        // the one that was under way.
+        // the one that was in progress.
         let (mut model, mut memory) = replay(&lives);
         let mut histories = vec![model.clone()];
         let mut durable = 0;

@@ -39,8 +39,9 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         | RunAccess::Idle(run) => run,
     };
     if !directory.summary().exists() {
-        return Err(CliError::input("the run is not under way")
-            .hint("`multibeam results` shows its results"));
+        return Err(
+            CliError::input("the run is not running").hint("`multibeam results` shows its results")
+        );
     }
     let found = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
     let status = end_status(&found.summary, &watched);

@@ -9,7 +9,7 @@ use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::terminal::say;
 
-/// Cancels a run that is under way.
+/// Cancels a run that is in progress.
 pub(super) async fn run(args: CancelArgs) -> Result<Exit, CliError> {
     let access = RunAccess::find(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
     let Cancelled { run, has_ended } = cancel(access, &user_name(), args.force, &notices()).await?;

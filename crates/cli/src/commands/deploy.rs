@@ -27,12 +27,12 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
             text += &format!("\n{what}:\n  {}\n", commands.join("\n  "));
         }
     };
-    step("Delete what it no longer has", &deletions);
+    step("Delete obsolete resources", &deletions);
     step("Start or update them", &[with_value("kubectl apply -k", &site)]);
     let run = with_value("multibeam run -f", &run_file.to_string_lossy());
     step("Submit a run", &[format!("{run} {endpoint}")]);
     if wanted.schedule.is_some() {
-        step("Show the runs of all nights", &[format!("multibeam grid {endpoint}")]);
+        step("Show the test history", &[format!("multibeam grid {endpoint}")]);
     }
     print_text(&text)?;
     Ok(Exit::SUCCESS)

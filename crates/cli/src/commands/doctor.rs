@@ -42,7 +42,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         |out| if args.json { json(out, &all) } else { text(out, &all, style(color), columns()) },
     )?;
     if !args.probe && !args.json && all.iter().any(|cluster| cluster.outcome.is_ok()) {
-        note("the network was not tried: `multibeam doctor --probe` does that with pods");
+        note("networking was not tested: `multibeam doctor --probe` tests it with pods");
     }
     // The other findings are useful without the images.
     let whole = whole?;

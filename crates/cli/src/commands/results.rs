@@ -12,7 +12,7 @@ use crate::notices::notices;
 use crate::running::end;
 use crate::terminal::{now, print_text, style};
 
-/// Writes the files of a run and shows its summary. The run may still be under way.
+/// Writes the files of a run and shows its summary. The run may still be in progress.
 pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let location = (&args.location).into();
     let writer = Writer { location: &location, notices: &notices() };

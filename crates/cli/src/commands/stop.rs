@@ -8,7 +8,7 @@ use crate::error::{CliError, Exit};
 use crate::notices::notices;
 use crate::terminal::say;
 
-/// Stops a run that is under way, like Ctrl-C in its terminal.
+/// Stops a run that is in progress, like Ctrl-C in its terminal.
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
     let run = stop(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
     let resume = command(&["run", "--resume", &run], RunAt::Here(args.location.results()));

@@ -140,7 +140,7 @@ pub(crate) fn found(
             print(Line::of(Role::Warn, &format!("  {text}")))?;
         }
         for error in &survey.unseen {
-            print(Line::of(Role::Warn, &format!("  not looked at: {error}")))?;
+            print(Line::of(Role::Warn, &format!("  not checked: {error}")))?;
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::watch::View;
 use crate::terminal::say;
 
-/// Prints `{"format":1}`, and then each event on its own line. For a run that is already under way, the first
+/// Prints `{"format":1}`, and then each event on its own line. For a run that is already in progress, the first
 /// line has its status: `{"format":1,"status":{...}}`.
 #[derive(Debug)]
 pub(crate) struct JsonView<W> {

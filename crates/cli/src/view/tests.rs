@@ -75,7 +75,7 @@ fn plain_lines_tell_the_story() {
         "\
 [    0.0s] run 20260101-000000-ab12 of nightly: 2 targets, 2 clusters
 [    0.5s] a               worker w0 joined, for up to 2 processes
-[    1.0s] v1.36 / cilium  40 of 80 specs selected, 4 serial, about 10m00s
+[    1.0s] v1.36 / cilium  40 of 80 specs selected, 4 serial
 [    1.0s] v1.36 / cilium  starting 2 processes on a
 [    1.0s] v1.36 / cilium  parallel specs on a
 [   12.3s] v1.36 / cilium  11 of 40 specs, 11 passed, about 5m41s left
@@ -241,7 +241,7 @@ fn some_targets_are_named() {
     let text = summary(&story.status(), None, Style::PLAIN);
     assert!(text.contains("    fails in 2 of 3 targets: x, z\n"), "{text}");
     assert!(text.contains("x       running"), "{text}");
-    assert!(text.ends_with("not ended, 3 targets in 0s\n"), "{text}");
+    assert!(text.ends_with("unfinished, 3 targets in 0s\n"), "{text}");
 }
 
 /// A terminal that understands what the live view writes: what it shows, and what scrolled away.

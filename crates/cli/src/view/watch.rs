@@ -53,5 +53,7 @@ pub trait View: Send {
 
 /// What a user reads who has pressed Ctrl-C.
 pub(super) fn stopping(resume: &str) -> String {
-    format!("stopping; `{resume}` continues\npress Ctrl-C again to cancel the run for good")
+    format!(
+        "stopping; `{resume}` continues\na second Ctrl-C, or `multibeam cancel`, cancels the run permanently"
+    )
 }

@@ -187,7 +187,7 @@ async fn only_a_probe_tries_the_network_and_it_says_what_it_may_not_try() {
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
     let doctor = ["doctor", "--kubeconfig", &kubeconfig];
     let (_, _, said) = ask(home.path(), &doctor).await;
-    assert!(said.contains("the network was not tried"), "{said}");
+    assert!(said.contains("networking was not tested"), "{said}");
     let (status, _, said) =
         ask(home.path(), &[&doctor[..], &["--probe", "--image=x"]].concat()).await;
     assert!(status == 3 && said.contains("expected agnhost"), "{said}");

@@ -180,7 +180,7 @@ fn a_plan_is_made_without_a_cluster() {
 
     let (code, text, _) = plan(&["--color", "never"]);
     assert_eq!(code, 0);
-    for word in ["expected", "limit", "clusters", "waits for", "MiB", "█", "▒"] {
+    for word in ["expected", "best case", "clusters", "bottleneck", "MiB", "█", "▒"] {
         assert!(text.contains(word), "{word} is missing: {text}");
     }
 }

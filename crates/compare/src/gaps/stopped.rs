@@ -107,7 +107,7 @@ pub(super) fn find(
     groups.collect()
 }
 
-/// The runs that had more than twice as many specs as the newest, and most of whose specs are gone from the suite.
+/// The runs that had more than twice as many specs as the newest, and most of whose specs were removed from the suite.
 fn before_shrinking(nights: &[&Night<'_>], specs: &[&Followed<'_>]) -> Vec<usize> {
     let newest =
         nights.iter().rfind(|night| night.is_whole).filter(|night| night.recorded.is_some());

@@ -30,7 +30,7 @@ const MAX_SPECS_ON_PAGE: usize = 500;
 pub fn headline(group: &Stopped) -> String {
     let specs = group.specs.len();
     let what = match group.why {
-        Why::Gone => plural(specs, "is gone from the suite", "are gone from the suite"),
+        Why::Gone => plural(specs, "was removed from the suite", "were removed from the suite"),
         _ => plural(specs, "has stopped running", "have stopped running"),
     };
     format!("{} {what} in {}", count(specs, "spec"), list(&group.targets))
@@ -44,7 +44,7 @@ pub fn cause(group: &Stopped) -> String {
         Why::Filtered => "filtered out",
         Why::Pending => "marked as pending",
         Why::HeldBack => "held back by a failure in an Ordered container",
-        Why::Gone if group.has_suite_shrunk => "gone with most of the suite",
+        Why::Gone if group.has_suite_shrunk => "removed with most of the suite",
         Why::Gone => "no longer listed",
     };
     let colon = if group.reason.is_empty() { "" } else { ": " };
@@ -201,7 +201,7 @@ pub fn background(gaps: &Gaps) -> Markup {
             (card("nowhere", State::Skipped, &heading, &by_reason(&gaps.run_nowhere)))
         }
         @if !gaps.skips.is_empty() {
-            (table("What each target also skips", &["Target", "Skip", "Reason"].map(Column::Text), &skips))
+            (table("Additional skips by target", &["Target", "Skip", "Reason"].map(Column::Text), &skips))
         }
     }
 }

@@ -28,7 +28,7 @@ pub fn page_with_gaps(comparison: &Comparison, gaps: &Gaps) -> String {
     let is_good = comparison.groups.is_empty();
     let state = if is_good { State::Passed } else { State::Failed };
     Page::new(&format!("Comparison: {}", comparison.runs.join(", ")))
-        .heading("What differs, and what explains it")
+        .heading("Differences and explanations")
         .introduction(html! {
             p { (visible(&sentence(&words::scope(comparison)))) }
             (verdict(state, &sentence(&words::result(comparison))))
@@ -134,7 +134,7 @@ fn one_group(group: &Group, number: usize) -> Markup {
         div data-find {
             (specs(group))
             @if !group.message.trim().is_empty() {
-                (code("Failure message of one of them", &group.message))
+                (code("Example message", &group.message))
             }
         }
     };

@@ -183,12 +183,11 @@ fn steadiness(kind: &Steadiness) -> String {
             format!("flaky: failed {failed} of {results} times")
         }
         Steadiness::Flaky { failed: 0, retried, .. } => {
-            format!("flaky: needed further attempts {}", times(*retried))
+            format!("flaky: needed retries {}", times(*retried))
         }
-        Steadiness::Flaky { failed, results, retried } => format!(
-            "flaky: failed {failed} of {results} times, needed further attempts {}",
-            times(*retried)
-        ),
+        Steadiness::Flaky { failed, results, retried } => {
+            format!("flaky: failed {failed} of {results} times, needed retries {}", times(*retried))
+        }
         Steadiness::New { passed: 0 } => {
             "new: it has never passed, but is not consistent yet".to_owned()
         }
@@ -196,7 +195,7 @@ fn steadiness(kind: &Steadiness) -> String {
         Steadiness::Since { run, failed } => {
             format!("consistent since {run}: failed {}", times(*failed))
         }
-        Steadiness::Steady { failed } => format!("steady: failed {}", times(*failed)),
+        Steadiness::Steady { failed } => format!("consistent: failed {}", times(*failed)),
         Steadiness::Unknown => "no earlier result".to_owned(),
         Steadiness::Mended { failed } => format!("fixed: failed {} before", times(*failed)),
     }

@@ -62,8 +62,7 @@ pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &Targe
     let stored = hub.ledger.try_attach(run, Content { subject, version: 0, bytes }).await;
     if let (Stored::NoRoom, Ok(active)) = (stored, hub.active()) {
         let message = format!(
-            "the ledger has no room for some {what} ({} MiB for each run, compressed): they are \
-             gone when the coordinator restarts (hint: `multibeam results` fetches them)",
+            "the ledger has no space for some {what} ({} MiB for each run, compressed): they will be lost when the coordinator restarts (hint: `multibeam results` fetches them)",
             share.room() >> 20
         );
         let told = Told::Remark(Remark::Warning { message });

@@ -97,7 +97,7 @@ impl Task {
         }
     }
 
-    /// How long a worker may be silent: the longest time that any run under way allows.
+    /// How long a worker may be silent: the longest time that any run in progress allows.
     pub(super) fn patience(&self) -> Duration {
         let active = self.runs.values().filter(|run| !run.is_over()).map(ActiveRun::patience);
         active.max().unwrap_or_else(|| Limits::default().patience())

@@ -43,7 +43,7 @@ impl CoordinatorService {
         Ok(CancelResponse::default())
     }
 
-    /// Whether a run has ended. The ledger is not asked about one that is under way, so that it can be killed
+    /// Whether a run has ended. The ledger is not asked about one that is in progress, so that it can be killed
     /// while the ledger is away.
     async fn has_ended(&self, run: &RunId) -> Result<bool, Status> {
         match self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await? {

@@ -86,7 +86,7 @@ impl CoordinatorService {
         let here = self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await?;
         if here.is_some_and(|watched| watched.status.verdict.is_none()) {
             Err(Status::already_exists(format!(
-                "run {run} is under way (hint: `multibeam attach {run}` follows it)"
+                "run {run} is in progress (hint: `multibeam attach {run}` follows it)"
             )))
         } else {
             Ok(())

@@ -17,7 +17,7 @@ impl CoordinatorService {
         let watched = self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await?;
         watched.ok_or_else(|| {
             Status::not_found(format!(
-                "run {run} is not under way (hint: `multibeam runs` lists all runs)"
+                "run {run} is not running (hint: `multibeam runs` lists all runs)"
             ))
         })
     }

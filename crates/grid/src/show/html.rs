@@ -76,7 +76,7 @@ impl News {
             (gaps::cards(&self.gaps, true))
             (causes(grid, others, 2, link))
         };
-        Page::new("History of tests")
+        Page::new("Test history")
             .wide()
             .style(STYLE)
             .script(SCRIPT)
@@ -130,7 +130,7 @@ fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>
                 @let (shown, rest) = cause.tests.split_at(cause.tests.len().min(FEW_TESTS));
                 (items(shown))
                 @if !rest.is_empty() { (more(&count(rest.len(), "more test"), &items(rest))) }
-                @if !cause.message.is_empty() { (code("Message of one of the failures", &cause.message)) }
+                @if !cause.message.is_empty() { (code("Example message", &cause.message)) }
             }))
         }
     }
@@ -241,7 +241,7 @@ fn legend(grid: &Grid<'_>) -> Markup {
         p {
             "The newest run is on the left. A test fails consistently after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
-            (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a steady "
+            (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a consistent "
             "failure do not count for that. In older runs, a line continues the sign before it."
         }
         p {

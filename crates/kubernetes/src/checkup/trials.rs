@@ -38,12 +38,12 @@ const MAX_OUTPUT: u64 = 16 << 10;
 const MAX_TIME_PER_ANSWER: Duration = Duration::from_secs(6);
 
 /// Why a trial whose pod has no place is not made.
-const NO_ROOM: &str = "nodes have no room for more pods of the probe";
+const NO_ROOM: &str = "nodes have no capacity for more probe pods";
 
 /// A status with the body of a success, or with the message of an error.
 type Answer = (u16, Arc<str>);
 
-/// The last outcome of a request, and its time. It is locked while the request is under way.
+/// The last outcome of a request, and its time. It is locked while the request is in progress.
 type LastAnswer = tokio::sync::Mutex<Option<(Instant, Option<Answer>)>>;
 
 /// How the trials stand.

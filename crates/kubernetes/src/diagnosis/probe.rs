@@ -26,8 +26,7 @@ use look::ProbeError;
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What to do about a check that could not be made.
-pub(crate) const UNPROBED_ADVICE: &str =
-    "nothing, if the specs pass; else probe again as cluster-admin, with more room and less load";
+pub(crate) const UNPROBED_ADVICE: &str = "nothing, if the specs pass; else probe again as cluster-admin, with more capacity and less load";
 
 /// How to probe.
 #[derive(Clone, Debug, PartialEq, Eq)]

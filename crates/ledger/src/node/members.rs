@@ -42,7 +42,7 @@ pub enum MemberChange {
 /// Why a change of members was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberRefusal {
-    /// Another change is under way.
+    /// Another change is in progress.
     #[error("another change of members is in progress (hint: try again in a few seconds)")]
     UnderWay,
     /// There is a member with this number.

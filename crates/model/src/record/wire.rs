@@ -15,7 +15,7 @@ const FIRST_FORMAT: u8 = 2;
 pub enum RecordError {
     /// The other side wrote a format that this build does not know.
     #[error(
-        "record format {found} is unknown, expected {FIRST_FORMAT} to {RECORD_FORMAT} (hint: upgrade this program)"
+        "record format {found} is unknown, expected {FIRST_FORMAT} to {RECORD_FORMAT} (hint: upgrade Multibeam)"
     )]
     Format {
         /// The format found.

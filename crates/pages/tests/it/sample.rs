@@ -25,7 +25,7 @@ pub(crate) fn page(text: &str) -> String {
         .section("matrix", "Matrix", matrix(text))
         .section("failures", "Failures", failures(text))
         .section("states", "States", html! { p { @for state in State::ALL { (state) " " } } })
-        .section("time", "What ran when", html! { (timeline(text)) })
+        .section("time", "Timeline", html! { (timeline(text)) })
         .section("empty", "Never shown", html! {})
         .render()
 }

@@ -2,7 +2,7 @@
 
 - id: rights
   doctor: always
-  fault: the user of the kubeconfig lacks cluster-admin rights
+  fault: the kubeconfig's user lacks cluster-admin rights
   advice: "use an administrator: `kubectl auth can-i '*' '*'` must say yes"
   symptom: 'User \\?"[^"]+" cannot |attempting to grant RBAC permissions'
 - id: api-services
@@ -20,14 +20,14 @@
 - id: dns
   always-warns: true
   doctor: always
-  fault: the cluster's DNS has no pod that is ready
-  advice: look at its pods with `kubectl -n kube-system get pods -l k8s-app=kube-dns`
+  fault: cluster DNS has no ready pod
+  advice: check its pods with `kubectl -n kube-system get pods -l k8s-app=kube-dns`
   specs: DNS should (provide|resolve) DNS
   symptom: getaddrinfo|[Cc]ould not resolve host|no servers could be reached
 - id: clock
   doctor: always
   fault: the clock of the suite's host is ahead of the API server's
-  advice: set both clocks, for example with NTP
+  advice: synchronize both clocks, for example with NTP
   symptom: not yet valid|webhook configuration to be ready
 - id: release
   doctor: always
@@ -36,7 +36,7 @@
   symptom: could not find the requested resource($|[^ ])|no matches for kind|unknown field
 - id: nodes
   doctor: at-start
-  fault: fewer than two nodes can run the pods of specs
+  fault: fewer than two nodes can run test pods
   advice: add a node, or take the taints and cordons off one
   specs: at least two untainted nodes|rollback without unnecessary restarts
   symptom: (?i)at least (2|two) nodes|no ready, schedulable nodes
@@ -59,7 +59,7 @@
 - id: pending-pods
   doctor: at-start
   fault: other pods in the cluster have no node
-  advice: delete the pods, or make room for them
+  advice: delete the pods, or add capacity
   specs: SchedulerPredicates .*(resource limits|if not matching)
 - id: pressure
   doctor: always

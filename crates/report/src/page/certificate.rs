@@ -99,7 +99,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     ];
     html! {
         (verdict(answer, &words))
-        (table("What each target proves", &columns, &rows))
+        (table("Certification status by target", &columns, &rows))
         @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (prose(caveat)) } }
         @for Proof { name, problems, .. } in &targets {
             @for (at, problem) in problems.iter().enumerate() {
@@ -143,7 +143,7 @@ fn unverified(run: &Run) -> Markup {
             p { "No conformance test ran, so there is nothing to certify." }
         } @else {
             (verdict(State::Missing, NOT_ENOUGH))
-            p { "A certificate needs e2e.log and junit_01.xml." }
+            p { "Certification needs e2e.log and junit_01.xml." }
         }
     }
 }
@@ -173,7 +173,7 @@ fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
         let is_prevented =
             !run.summary.for_certificate().not_certifiable.is_empty() && run.commands.is_some();
         let but = if is_prevented {
-            "something else prevents a certificate"
+            "something else prevents certification"
         } else if targets.iter().any(|target| target.caveat.is_some()) {
             "the CNCF has no precedent for results from several clusters"
         } else {
@@ -224,7 +224,7 @@ fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_
             summary {
                 @if let Some(target) = target { (visible(target)) ": " }
                 (prose(&problem.title)) " (" (number) ")"
-                @if !problem.counts { span.muted { " does not prevent a certificate" } }
+                @if !problem.counts { span.muted { " does not prevent certification" } }
             }
             ul.problems {
                 @for finding in problem.findings.iter().take(MAX_FINDINGS) {
@@ -255,7 +255,7 @@ fn others(run: &Run) -> Markup {
     let reasons = &summary.for_certificate().not_certifiable;
     html! {
         @if !reasons.is_empty() {
-            p { "What prevents a certificate, according to the run:" }
+            p { "The run recorded these obstacles to certification:" }
             ul.problems { @for reason in reasons { li { (prose(reason)) } } }
         }
         @if !summary.notes.is_empty() {

@@ -40,5 +40,5 @@ pub(super) fn section(targets: &[ByCluster]) -> Markup {
         Column::Number("Lost"),
         Column::Text("State"),
     ];
-    table("Clusters in numbers", &columns, &rows)
+    table("Results by cluster", &columns, &rows)
 }

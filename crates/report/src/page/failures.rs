@@ -193,7 +193,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     }
     html! {
         @if !lines.is_empty() {
-            p { strong { "At these moments, look for an outage of the cluster:" } }
+            p { strong { "Check for a cluster outage at these times:" } }
             ul { @for line in &lines { li { (visible(line)) } } }
         }
     }
@@ -260,7 +260,7 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
             ]))
         } @else if cause.kind == Kind::Failed {
             p.muted {
-                "No cause is known. The heading is the message."
+                "Cause unknown; grouped by failure message."
                 @if let Some(stood) = cause.first().stood_at() {
                     @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
                     " was stuck for " (visible(&stood)) "."
@@ -269,7 +269,7 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
         }
         @if has_others { p.muted { "In " (visible(&list(&names))) } }
         @if let Some(message) = message.filter(|_| cause.kind != Kind::Cancelled) {
-            (code("The message of one of them", message))
+            (code("Example message", message))
         }
     }
 }

@@ -69,7 +69,6 @@ fn lost(run: &Run, target: &TargetJson) -> Markup {
     } else {
         format!("{}: {}", target.name, count(number, "lost attempt"))
     };
-    let columns = ["Specs", "What became of them", "When (UTC)", "Process", "Worker", "Why"]
-        .map(Column::Text);
+    let columns = ["Specs", "Outcome", "When (UTC)", "Process", "Worker", "Why"].map(Column::Text);
     table(&caption, &columns, &rows)
 }

@@ -19,7 +19,7 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
                 td { (visible(&target.name)) }
                 td {
                     @if let Some(verdict) = plugin.verdict { (badge(state(verdict), &verdict.to_string())) }
-                    @else { (badge(State::Missing, "not ended")) }
+                    @else { (badge(State::Missing, "unfinished")) }
                 }
                 td.number { (plugin.passed) }
                 td.number { (plugin.failed) }
@@ -42,5 +42,5 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
         Column::Number("Skipped"),
         Column::Text("Results and logs"),
     ];
-    table("Plugins in numbers", &columns, &rows)
+    table("Results by plugin", &columns, &rows)
 }

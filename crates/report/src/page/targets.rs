@@ -38,7 +38,7 @@ pub(super) fn section(run: &Run) -> Markup {
         Column::Text("Suite"),
         Column::Text("Time"),
     ];
-    table("Targets in numbers", &columns, &rows)
+    table("Results by target", &columns, &rows)
 }
 
 fn failed(target: &TargetJson) -> u32 {

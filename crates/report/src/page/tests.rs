@@ -79,7 +79,7 @@ fn failures_with_one_message_stand_together_and_a_message_is_no_cause() {
     let text = text(&page);
     for part in [
         "3 failures with no known cause.",
-        "No cause is known. The heading is the message. The spec was stuck for 1",
+        "Cause unknown; grouped by failure message. The spec was stuck for 1",
         "1. timed out after 30s (2 times)",
         "2. Expected 1",
         "create it ← failed here",
@@ -142,7 +142,7 @@ fn many_causes_at_one_moment_are_an_outage_and_one_cause_is_not() {
     let passing: Vec<String> = (0..40).map(|number| format!("passes {number}")).collect();
     let passing: Vec<&str> = passing.iter().map(String::as_str).collect();
     let mut target = target("t", &["a", "b", "c", "d", "e"], &passing, "late");
-    let hint = "look for an outage";
+    let hint = "Check for a cluster outage";
     assert!(!text(&page(&run(vec![target.clone()]))).contains(hint));
     target.reported.failures[2].message = "connection lost".to_owned();
     let text = text(&page(&run(vec![target])));
@@ -279,7 +279,7 @@ fn the_chart_has_the_plan_and_when_things_went_wrong() {
     for part in [
         "4.0s, against 1m00s in the plan, which extends beyond the chart",
         "t, 2s to 4s: the API server was not ready (&lt;503&gt;)",
-        "t, 3s: a worker was gone (w)",
+        "t, 3s: a worker was lost (w)",
         "idle, 00:00:01 UTC: the cluster was given up",
         "ran again 00:00:03",
         "a (and 1 more) 2.0s 0.5s",

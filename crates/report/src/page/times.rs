@@ -117,7 +117,7 @@ fn name(one: &One<'_>) -> String {
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
 }
 
-/// Where the time of each cluster went.
+/// Time spent by cluster.
 fn phases(all: &[One<'_>]) -> Markup {
     let rows = html! {
         @for (index, one) in all.iter().enumerate() {
@@ -139,7 +139,7 @@ fn phases(all: &[One<'_>]) -> Markup {
     };
     let columns = [
         Column::Text("Cluster"),
-        Column::Number("In all"),
+        Column::Number("Total"),
         Column::Number("Before specs"),
         Column::Number("In parallel"),
         Column::Number("Processes busy"),
@@ -147,7 +147,7 @@ fn phases(all: &[One<'_>]) -> Markup {
         Column::Number("Serial (specs)"),
         Column::Number("After specs"),
     ];
-    table("Where the time of each cluster went", &columns, &rows)
+    table("Time spent by cluster", &columns, &rows)
 }
 
 /// The longest specs that the end of each target waited for.
@@ -172,10 +172,8 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
     let columns = [Column::Text("Spec"), Column::Number("Took"), Column::Text("Cluster")];
     html! {
         p {
-            "The end of a target waits for the serial specs of one cluster, and for the process that was the last to \
-             end before them, also in the sessions before the last one. These are the longest specs of that kind: faster ones, or another cluster, would end \
-             the run earlier."
+            "The critical path is the last parallel process of a cluster, followed by that cluster's serial specs. These are its longest specs. Speeding them up, or adding a cluster, would shorten the run."
         }
-        (table("What decided how long it took", &columns, &rows))
+        (table("Critical path", &columns, &rows))
     }
 }

@@ -59,7 +59,7 @@ pub(super) enum CutShort {
     Interrupted,
     #[error("out of time")]
     OutOfTime,
-    #[error("still under way")]
+    #[error("still running")]
     UnderWay,
 }
 

@@ -11,7 +11,7 @@ use multibeam_runfile::Mode;
 use crate::support::notice::Notices;
 
 const UNCERTIFIED: &str =
-    "a certificate needs `--mode certified-conformance`, or `certified: true` in a run file";
+    "certification needs `--mode certified-conformance`, or `certified: true` in a run file";
 
 /// Sends a note for each suite that seems meant for a certificate, but whose results will not do for one.
 /// Each suite comes with the indices of its targets.
@@ -54,7 +54,7 @@ pub(super) fn gap(certified: bool, suite: &Catalog) -> Option<String> {
     let release = suite.suite_version.as_deref().unwrap_or("the release");
     (missing > 0).then(|| {
         format!(
-            "these results cannot be used for a certificate: {missing} of the {required} tests that {release} requires are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
+            "these results cannot be used for certification: {missing} of the {required} tests that {release} requires are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
         )
     })
 }
@@ -82,7 +82,7 @@ mod tests {
         assert!(gap(false, &suite).unwrap().contains("certified: true"));
         suite.specs[0].selection = Selection::Skipped;
         let note = gap(true, &suite).unwrap();
-        assert!(note.contains("certificate: 1 of the 3 tests"), "{note}");
+        assert!(note.contains("certification: 1 of the 3 tests"), "{note}");
         assert_eq!(gap(false, &suite), None, "the user has left one out");
         suite.specs[1].selection = Selection::Skipped;
         assert_eq!(

@@ -68,7 +68,7 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
         (
             run.is_certified && options.skip_idle_waits,
             "a certified run cannot skip idle waits",
-            "leave out --skip-idle-waits, or the mode or key that asks for a certificate",
+            "leave out --skip-idle-waits, or the mode or key that asks for certification",
         ),
         (
             run.has_selection && options.mode.is_some(),

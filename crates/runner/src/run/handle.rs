@@ -1,4 +1,4 @@
-//! A run that is under way, as its caller sees it: a stream of events, and then the result.
+//! A run that is in progress, as its caller sees it: a stream of events, and then the result.
 
 use std::fmt;
 use std::pin::Pin;
@@ -49,7 +49,7 @@ pub enum Event {
     },
 }
 
-/// A run that is under way, and a stream of its events.
+/// A run that is in progress, and a stream of its events.
 ///
 /// The run advances while this is polled, and only after the last event was handled. Always await
 /// [`Handle::finish`]: it closes the ledger and removes worker pods.

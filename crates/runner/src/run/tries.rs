@@ -83,7 +83,7 @@ where
     loop {
         match work().await {
             Err(error) if error.kind() != ErrorKind::Input && waited < MAX_DELAY => {
-                tracing::info!(%error, "the tries of failed specs have to wait");
+                tracing::info!(%error, "the retries of failed specs have to wait");
             }
             result => return result,
         }
@@ -229,7 +229,7 @@ fn tries_of(served: &Served, first: &RunJson) -> Served {
     served.with_run(format!("{}-tries{}", served.run, first.resumed.len() + 1))
 }
 
-/// Whether tries are under way, or may still start.
+/// Whether tries are in progress, or may still start.
 async fn are_open(tries: &Served, first: &RunJson) -> Result<bool, Error> {
     Ok(summary_of(tries).await?.map_or_else(|| is_recent(first), |run| run.ended.is_none()))
 }

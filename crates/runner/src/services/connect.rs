@@ -87,7 +87,7 @@ pub async fn coordinators(
 /// What to do about a coordinator that does not answer.
 fn hint(status: &Status, plaintext: bool) -> String {
     if is_of_another_name(status) {
-        return "make a certificate with this name with `multibeam pki issue coordinator --host NAME`, or use a name from the present certificate in --endpoint".to_owned();
+        return "issue a certificate for this name with `multibeam pki issue coordinator --host NAME`, or use a name from the present certificate in --endpoint".to_owned();
     }
     let mode = if plaintext { "without TLS" } else { "with TLS" };
     format!("is `multibeam coordinator` running there, {mode}?")

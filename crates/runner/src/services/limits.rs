@@ -73,13 +73,13 @@ const TABLE: [Row; 15] = [
     refused(
         Limit::DetachedReports,
         "`--report-dir` with `--detach`",
-        "nobody would fill it",
+        "no process would write to it",
         "leave out `--detach`",
     ),
     refused(
         Limit::DetachedAudit,
         "an address in `coverage.audit` with `--detach`",
-        "nobody would listen there",
+        "no process would listen there",
         "leave out `--detach`, or name an audit log",
     ),
     refused(
@@ -98,7 +98,7 @@ const TABLE: [Row; 15] = [
         Limit::Stop,
         "`multibeam stop`",
         "a run on a coordinator service cannot be stopped",
-        "`multibeam cancel` ends it for good",
+        "`multibeam cancel` ends it permanently",
     ),
     warned(
         Limit::Pods,

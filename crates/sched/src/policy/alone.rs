@@ -42,7 +42,7 @@ impl Run {
             && waiting.all(|group| group.plan.takes_cluster() || group.plan.avoid_first)
     }
 
-    /// Whether a disruptive group, serial or not, is under way on a cluster.
+    /// Whether a disruptive group, serial or not, is in progress on a cluster.
     pub(crate) fn is_disrupted(&self, cluster: ClusterId) -> bool {
         self.disruptor(cluster).is_some()
     }

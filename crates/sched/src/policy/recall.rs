@@ -41,7 +41,7 @@ impl Run {
     }
 
     /// How many clusters could open a session for a target at once and have no work for one. None while a
-    /// recall is under way or results are unconfirmed: what comes of those has to be known first.
+    /// recall is in progress or results are unconfirmed: what comes of those has to be known first.
     pub(crate) fn free_clusters(&self, target: TargetId) -> u32 {
         let mut sessions = self.sessions.values().filter(|session| session.target == target);
         let recalled = sessions.any(|session| session.first().is_some_and(Process::is_recalled));

@@ -25,7 +25,7 @@ const MAX_IDLE_RETURNS: u32 = 20;
 /// Where a group stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum GroupState {
-    /// No attempt is under way.
+    /// No attempt is in progress.
     Waiting,
     /// An attempt was assigned to a process.
     Live {
@@ -92,7 +92,7 @@ impl Group {
         matches!(self.state, GroupState::Sealed { .. } | GroupState::GivenUp { .. })
     }
 
-    /// The attempt that is under way, and its process.
+    /// The attempt that is in progress, and its process.
     pub(crate) fn live(&self, target: TargetId) -> Option<(AttemptId, ProcessId)> {
         match self.state {
             GroupState::Live { number, process, .. } => {

@@ -77,7 +77,7 @@ pub(super) fn unanswered(error: &ClusterError) -> Error {
     Error::environment(without_cluster(error, ""))
 }
 
-/// Forgets the current run of a place, unless it is under way.
+/// Forgets the current run of a place, unless it is in progress.
 pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
     let Ok(current) = Current::at_address(place, notices) else { return };
     let Some(run) = current.get().filter(|run| !run.is_under_way()) else { return };

@@ -38,7 +38,7 @@ pub(super) async fn start(
     current.keep_only_run_of(&cluster)?;
     if current.get().is_some() {
         return Err(
-            Error::input("a run for this cluster and namespace is under way").hint(hint(current))
+            Error::input("a run for this cluster and namespace is in progress").hint(hint(current))
         );
     }
     if let Some(directory) = then.as_ref().and_then(|wait| wait.output_dir.as_ref()) {

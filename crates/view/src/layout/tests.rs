@@ -270,7 +270,7 @@ fn time_goes_on_after_a_takeover_and_anew_after_a_resume() {
     // One that nobody serves: its summary says no more.
     let status = RunStatus { updated: Timestamp::default(), ..story.status() };
     let text = status_text(&status, at(60.0), 79, Style::PLAIN);
-    assert!(text.lines().next().unwrap().ends_with("  not under way"), "{text}");
+    assert!(text.lines().next().unwrap().ends_with("  not running"), "{text}");
 }
 
 #[test]

@@ -13,8 +13,7 @@ pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
         "The run is being cancelled, and its specs are cleaning up. If they are killed, they may leave objects \
          in their clusters."
     } else {
-        "Running specs are interrupted and can clean up. The other specs are not run, so the run cannot lead \
-         to a certificate. All results so far are kept."
+        "Running specs are interrupted and can clean up. The other specs are not run, so the run cannot be used for certification. All results so far are kept."
     };
     let question = html! {
         p { (effect) }

@@ -75,7 +75,7 @@ pub(crate) fn frame(title: &str) -> Page {
 
 /// Adds links to the other pages, and to the run that a page is about.
 pub(crate) fn with_menu(page: &str, addresses: &Addresses, run: Option<&str>) -> String {
-    let mut links = vec![("Runs", addresses.runs()), ("History of tests", addresses.grid())];
+    let mut links = vec![("Runs", addresses.runs()), ("Test history", addresses.grid())];
     links.extend(run.map(|run| ("This run", addresses.run(run))));
     multibeam_pages::with_menu(page, &links)
 }

@@ -88,7 +88,7 @@ impl Shown<'_> {
             }
             None if !self.is_under_way => (
                 State::Interrupted,
-                format!("Not under way. To continue it: multibeam run --resume {}", status.run),
+                format!("Not running. To resume it: multibeam run --resume {}", status.run),
             ),
             None if status.cancelling => (State::Interrupted, "Cancelling".to_owned()),
             None if status.queued.is_some() => {

@@ -18,7 +18,7 @@ pub(crate) struct Listed<'a> {
     pub(crate) run: &'a str,
     /// The run's name.
     pub(crate) name: &'a str,
-    /// What the run does, if it is under way.
+    /// What the run does, if it is in progress.
     pub(crate) activity: Option<&'a str>,
     /// How the run ended.
     pub(crate) verdict: Option<Verdict>,
@@ -41,7 +41,7 @@ pub(crate) fn document(runs: &[Listed<'_>], now: Timestamp, addresses: &Addresse
                         @match (run.activity, run.verdict) {
                             (Some(activity), _) => (badge(State::Running, activity)),
                             (None, Some(verdict)) => (badge(states::of_verdict(verdict), &verdict.to_string())),
-                            (None, None) => (badge(State::Missing, "not under way")),
+                            (None, None) => (badge(State::Missing, "not running")),
                         }
                     }
                     @match run.status {
@@ -67,7 +67,7 @@ pub(crate) fn document(runs: &[Listed<'_>], now: Timestamp, addresses: &Addresse
         news: String::new(),
         introduction: html! {},
         sections: vec![
-            ("open", "Under way", list(&open, "A run appears here when it begins.", "run")),
+            ("open", "In progress", list(&open, "A run appears here when it begins.", "run")),
             ("earlier", "Earlier", list(&earlier, "There are no earlier runs.", "earlier run")),
         ],
         is_settled: false,

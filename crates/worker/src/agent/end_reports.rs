@@ -24,7 +24,7 @@ use super::process::extra::is_marker;
 /// reports are cut, and get as much room again.
 const LARGEST: usize = 64 << 20;
 
-/// The reports of the sessions under way. There is one per run, because a cluster has one session at a time.
+/// The reports of the sessions in progress. There is one per run, because a cluster has one session at a time.
 #[derive(Debug, Default)]
 pub(super) struct EndReports {
     ledger: Option<ReportsClient<Endpoints>>,

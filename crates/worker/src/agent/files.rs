@@ -23,7 +23,7 @@ pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The same for evidence, which has to last through a takeover. No spec waits for it.
 pub(super) const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends files. They are taken only while their run is under way.
+/// Sends files. They are taken only while their run is in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Uploader {
     client: FilesClient<Endpoints>,

@@ -47,7 +47,7 @@ pub(super) struct Probes {
     asked: watch::Sender<Asked>,
 }
 
-/// What is asked of a probe that is under way.
+/// What is asked of a probe that is in progress.
 #[derive(Clone, Copy, Debug, Default)]
 struct Asked {
     /// Whether the suite process has built its specs. Until then it needs the processors.
@@ -98,7 +98,7 @@ impl Probes {
         self.asked.send_modify(|asked| asked.go = true);
     }
 
-    /// Records that a spec has failed. So a probe that is under way is no longer stopped when the last parallel spec
+    /// Records that a spec has failed. So a probe that is in progress is no longer stopped when the last parallel spec
     /// ends.
     pub(super) fn note_failure(&mut self) {
         self.has_serial_failure = self.after_serial.is_some();

@@ -157,7 +157,7 @@ pub(super) struct Shell {
     pub(super) killed: bool,
     /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
-    /// Whether the process is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up under way.
+    /// Whether the process is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up in progress.
     aborts: bool,
     /// Whether Ginkgo has begun its suite, and so handles signals.
     has_begun: bool,

@@ -6,7 +6,7 @@ use std::future::Future;
 use multibeam_model::RunId;
 use tokio::task::{AbortHandle, JoinError, JoinSet};
 
-/// Uploads under way.
+/// Uploads in progress.
 #[derive(Debug, Default)]
 pub(super) struct Uploads {
     tasks: JoinSet<()>,

@@ -15,7 +15,7 @@ type Turn = tokio::sync::Mutex<bool>;
 /// The digests of the catalogs that this program has made for runs that it was about to start.
 static MADE_FOR_RUNS: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
 
-/// The discoveries that are under way.
+/// The discoveries that are in progress.
 static UNDER_WAY: Mutex<BTreeMap<Key, Weak<Turn>>> = Mutex::new(BTreeMap::new());
 
 /// Lets the workers in this program use a discovery that was made for their run.

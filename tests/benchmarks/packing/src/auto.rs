@@ -99,7 +99,7 @@ impl RealRun {
         let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
         let states = self.environment.replay(&self.scenario, &self.takes, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
-            let said = rest(scheduler, &self.scenario, now).expect("it is under way")[&TARGET];
+            let said = rest(scheduler, &self.scenario, now).expect("it is in progress")[&TARGET];
             said.div_duration_f64(end - now.since(start))
         });
         ratios.collect()

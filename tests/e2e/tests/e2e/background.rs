@@ -35,7 +35,7 @@ fn a_detached_run_is_found_stopped_and_resumed() {
     let pid = Pid::from_raw(process.pid);
     assert_eq!(getsid(Some(pid)), Ok(pid), "it has a session of its own");
     let again = scratch.run(["run", "--resume", &run, "--detach"]).expect(3);
-    assert!(again.stderr.contains("is under way"), "{}", again.stderr);
+    assert!(again.stderr.contains("is in progress"), "{}", again.stderr);
 
     scratch.wait_for_a_spec("a");
     let attached = scratch.start(["attach", "--plain"]);
@@ -43,11 +43,13 @@ fn a_detached_run_is_found_stopped_and_resumed() {
     // Saying it twice changes nothing.
     for _ in 0..2 {
         let stopped = scratch.run(["stop"]);
-        assert!(stopped.code() == 0 || stopped.stderr.contains("not under way"), "{stopped:?}");
+        assert!(stopped.code() == 0 || stopped.stderr.contains("not running"), "{stopped:?}");
     }
     let attached = attached.wait().expect(2);
     assert!(attached.stderr.contains("was stopped"), "{}", attached.stderr);
     wait_for("the end of the program", || (state(&scratch) == "left").then_some(()));
+    let listed = scratch.run(["runs"]).expect(0).stdout;
+    assert_eq!(listed.split_whitespace().nth(1), Some("stopped"), "{listed}");
 
     let resumed = scratch.run(["run", "--resume", "--detach"]).expect(0);
     assert_eq!(resumed.stdout, format!("{run}\n"));

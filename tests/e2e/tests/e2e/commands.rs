@@ -190,7 +190,7 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     assert!(log.contains("passes [Conformance]"), "{log}");
     assert_eq!(scratch.run(["attach"]).code(), scratch.run(["status", "--watch"]).code());
     let refused = scratch.run(["cancel"]).expect(3);
-    assert!(refused.stderr.contains("not under way"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("not running"), "{}", refused.stderr);
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn a_killed_run_is_inconclusive_until_it_is_resumed() {
 #[test]
 fn losing_most_specs_fails_a_strict_gate_at_once() {
     for (letters, status, text) in
-        [("PPf", 1, "filtered out"), ("PP-", 1, "gone with most"), ("P--P", 0, "iptables")]
+        [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
     {
         let suite = history(&[Night::of(&["P"]), Night::of(&[letters])]);
         assert_gate(&suite, status, text);

@@ -97,7 +97,7 @@ fn a_run_without_durations_shows_no_time_that_it_does_not_know() {
         .target("zoo", &["a"]);
     let file = scratch.run_file("run.yaml", file);
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    run.wait_for_output("no planned time: most durations are unknown");
+    run.wait_for_output("no time estimate");
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let shown = run.wait().expect(2).stdout;

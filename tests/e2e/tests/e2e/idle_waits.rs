@@ -75,7 +75,7 @@ fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence()
     let _ = scratch.run(["history", "import", results.path().to_str().unwrap()]).expect(0);
     let plan = multibeam(&scratch, &cluster, &["plan", FOCUS]).expect(0).stdout;
     assert!(plan.contains("2 specs from the built-in table"), "{plan}");
-    assert!(plan.contains("(1m50s less), but no certificate"), "{plan}");
+    assert!(plan.contains("(1m50s less), but not certifiable"), "{plan}");
 }
 
 #[test]

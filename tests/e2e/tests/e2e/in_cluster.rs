@@ -291,7 +291,7 @@ fn pods_get_the_release_and_the_logins_of_the_run_file() {
         // Only what is created matters here.
         .set(&["pods", "program"], "/bin/false");
     let ended = start_with(&scratch, file).wait().expect(4);
-    assert!(ended.stderr.contains("a certificate needs `--mode"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("certification needs `--mode"), "{}", ended.stderr);
     let sent = |kind| {
         east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body
     };

@@ -114,7 +114,7 @@ fn an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
     let earlier = ids(&suite)[..4].join(" --earlier ");
     assert_has(
         &suite.output(&format!("compare {} --earlier {earlier}", ids(&suite)[4]), 0),
-        &["steady: failed 4 times"],
+        &["consistent: failed 4 times"],
     );
 
     let mut described: Value = serde_json::from_str(&suite.read("suite.json")).unwrap();
@@ -124,7 +124,10 @@ fn an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
     fs::remove_dir_all(suite.scratch.path().join("cache")).unwrap();
     suite.output(RUN, 0);
     let shown = suite.output(STRICT, 0);
-    assert!(shown.contains("1 spec is gone from the suite") && !shown.contains("fixed"), "{shown}");
+    assert!(
+        shown.contains("1 spec was removed from the suite") && !shown.contains("fixed"),
+        "{shown}"
+    );
 }
 
 #[test]

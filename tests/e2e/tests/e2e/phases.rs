@@ -99,7 +99,7 @@ impl Row {
             }
         }
         assert_eq!(held.summary()["verdict"].as_str(), self.verdict);
-        assert!(suite.output("run --resume", 3).contains("is under way"));
+        assert!(suite.output("run --resume", 3).contains("is in progress"));
 
         if waiting.is_empty() {
             run.signal(SIGSTOP);

@@ -89,7 +89,7 @@ fn a_run_under_way_cannot_be_resumed() {
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     scratch.wait_for_a_hang("a");
     let refused = scratch.run(["run", "--resume", &scratch.results().run()]).expect(3);
-    assert!(refused.stderr.contains("is under way"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("is in progress"), "{}", refused.stderr);
     let _ = scratch.run(["cancel"]).expect(0);
     let _ = program.wait().expect(2);
 }

@@ -155,7 +155,7 @@ fn slow_detached_and_cancelled() {
     let runs = system.run(&["runs"]).expect(0);
     assert!(runs.stdout.contains("running"), "{}", runs.stdout);
     let again = system.run(&["run", "--resume", &run]).expect(3);
-    assert!(again.stderr.contains("is under way"), "{}", again.stderr);
+    assert!(again.stderr.contains("is in progress"), "{}", again.stderr);
     let _ = system.run(&["cancel", &run]).expect(0);
     let results = system.finish(&run, 2);
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
@@ -302,7 +302,7 @@ fn slow_a_worker_removes_old_output_once_it_knows_its_runs() {
         scratch.start([&args[..], &["--coordinator", &nobody, "--aggregator", &nobody]].concat());
     wait_for("two tries", || (alone.stderr().matches("trying again").count() >= 2).then_some(()));
     drop(alone);
-    assert!(old.exists(), "its run may be under way");
+    assert!(old.exists(), "its run may be in progress");
     let system = System::start(&scratch);
     let _worker = system.worker_with("a", "a", "w", &["--keep-days", "1"]);
     wait_for("the old output to go", || (!old.exists()).then_some(()));

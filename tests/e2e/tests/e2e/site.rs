@@ -374,7 +374,7 @@ fn credentials_do_not_expire_unnoticed() {
         let Ended { stdout, stderr, .. } =
             deploy(&scratch, "--kubeconfig east.yaml").expect(status);
         assert!(stderr.contains(said.unwrap_or_default()) && !stderr.contains(&claims), "{stderr}");
-        assert_eq!(stderr.contains("service-account-token"), said.is_some(), "{stderr}");
+        assert_eq!(stderr.contains("long-lived service account token"), said.is_some(), "{stderr}");
         assert_eq!(stdout.contains("Its certificates expire on 2"), status == 0, "{stdout}");
     }
 }

@@ -83,7 +83,7 @@ fn one_of_two_resumes_goes_on_and_the_other_is_told_so() {
     let mut both = both.map(Program::wait);
     both.sort_by_key(multibeam_e2e::Ended::code);
     assert_eq!([both[0].code(), both[1].code()], [0, 3], "{both:?}");
-    assert!(both[1].stderr.contains(&format!("run {run} is under way")), "{both:?}");
+    assert!(both[1].stderr.contains(&format!("run {run} is in progress")), "{both:?}");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn read_only_results_can_be_read() {
     let nobody = nix::unistd::geteuid().is_root().then_some(65534);
     shell("mkdir -m 777 out; chmod 755 .; chmod -R a-w,a+rX results");
     for (args, text) in [
-        (&["status"][..], "has not ended"),
+        (&["status"][..], "resumes it"),
         (&["logs"], "[t] passed"),
         (&["results"], "passed"),
         (&["results", "--to", "out/run"], "passed"),

@@ -34,7 +34,7 @@ impl World {
         run.effects.push_back(effect);
     }
 
-    /// Proposes the next batch, unless one is under way.
+    /// Proposes the next batch, unless one is in progress.
     pub(super) fn commit(&mut self, n: usize) {
         let host = self.coordinator_host(n);
         loop {

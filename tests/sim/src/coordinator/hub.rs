@@ -1,4 +1,4 @@
-//! The run under way: the news of workers goes to the scheduler, and the scheduler's output goes to the
+//! The run in progress: the news of workers goes to the scheduler, and the scheduler's output goes to the
 //! committer.
 
 mod begin;

@@ -81,8 +81,8 @@ fn figures(
     say("expected", format!("{} ({} to {})", short(target.expected), short(low), short(high)));
     let ratio = target.ratio();
     say(
-        "limit",
-        format!("{} at best; the plan takes {ratio:.3} times as long", short(target.limit)),
+        "best case",
+        format!("{} (lower bound); this plan takes {ratio:.2} times as long", short(target.limit)),
     );
     let gain = |then: Duration| match target.expected.checked_sub(then) {
         Some(less) if less.as_secs() > 0 => format!("{} ({} less)", short(then), short(less)),
@@ -92,7 +92,7 @@ fn figures(
     let more = gain(target.with_processes);
     say("processes", format!("with {MORE_PROCESSES} more on each cluster: {more}"));
     if let Some(then) = without_idle_waits.filter(|then| **then < target.expected) {
-        say("idle waits", format!("with --skip-idle-waits: {}, but no certificate", gain(*then)));
+        say("idle waits", format!("with --skip-idle-waits: {}, but not certifiable", gain(*then)));
     }
     let path = &target.critical;
     let serial: Duration = path.iter().filter(|bar| bar.serial).map(Bar::length).sum();
@@ -102,7 +102,7 @@ fn figures(
     let parts = [(parallel, "parallel"), (serial, "serial")];
     let parts = parts.iter().filter(|(time, _)| !time.is_zero());
     let parts: Vec<String> = parts.map(|(time, what)| format!("{} {what}", short(*time))).collect();
-    say("waits for", format!("{}{on}", parts.join(", then ")));
+    say("bottleneck", format!("{}{on}", parts.join(", then ")));
     let mut longest: Vec<&Bar> = path.iter().collect();
     longest.sort_by_key(|bar| std::cmp::Reverse(bar.length()));
     longest.truncate(NAMED);

@@ -13,8 +13,8 @@ use crate::client::error::ClusterError;
 use crate::client::input;
 
 /// What to do about credentials that expire, or only work on this host.
-pub const LASTING_TOKEN: &str = "use the token of a service account with the role cluster-admin, from a Secret of type \
-    kubernetes.io/service-account-token; that of `kubectl create token` expires. See \"Kubeconfigs\" in docs/services.md";
+pub const LASTING_TOKEN: &str =
+    "use a long-lived service account token; see \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]

@@ -87,7 +87,7 @@ impl Report<'_> {
         }
         let what = format!("the cluster may still be starting: {}", starting.what);
         let todo =
-            "look again in a few minutes, or use `doctor --probe`, which waits too".to_owned();
+            "check again in a few minutes, or use `doctor --probe`, which waits too".to_owned();
         let why = "a run waits for that before its first spec".to_owned();
         self.findings
             .insert(0, Finding { check: STARTING, severity: Severity::Warning, what, why, todo });

@@ -169,7 +169,7 @@ impl<'a> Start<'a> {
         let is_at_rest = awaited.is_empty() || !has_new_pods && awaited.iter().all(is_settled);
         (self.usable() == 0 && is_at_rest && !self.nodes.is_empty()).then(|| {
             let nodes = named(self.nodes.iter().collect());
-            format!("no node can run the pods of specs, and none is starting: {nodes} (hint: add a node, or make one usable)")
+            format!("no node can run test pods, and none is starting: {nodes} (hint: add a node, or make one usable)")
         })
     }
 

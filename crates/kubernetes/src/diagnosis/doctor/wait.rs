@@ -28,7 +28,7 @@ const NO_SECOND_WAIT: &str = "--node-schedulable-timeout=1s";
 pub struct Awaited {
     /// The flags with which it continues without some nodes.
     pub flags: Vec<String>,
-    /// How many nodes can run the pods of specs.
+    /// How many nodes can run test pods.
     pub usable_nodes: usize,
 }
 

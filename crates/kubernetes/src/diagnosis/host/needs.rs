@@ -141,7 +141,7 @@ fn missing(program: &str, why: &str, todo: &str) -> Finding {
     Finding {
         check: "host",
         severity: Severity::Warning,
-        what: format!("this host has no program `{program}`"),
+        what: format!("command not found on this host: `{program}`"),
         why: why.to_owned(),
         todo: format!("{todo}, {IN_CLUSTER}"),
     }

@@ -28,7 +28,7 @@ pub(super) enum ProbeError {
     NoApiAddress,
     #[error("no Linux node is ready, schedulable, and without taints")]
     NoNode,
-    #[error("no node has room for its pods")]
+    #[error("no node has capacity for its pods")]
     NoRoom,
     #[error("it was stopped")]
     Stopped,

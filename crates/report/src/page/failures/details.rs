@@ -86,7 +86,7 @@ fn compared(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
         ("Fails in", names(if with_others { &group.failing } else { none })),
         ("Passes in", names(&group.passing)),
         ("No result in", names(&group.undecided)),
-        ("What explains it", explained),
+        ("Explanation", explained),
         ("Earlier runs", earlier),
     ])
 }
@@ -177,7 +177,7 @@ fn events(events: &[Event], more: usize, share: usize) -> Markup {
     if more + events.len() > most {
         text += &format!("\n… and {} more", more + events.len() - most);
     }
-    code("Events of its namespace", &text)
+    code("Namespace events", &text)
 }
 
 /// The log with what is left out, and where that is.
@@ -217,7 +217,7 @@ fn commands(run: &Run, target: &Target, name: &str) -> Markup {
         return html! {};
     }
     html! {
-        (code("Run only this again", &with_value(&commands.again, name)))
-        (code("Read its whole log", &with_value(&commands.log, name)))
+        (code("Rerun this spec", &with_value(&commands.again, name)))
+        (code("Show the full log", &with_value(&commands.log, name)))
     }
 }

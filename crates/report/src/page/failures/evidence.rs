@@ -43,14 +43,14 @@ pub(super) fn summary(
         @for file in files { a.file href=(address(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
     };
     facts(&[
-        ("Held up", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
+        ("Blocked", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
         (
-            "Its objects",
+            "Objects",
             lines(
                 seen.iter().flat_map(|seen| seen.unmet).map(|unmet| unmet.proof.clone()).collect(),
             ),
         ),
-        ("Its pods", lines(spec.pods.iter().map(pod).collect())),
+        ("Pods", lines(spec.pods.iter().map(pod).collect())),
         ("Its Services", lines(spec.services.iter().map(service).collect())),
         ("Meanwhile", lines(meanwhile.map(incident).collect())),
         ("Evidence", links),

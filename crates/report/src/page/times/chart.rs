@@ -45,7 +45,7 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
     let id = format!("timeline-{number}");
     let timeline = Timeline {
         id: &id,
-        label: "What ran when, by cluster and process",
+        label: "Timeline by cluster and process",
         end: time(end - start),
         lanes: lanes.collect(),
     };
@@ -56,7 +56,7 @@ pub(super) fn chart(run: &Run, part: &[&One<'_>], number: usize, links: &Links<'
                 ", against " (span(planned - start)) " in the plan"
                 @if planned > end { ", which extends beyond the chart" }
             }
-            ". " span.on-screen { "Point at a bar, or use the arrow keys, to see what it is." }
+            ". " span.on-screen { "Hover over a bar, or use the arrow keys, for details." }
         }
         (timeline)
     }
@@ -155,7 +155,7 @@ fn marks<'a>(
 fn words(trouble: &Trouble) -> String {
     let what = match trouble.kind {
         TroubleKind::Outage => "the API server was not ready",
-        TroubleKind::WorkerLeft => "a worker was gone",
+        TroubleKind::WorkerLeft => "a worker was lost",
         TroubleKind::GivenUp => "the cluster was given up",
     };
     if trouble.detail.is_empty() { what.to_owned() } else { format!("{what} ({})", trouble.detail) }

@@ -79,5 +79,5 @@ pub(super) fn late(run: &Run, links: &Links<'_>) -> Markup {
         Column::Number("Planned"),
         Column::Text("Target"),
     ];
-    table("What took longer than planned", &columns, &rows)
+    table("Slower than planned", &columns, &rows)
 }

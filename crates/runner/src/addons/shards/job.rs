@@ -33,7 +33,7 @@ use crate::support::notice::Notices;
 /// The variables in which GitHub, GitLab, and Buildkite name the pipeline of a job. A retry has the same value.
 const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
 
-/// A shard that is under way.
+/// A shard that is in progress.
 #[derive(Debug)]
 pub(crate) struct Job {
     settings: Settings,

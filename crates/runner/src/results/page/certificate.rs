@@ -94,7 +94,7 @@ fn problem(outcome: &Outcome) -> Option<Problem> {
     };
     Some(Problem {
         title: if title.is_empty() {
-            format!("Expected: {}", info.title)
+            format!("Requirement not met: {}", info.title)
         } else {
             title.to_owned()
         },

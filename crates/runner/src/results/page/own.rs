@@ -39,7 +39,7 @@ pub(super) fn input(
     let (found, mut targets, mut omitted) = (found.with_plugins(), Vec::new(), Vec::new());
     for target in &found.summary.targets {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
-        // The files of a run under way are fetched to another directory than the one that its workers fill.
+        // The files of a run in progress are fetched to another directory than the one that its workers fill.
         let places = [found.directory.clone(), results.join(&found.summary.run)]
             .map(|run| run.join(&target.dir));
         let place = places.iter().find(|place| place.join(FOLDER).is_dir()).unwrap_or(&places[0]);

@@ -150,7 +150,7 @@ impl RunAccess {
 /// Becomes the owner of a directory. Waits while another command has it.
 ///
 /// # Errors
-/// When its run is under way.
+/// When its run is in progress.
 pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
     let (path, run) = (directory.path(), directory.name());
     let mut unmentioned = Some(Instant::now());
@@ -160,7 +160,7 @@ pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, E
         {
             return Ok(owner);
         }
-        let under_way = || Error::input(format!("run {run} is under way"));
+        let under_way = || Error::input(format!("run {run} is in progress"));
         match RunAccess::at(directory.clone(), notices).await {
             Ok(RunAccess::Idle(_)) => {}
             Ok(_) => return Err(under_way().hint(format!("`multibeam attach {run}` follows it"))),

@@ -91,7 +91,7 @@ async fn add_tries(triage: &mut Triage, served: &Served, first: &RunResults, req
     match tries.findings(&Notices::default()).await {
         Ok(alone) if alone.is_empty() => {}
         Ok(alone) => triage.alone = alone,
-        Err(error) => tracing::warn!(%error, "cannot read the tries of failed specs"),
+        Err(error) => tracing::warn!(%error, "cannot read the retries of failed specs"),
     }
 }
 

@@ -81,14 +81,14 @@ async fn of_idle(owner: &Owner) -> Result<Snapshot, Error> {
     let resumable =
         |what| format!("the run {what} (hint: `multibeam run --resume {}` resumes it)", run.name());
     let remark = match owner.phase() {
-        Phase::Prepared => return Ok(without_results(run, resumable("has not begun"))),
+        Phase::Prepared => return Ok(without_results(run, resumable("has not started"))),
         Phase::Died(Activity::Starting) => {
             return Err(Error::input(format!("run {} did not start", run.name())));
         }
         Phase::Active(_) | Phase::Died(_) => {
-            Some(resumable("has not ended, but its program is gone"))
+            Some(resumable("stopped unexpectedly: its process has exited"))
         }
-        Phase::Stopped => Some(resumable("was stopped, and has not ended")),
+        Phase::Stopped => Some(resumable("is stopped")),
         Phase::Cancelled { .. } | Phase::Ended => None,
     };
     if !run.ledger().is_dir() {

@@ -13,7 +13,7 @@ use crate::support::notice::Notices;
 /// Asks the program of a run to stop it, like Ctrl-C in its terminal. Gives the id of the run.
 ///
 /// # Errors
-/// When the run is not under way, belongs to a coordinator service, or its program cannot be reached.
+/// When the run is not running, belongs to a coordinator service, or its program cannot be reached.
 pub async fn stop(at: &Location, run: Option<&str>, notices: &Notices) -> Result<String, Error> {
     let stop = |access| async move {
         match access {
@@ -45,7 +45,7 @@ pub struct Cancelled {
 /// Cancels a run for good, in the name of `by`. `force` kills running specs.
 ///
 /// # Errors
-/// When the run is not under way, or cannot be reached.
+/// When the run is not running, or cannot be reached.
 #[doc(hidden)]
 pub async fn cancel(
     access: RunAccess,
@@ -74,6 +74,6 @@ pub async fn cancel(
 }
 
 fn not_under_way() -> Error {
-    Error::input("the run is not under way")
+    Error::input("the run is not running")
         .hint("a stopped run holds no cluster; `multibeam status` shows whether it can be resumed")
 }

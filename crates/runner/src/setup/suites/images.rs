@@ -83,7 +83,7 @@ fn with_hint(error: ImageError) -> Error {
             "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
         }
         ImageError::Disk { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
-            "make room, or set XDG_CACHE_HOME to a directory on another disk"
+            "free disk space, or set XDG_CACHE_HOME to a directory on another disk"
         }
         _ => return error.into(),
     };

@@ -78,7 +78,7 @@ fn describe_wait(
     let (spec, now) = (context.target.first_spec(attempt.group), now());
     let mut current = obstacles(&context.snapshot(since, now));
     current.retain(|obstacle| obstacle.until == now);
-    // Faults of the cluster come first. A pull that is under way is worth a note, but it is no fault.
+    // Faults of the cluster come first. A pull that is in progress is worth a note, but it is no fault.
     for obstacle in current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling) {
         if let Some(fault) = title(obstacle, spec) {
             return Some((context.masked(&obstacle.text()), Some(fault)));

@@ -104,7 +104,7 @@ impl Job {
             self.target.own_pods.were_too_many.store(true, Ordering::Relaxed);
             let cluster = self.cluster.name();
             self.remarks.warn(format!(
-                "probe of {cluster}: specs need the room for pods, so some checks wait until they have ended, and are made only if one fails"
+                "probe of {cluster}: the specs need all pod capacity, so some checks run after them, and only if one fails"
             )).await;
         }
         let taken = self.target.own_pods.take(room.pods());
@@ -274,5 +274,7 @@ pub(in crate::agent) async fn warn_of(
         _ => format!(", so {} may fail", count(specs, "selected spec")),
     };
     let (fault, proof, advice) = (&need.fault, &unmet.proof, &need.advice);
-    remarks.warn(format!("probe of {cluster}: {fault} ({proof}){so} (hint: {advice})")).await;
+    let finding =
+        if proof.starts_with(fault) { proof.clone() } else { format!("{fault} ({proof})") };
+    remarks.warn(format!("probe of {cluster}: {finding}{so} (hint: {advice})")).await;
 }

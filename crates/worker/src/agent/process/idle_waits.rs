@@ -39,7 +39,7 @@ pub(in crate::agent) struct IdleWaits {
 enum Obstacle {
     #[error("the suite lists no pause image")]
     NoImage,
-    #[error("specs need the room for pods")]
+    #[error("the specs need all pod capacity")]
     NoRoom,
     #[error("the placeholder pods did not start within {} s", START_TIMEOUT.as_secs())]
     Late,

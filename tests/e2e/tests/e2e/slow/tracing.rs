@@ -220,7 +220,7 @@ fn open_spans_are_exported_at_a_clean_shutdown() {
 
     let spans = collector.spans();
     check_whole(&spans);
-    assert_eq!(named(&spans, "run")[0].text("verdict"), "", "the run was under way");
+    assert_eq!(named(&spans, "run")[0].text("verdict"), "", "the run was in progress");
     // Its outcome depends on whether the suite reports the interrupt within the grace period.
     let is_hung = |span: &&Span| parent(&spans, span).text("spec").contains("does not listen");
     assert_eq!(named(&spans, "execution").into_iter().filter(is_hung).count(), 1);

@@ -93,7 +93,7 @@ fn copy(from: &Path, to: &Path, hidden: bool) -> bool {
 }
 
 impl GitHub<'_> {
-    /// The directory of the job under way, or of the last one.
+    /// The directory of the job in progress, or of the last one.
     pub(crate) fn workspace(&self) -> PathBuf {
         self.scratch.path().join("job")
     }

@@ -55,7 +55,7 @@ impl Report<'_> {
         };
         let what = match nodes.len() {
             0 => "the cluster has no node".to_owned(),
-            all => format!("{usable} of {} can run the pods of specs", count(all, "node")),
+            all => format!("{usable} of {} can run test pods", count(all, "node")),
         };
         self.add("nodes", severity, (what, why, todo));
     }
@@ -85,8 +85,8 @@ impl Report<'_> {
             short.map(|node| format!("{} ({})", node.name, node.pressure.join(", "))).collect();
         if !short.is_empty() {
             let what = format!("{} short of resources: {}", are(short.len(), "node"), some(&short));
-            let why = "the kubelet evicts pods there, also those of specs";
-            let todo = "free disk space, memory, or processes on the node".to_owned();
+            let why = "the kubelet evicts pods there, including test pods";
+            let todo = "free disk space, memory, or PIDs on the node".to_owned();
             self.add("pressure", Severity::Warning, (what, why, todo));
         }
     }
@@ -186,8 +186,8 @@ impl Report<'_> {
             }
         }
         if !full.is_empty() {
-            let what = format!("almost everything is taken on {}", some(&full));
-            let why = "the pods of specs wait for room, until their specs run out of time";
+            let what = format!("almost no capacity is left on {}", some(&full));
+            let why = "test pods stay pending until their specs time out";
             let todo = "remove other workloads, or add a node".to_owned();
             self.add("room", Severity::Warning, (what, why, todo));
         }

@@ -28,13 +28,13 @@ impl Report<'_> {
             return;
         }
         let what = format!("{} no node: {}", have(names.len(), "pod"), some(&names));
-        let why = "the specs of the scheduler wait 10 minutes until every pod of the cluster has a node, and then fail";
+        let why = "the scheduler specs wait 10 minutes for all pods to be scheduled, and then fail";
         let reason = waiting.iter().find_map(|pod| pod.unscheduled.as_deref());
         let todo = match reason {
             Some(reason) => {
-                format!("delete the pods, or make room for them; the scheduler says: {reason}")
+                format!("delete the pods, or add capacity; the scheduler says: {reason}")
             }
-            None => "delete the pods, or make room for them".to_owned(),
+            None => "delete the pods, or add capacity".to_owned(),
         };
         self.add("pending-pods", self.fatal(), (what, why, todo));
     }
@@ -62,7 +62,7 @@ impl Report<'_> {
         let failed = own().filter(|pod| pod.phase == "Failed" && !pod.controlled);
         let failed: Vec<String> = failed.map(|pod| pod.name.clone()).collect();
         if !failed.is_empty() {
-            let what = format!("failed pods lie in kube-system: {}", some(&failed));
+            let what = format!("kube-system has failed pods: {}", some(&failed));
             let why = "the suite waits 10 minutes for them each time it starts";
             let todo = "delete them".to_owned();
             self.add("system-pods", Severity::Warning, (what, why, todo));

@@ -34,7 +34,7 @@ impl Report<'_> {
         if own.is_some() && minor(suite).is_some() && own != minor(suite) {
             let what =
                 format!("the cluster runs {}, but the suite is {suite}", self.seen.git_version);
-            let why = "a certificate needs the suite of the cluster's own release, and others have specs that cannot pass";
+            let why = "certification needs the suite of the cluster's release; other releases have specs that cannot pass";
             let todo = format!("use the suite of {}", self.seen.git_version);
             self.add("release", self.fatal(), (what, why, todo));
         }
@@ -53,7 +53,7 @@ impl Report<'_> {
             ("behind", "specs compare times of both clocks", Severity::Warning)
         };
         let what = format!("the clock of this host is {seconds} s {side} that of the API server");
-        let todo = "set both clocks, for example with NTP".to_owned();
+        let todo = "synchronize both clocks, for example with NTP".to_owned();
         self.add("clock", severity, (what, why, todo));
     }
 
@@ -71,7 +71,7 @@ impl Report<'_> {
                 count(leftovers.len(), "object"),
                 some(leftovers)
             );
-            let why = "they take room, and specs fail that need the same names";
+            let why = "they use capacity, and specs that need the same names fail";
             let todo = "remove them with `multibeam clean`".to_owned();
             self.add("leftovers", Severity::Warning, (what, why, todo));
         }
@@ -99,14 +99,13 @@ impl Report<'_> {
         };
         let (dead, alive) = (names(dead), names(alive));
         if !dead.is_empty() {
-            let what =
-                format!("webhooks that decide about every pod do not answer: {}", some(&dead));
-            let why = "the API server refuses every new pod or namespace until they do, so every spec fails";
+            let what = format!("admission webhooks for all pods are unavailable: {}", some(&dead));
+            let why = "the API server rejects every new pod or namespace, so every spec fails";
             let todo = "start the Service behind them, or delete their configurations".to_owned();
             self.add("webhooks", Severity::Error, (what, why, todo));
         }
         if !alive.is_empty() {
-            let what = format!("webhooks decide about the pods of specs: {}", some(&alive));
+            let what = format!("admission webhooks apply to test pods: {}", some(&alive));
             let why = "specs use privileged pods, host ports, and odd images on purpose; a policy that refuses or changes them makes specs fail";
             let todo =
                 "exclude namespaces with the label `e2e-framework` in their `namespaceSelector`, unless they let everything pass"
@@ -119,11 +118,10 @@ impl Report<'_> {
         let silent = self.seen.dns.iter().filter(|dns| self.seen.answers.get(*dns) == Some(&false));
         let silent: Vec<String> = silent.map(|(_, name)| name.clone()).collect();
         if !silent.is_empty() {
-            let what = format!("the cluster's DNS has no pod that is ready: {}", some(&silent));
+            let what = format!("cluster DNS has no ready pod: {}", some(&silent));
             let why = "specs reach Services by name";
-            let todo =
-                "look at its pods with `kubectl -n kube-system get pods -l k8s-app=kube-dns`"
-                    .to_owned();
+            let todo = "check its pods with `kubectl -n kube-system get pods -l k8s-app=kube-dns`"
+                .to_owned();
             self.add("dns", Severity::Error, (what, why, todo));
         }
     }

@@ -1,4 +1,4 @@
-//! Running the failures of a run again, as a new run. It cannot lead to a certificate, and its results are
+//! Running the failures of a run again, as a new run. It cannot be used for certification, and its results are
 //! not merged with those of the first run.
 
 use multibeam_ginkgo::catalog::Catalog;

@@ -25,7 +25,7 @@ pub(crate) const ON_STANDBY: &str = "on standby";
 /// What a worker logs when it has no coordinator.
 const COMPLAINT: &str = "no coordinator, trying again";
 
-/// A run under way.
+/// A run in progress.
 pub(crate) struct Run {
     suite: Suite,
     name: String,
