@@ -43,14 +43,14 @@ const API_SERVER: &str = "The API server could not be reached";
 static SIGNS: [Sign; 26] = [
     Sign {
         title: "A webhook did not answer",
-        advice: "Look at the pods of the webhook, and at the network between the control plane and them.",
+        advice: "Check the pods of the webhook, and the network between the control plane and them.",
         message: r"(?:failed calling webhook|conversion webhook for)[^\n]*(?:dial tcp|deadline exceeded|no endpoints available|EOF|[Tt]imeout exceeded)",
         event: NOWHERE,
         unless: NOWHERE,
     },
     Sign {
         title: "A kubelet did not answer",
-        advice: "Look at the node, and at the network between the control plane and its port 10250.",
+        advice: "Check the node, and the network between the control plane and its port 10250.",
         message: r#":10250/[^"]*": (?:dial tcp|EOF|net/http)|error dialing backend: dial tcp"#,
         event: NOWHERE,
         unless: NOWHERE,
@@ -64,28 +64,28 @@ static SIGNS: [Sign; 26] = [
     },
     Sign {
         title: "The cluster has no free address or node port for Services",
-        advice: "Look at `--service-cluster-ip-range` and `--service-node-port-range` of the API server.",
+        advice: "Check `--service-cluster-ip-range` and `--service-node-port-range` of the API server.",
         message: r"failed to allocate[^\n]*range is full",
         event: NOWHERE,
         unless: NOWHERE,
     },
     Sign {
         title: "The API server turned requests away because of its limits",
-        advice: "Look at its priority and fairness, at `--max-requests-inflight`, and at EventRateLimit.",
+        advice: "Check its priority and fairness, at `--max-requests-inflight`, and EventRateLimit.",
         message: r"server has received too many requests|Too many requests, please try|limit reached on type",
         event: NOWHERE,
         unless: r"priority and fairness",
     },
     Sign {
         title: "A certificate of the cluster was not accepted",
-        advice: "Look at the names, the dates, and the issuer of the certificate that the message names.",
+        advice: "Check the names, the dates, and the issuer of the certificate that the message names.",
         message: r"x509: (?:certificate|cannot validate)",
         event: NOWHERE,
         unless: r"pull|webhook",
     },
     Sign {
         title: "The API server cannot encrypt or decrypt stored objects",
-        advice: "Look at its `--encryption-provider-config`, and at the KMS plugin.",
+        advice: "Check its `--encryption-provider-config`, and the KMS plugin.",
         message: r"unable to transform key|no matching (?:prefix found|key was found for the provided)|failed to (?:en|de)crypt DEK|got unexpected nil transformer|EDEK .*expired",
         event: NOWHERE,
         unless: NOWHERE,
@@ -121,7 +121,7 @@ static SIGNS: [Sign; 26] = [
     },
     Sign {
         title: "A proxy in front of the API server answered in its place",
-        advice: "Look at the log, the timeouts, and the size limits of that proxy or load balancer.",
+        advice: "Check the log, the timeouts, and the size limits of that proxy or load balancer.",
         message: r#"an error on the server \(\\?"<html>[^\n]{0,60}(?:50[234]|413) "#,
         event: NOWHERE,
         unless: r"(?i)proxy|\(get (?:pods|services) ",
@@ -135,21 +135,21 @@ static SIGNS: [Sign; 26] = [
     },
     Sign {
         title: "Something deletes nodes that have no machine",
-        advice: "Look at the cloud controller manager, and at autoscalers.",
+        advice: "Check the cloud controller manager, and autoscalers.",
         message: r#"nodes \\?"e2e-fake-node-\w+\\?" not found"#,
         event: NOWHERE,
         unless: NOWHERE,
     },
     Sign {
         title: ETCD,
-        advice: "Look at etcd and at its disks at that time.",
+        advice: "Check etcd and its disks at that time.",
         message: r"etcdserver: (?:request timed out|leader changed|no leader)",
         event: NOWHERE,
         unless: NOWHERE,
     },
     Sign {
         title: API_SERVER,
-        advice: "Look at the API server and at its load balancer at that time.",
+        advice: "Check the API server and its load balancer at that time.",
         message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
         event: NOWHERE,
         // The API server has answered, and tells of something behind it.
@@ -171,7 +171,7 @@ static SIGNS: [Sign; 26] = [
     },
     Sign {
         title: "Names could not be resolved",
-        advice: "Look at the cluster's DNS service, and at the network between it and the pods.",
+        advice: "Check the cluster's DNS service, and the network between it and the pods.",
         message: r"lookup [^\s:]+(?: on [^\s]+)?: (?:no such host|server misbehaving|i/o timeout|Temporary failure)|connection timed out; no servers could be reached|Temporary failure in name resolution",
         // Events come from nodes, and requests to the API server from the suite. Neither asks the cluster's DNS.
         event: NOWHERE,

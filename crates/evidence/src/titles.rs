@@ -5,12 +5,12 @@
 pub type Title = (&'static str, &'static str);
 
 /// Nodes were not ready.
-pub const NODES: Title = ("Nodes were not ready", "Look at the kubelets at that time.");
+pub const NODES: Title = ("Nodes were not ready", "Check the kubelets at that time.");
 
 /// A kubelet did not start pods.
 pub const NO_KUBELET: Title = (
     "A kubelet did not start its pods",
-    "Look at the log of the kubelet, and at the load of its node.",
+    "Check the kubelet log, and the load of its node.",
 );
 
 /// No scheduler has looked at pods.
@@ -19,28 +19,28 @@ pub const NO_SCHEDULER: Title =
 
 /// Full or tainted nodes.
 pub const NO_NODE: Title =
-    ("Pods found no node", "Look at what the nodes have left, and at their taints.");
+    ("Pods found no node", "Check what the nodes have left, and their taints.");
 
 /// A kubelet evicted pods.
 pub const EVICTED: Title = (
     "A kubelet evicted or refused pods",
-    "Look at the memory, the disks, and the limits of the node.",
+    "Check the memory, the disks, and the limits of the node.",
 );
 
 /// The CNI plugin failed.
 pub const NETWORK: Title =
-    ("Pods could not be connected to the network", "Look at the CNI plugin on the node.");
+    ("Pods could not be connected to the network", "Check the CNI plugin on the node.");
 
 /// The container runtime failed.
 pub const RUNTIME: Title = (
     "The container runtime could not start pods",
-    "Look at the log of the container runtime on the node.",
+    "Check the log of the container runtime on the node.",
 );
 
 /// Pulling images failed.
 pub const IMAGES: Title = (
     "Images could not be pulled",
-    "Look at the nodes' way to the registry. `multibeam images list` shows what the suite needs.",
+    "Check the nodes' access to the registry. `multibeam images list` shows what the suite needs.",
 );
 
 /// Rate limits of registries.
@@ -52,11 +52,11 @@ pub const THROTTLED: Title = (
 /// Mounting volumes failed.
 pub const VOLUMES: Title = (
     "Volumes could not be mounted",
-    "Look at the volumes that the events name, and at their driver.",
+    "Check the volumes that the events name, and their driver.",
 );
 
 /// Full disks.
-pub const NO_SPACE: Title = ("Nodes had no space left", "Look at the disks of the nodes.");
+pub const NO_SPACE: Title = ("Nodes had no space left", "Check the disks of the nodes.");
 
 /// Admission refused objects.
 pub const POLICIES: Title = (
@@ -67,10 +67,10 @@ pub const POLICIES: Title = (
 /// The API server denied a controller the right to create objects.
 pub(crate) const CONTROLLER_RIGHTS: Title = (
     "A controller lacks the right to create its objects",
-    "Look at its ClusterRole and binding, whose names begin with `system:controller:`.",
+    "Check its ClusterRole and binding, whose names begin with `system:controller:`.",
 );
 /// Pods went away while their specs needed them.
 pub(crate) const PODS_DELETED: Title = (
     "Something deleted pods that specs still needed",
-    "Look at `--terminated-pod-gc-threshold` of kube-controller-manager, and at programs that clean up pods.",
+    "Check `--terminated-pod-gc-threshold` of kube-controller-manager, and programs that clean up pods.",
 );

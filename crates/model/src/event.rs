@@ -36,7 +36,7 @@ pub enum What {
         run: RunId,
         /// The run's name.
         name: String,
-        /// Whether the run can lead to a certificate.
+        /// Whether the run can be used for certification.
         certified: bool,
         /// The names of the run's targets, by [`TargetId`].
         targets: Vec<String>,

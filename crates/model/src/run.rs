@@ -253,7 +253,7 @@ pub struct SpecTimeout {
 }
 
 impl RunMode {
-    /// A warning for the beginning of the run; `None` if it can lead to a certificate.
+    /// A warning for the beginning of the run; `None` if it can be used for certification.
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         let why = self.cannot_certify.as_ref()?;

@@ -25,7 +25,7 @@ pub struct RunStatus {
     pub run: String,
     /// The run's name.
     pub name: String,
-    /// Whether the run can lead to a certificate.
+    /// Whether the run can be used for certification.
     pub certified: bool,
     /// When the run was submitted or last resumed.
     pub started: Timestamp,

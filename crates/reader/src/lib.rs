@@ -1,7 +1,5 @@
 //! Finds and reads test results, whichever tool wrote them.
 //!
-//! This crate writes no files, prints nothing, and reads no clock.
-//!
 //! ```no_run
 //! # fn main() -> Result<(), multibeam_reader::ReadError> {
 //! # let now = multibeam_model::Timestamp(0);

@@ -20,7 +20,7 @@ pub struct Session<'a> {
     pub to: i64,
     /// The processes, by number.
     pub lanes: Vec<Lane<'a>>,
-    /// Critical path.
+    /// How its time was spent.
     pub phases: Phases<'a>,
 }
 

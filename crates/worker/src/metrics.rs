@@ -71,8 +71,8 @@ impl WorkerMetrics {
     pub fn register(&self, registry: &mut Registry, data: PathBuf) {
         let registry = registry.sub_registry_with_prefix("worker");
         for (name, help, gauge) in [
-            ("processes", "Suite processes in progress", &self.processes),
-            ("news_waiting", "News that waits for the coordinator", &self.news_waiting),
+            ("processes", "Running suite processes", &self.processes),
+            ("news_waiting", "Updates that wait for the coordinator", &self.news_waiting),
             ("reports_waiting", "Reports on their way to the ledger", &self.reports_waiting),
         ] {
             registry.register(name, help, gauge.clone());

@@ -50,7 +50,7 @@ pub(crate) struct Suite {
     pub(crate) shipping: Option<crate::shipping::Shipping>,
     /// A report that waits until that is done.
     pub(crate) next_report: Option<(AttemptId, u32)>,
-    /// News that waits until that is in the ledger.
+    /// Updates that wait until that is in the ledger.
     pub(crate) unheard: Vec<ProcessNews>,
     /// Whether it is gone and its worker does not know yet.
     pub(crate) dead: bool,

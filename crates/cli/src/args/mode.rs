@@ -6,7 +6,7 @@ use multibeam_runfile::Mode;
 /// A selection of specs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ModeArg {
-    /// All conformance tests, as a certified run. Only this mode can lead to a certificate.
+    /// All conformance tests, as a certified run. Only this mode can be used for certification.
     CertifiedConformance,
     /// Conformance tests that do not disrupt other workloads on the cluster.
     NonDisruptiveConformance,

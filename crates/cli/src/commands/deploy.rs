@@ -28,7 +28,7 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
         }
     };
     step("Delete obsolete resources", &deletions);
-    step("Start or update them", &[with_value("kubectl apply -k", &site)]);
+    step("Start or update the services", &[with_value("kubectl apply -k", &site)]);
     let run = with_value("multibeam run -f", &run_file.to_string_lossy());
     step("Submit a run", &[format!("{run} {endpoint}")]);
     if wanted.schedule.is_some() {

@@ -186,6 +186,6 @@ fn an_eviction_counts_if_it_is_overdue_or_the_spec_did_not_mean_it() {
     let of = |name| title(name, "timed out", &[unmet(50, "pods-undisturbed", &[])]);
     assert_eq!(
         [of("a spec"), of("should block an eviction")],
-        ["Pods of specs were evicted or preempted", ""]
+        ["Test pods were evicted or preempted", ""]
     );
 }

@@ -4,14 +4,14 @@
 - id: added-containers
   always-warns: true
   fields: ^spec\.containers\[[^\]]*\]$
-  fault: admission adds containers to the pods of specs
+  fault: admission adds containers to test pods
   advice: &exempt exempt namespaces with the label `e2e-framework` from that webhook or policy
   specs: 'Container Runtime blackbox|InPlace Resize|Pods Set QOS Class|InitContainer .*(RestartNever|if init containers fail)|Kubelet when scheduling .*(logs|reason|filesystem|hosts)|Kubectl replace|Job .*(to completion|Indexed job|indexes|pod failure policy|successPolicy)'
   symptom: still runs, while the spec's own containers have ended|a container name must be specified|(?i:unexpected|exactly) .*container
   unless: &on-purpose AdmissionWebhook.*mutate pod
 - id: added-init-containers
   fields: ^spec\.initContainers\[[^\]]*\]$
-  fault: admission adds init containers to the pods of specs
+  fault: admission adds init containers to test pods
   advice: *exempt
   specs: 'InitContainer |Pods Set QOS Class'
   unless: *on-purpose
@@ -93,13 +93,13 @@
   symptom: active on the node longer|spec\.activeDeadlineSeconds|keeps ending. Completed
 - id: changed-objects
   fields: .
-  fault: admission changes the objects of specs
+  fault: admission changes test objects
   advice: *exempt
   unless: AdmissionWebhook|MutatingAdmissionPolicy|LimitRange
 
 - id: foreign-$EACH
   kubernetes-only: true
-  fault: something puts a $EACH into the namespaces of specs
+  fault: something puts a $EACH into test namespaces
   advice: exempt namespaces with the label `e2e-framework` from the program that makes it
   each:
     LimitRange: {specs: LimitRange should create, symptom: (minimum|maximum) \S+ usage per|limit to request ratio}

@@ -44,14 +44,14 @@
 - id: probes
   scope: each-node
   fault: the kubelet's probes by a command or by gRPC do not pass
-  advice: look at the events of such a pod, and at the log of the container runtime
+  advice: check the events of such a pod, and the log of the container runtime
   specs: Probing container .*(exec|GRPC)
   given: *second-pod
   expect:
   - {ask: GET v1/~/pods/second-$INDEX, at: /status/containerStatuses/0/ready, like: "true", is-queued: true, otherwise: a healthy container does not get ready}
 - id: container-$EACH
   scope: each-node
-  advice: look at the settings of the container runtime, and at policies that change pods
+  advice: check the container runtime configuration, and mutating admission policies
   given: *second-pod
   each:
     users:
@@ -89,7 +89,7 @@
       expect: [{pod: second-$INDEX, run: "env | grep ^NODE_ADDRESS=", like: '[.:]', otherwise: "status.hostIP gives: $GOT"}]
     default-limits:
       fault: containers without limits are not told those of their node
-      advice: look at what the node reports as allocatable
+      advice: check what the node reports as allocatable
       specs: node allocatable
       expect: [{pod: second-$INDEX, run: echo $TRY_CPU $TRY_MEMORY, like: '^[1-9]\d* [1-9]', otherwise: "CPU and memory are: $GOT"}]
     service-variables:
@@ -105,7 +105,7 @@
 
 - id: logs-$EACH
   scope: each-node
-  advice: look at the log files of the container runtime, at the kubelet's garbage collection, and at proxies on the way
+  advice: check the log files of the container runtime, the kubelet's garbage collection, and proxies on the way
   only-explains: true
   given: *second-pod
   each:

@@ -2,7 +2,7 @@
 
 - id: api-$EACH
   fault: the API server does not serve $EACH
-  advice: look at `--runtime-config` and `--emulated-version` of the API server
+  advice: check `--runtime-config` and `--emulated-version` of the API server
   expect: [{ask: "GET $EACH?limit=1", is-final: true, otherwise: "listing them: $GOT"}]
   each:
     admissionregistration.k8s.io/v1/mutatingadmissionpolicies: {since: 36, specs: MutatingAdmissionPolicy}
@@ -72,7 +72,7 @@
 
 - id: feature-$EACH
   fault: the API server runs without the feature $EACH
-  advice: look at `--feature-gates` and `--emulated-version` of the API server
+  advice: check `--feature-gates` and `--emulated-version` of the API server
   given: [{ask: GET /metrics, is-final: true}]
   expect:
   - ask: GET /metrics
@@ -90,7 +90,7 @@
     RelaxedEnvironmentVariableValidation: {since: 34, specs: names with various prefixes}
 
 - id: pods-admitted
-  fault: policies of the cluster refuse pods as specs make them
+  fault: admission policies reject test pods
   advice: exempt namespaces with the label `e2e-framework` from that webhook or policy
   expect:
   - &plain-pod {ask: "POST v1/~/pods?dryRun=All", with: {metadata: {name: plain}, spec: {containers: &plain [{name: agnhost, image: $IMAGE}]}}}
@@ -139,14 +139,14 @@
     otherwise: the ConfigMap extension-apiserver-authentication has no requestheader-client-ca-file
 - id: api-endpoints
   fault: the Service kubernetes has no endpoints
-  advice: look at `--endpoint-reconciler-type` and `--advertise-address` of the API server
+  advice: check `--endpoint-reconciler-type` and `--advertise-address` of the API server
   specs: pointing to API Server
   expect:
   - {ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0, otherwise: "its Endpoints: $GOT"}
   - {ask: GET discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes, at: /endpoints/0, otherwise: "its EndpointSlice: $GOT"}
 - id: api-addresses
   fault: the Endpoints and the EndpointSlices of the Service kubernetes differ
-  advice: look at `--endpoint-reconciler-type` of the API server, and at other programs that write them
+  advice: check `--endpoint-reconciler-type` of the API server, and other programs that write them
   specs: pointing to API Server
   only-explains: true
   given: [{ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0/ip, keep: API_IP}]
@@ -155,7 +155,7 @@
     has: {items: [{endpoints: [{addresses: [$API_IP]}]}]}
 - id: chunks
   fault: the API server does not return lists in chunks
-  advice: look at its storage, and at proxies in front of it
+  advice: check its storage, and proxies in front of it
   specs: support for API chunking
   expect:
   - {ask: "GET v1/~/configmaps?limit=1", at: /metadata/continue, is-final: true, otherwise: a list with a limit cannot be continued}
@@ -170,7 +170,7 @@
   - {ask: GET /flagz, unlike: 'etcd-compaction-interval\W+(0s|\d+h|\d\dm)', is-final: true, otherwise: its interval is off or at least ten minutes}
 - id: watches
   fault: watches do not deliver changes
-  advice: look at proxies in front of the API server, and at its storage
+  advice: check proxies in front of the API server, and its storage
   specs: \] Watchers should
   symptom: (?i)failed to (see|observe|locate) .*(event|watch)
   expect: [{ask: "GET v1/~/configmaps?watch=true&timeoutSeconds=1", like: '"ADDED"', otherwise: "a watch gives: $GOT"}]
@@ -196,7 +196,7 @@
   expect: [{ask: "GET v1/~/configmaps?fieldSelector=metadata.name=data&watch=true", must-answer: true, otherwise: an open watch gives $GOT}]
 - id: version
   fault: the API server does not report its version in the usual form
-  advice: look at the version that was set when it was built, and at proxies that answer /version
+  advice: check the version that was set when it was built, and proxies that answer /version
   specs: find the server version|Kubectl version
   only-explains: true
   expect:
@@ -205,19 +205,19 @@
   - {ask: GET /version, at: /gitVersion, like: '^v\d+\.\d+\.\d+', is-final: true, otherwise: the version is $GOT}
 - id: api-port
   fault: the Service kubernetes lacks the port 443 with the name https
-  advice: look at programs that write this Service
+  advice: check programs that write this Service
   specs: secure master service
   only-explains: true
   expect: [{ask: GET v1/namespaces/default/services/kubernetes, has: {spec: {ports: [{name: https, port: 443}]}}}]
 - id: openapi
   fault: the API server does not publish OpenAPI
-  advice: look at proxies in front of it
+  advice: check proxies in front of it
   specs: CustomResourcePublishOpenAPI
   symptom: failed to download openapi
   expect: [{ask: GET /openapi/v3, at: /paths, otherwise: "/openapi/v3 gives: $GOT"}]
 - id: node-port-range
   fault: node ports are not between 30000 and 32767
-  advice: look at `--service-node-port-range` of the API server
+  advice: check `--service-node-port-range` of the API server
   specs: functioning NodePort service|from NodePort to ExternalName
   symptom: out-of-range nodePort|not in the valid range
   given:
@@ -228,7 +228,7 @@
 # No node has this label, so the pod never runs. It is deleted at once, because a pod without a node fails those very specs.
 - id: scheduler-events
   fault: the scheduler records no events
-  advice: look at the right of the scheduler to create events, and at the admission plugin EventRateLimit
+  advice: check the scheduler's permission to create events, and the admission plugin EventRateLimit
   specs: SchedulerPredicates .*(resource limits|if not matching)
   only-explains: true
   given:
@@ -253,7 +253,7 @@
 
 - id: controller-$EACH
   fault: the controller `$EACH` does not act
-  advice: look at `--controllers` of kube-controller-manager, at its log, and at the rights of that controller
+  advice: check `--controllers` of kube-controller-manager, its log, and the rights of that controller
   each:
     garbagecollector:
       specs: Garbage collector should|should delete a job|replace jobs when

@@ -54,7 +54,7 @@
   doctor: at-start
   with-warnings: true
   fault: nodes were not ready
-  advice: look at their kubelets, or remove the nodes
+  advice: check their kubelets, or remove the nodes
   symptom: (?i)nodes should be ready|not ready nodes|Unschedulable nodes
 - id: pending-pods
   doctor: at-start
@@ -70,13 +70,13 @@
 - id: room
   doctor: at-start
   with-warnings: true
-  fault: nodes have hardly any room for pods
+  fault: nodes have almost no pod capacity
   advice: remove other workloads, raise `maxPods` of the kubelets, or add a node
   symptom: Too many pods|Insufficient (cpu|memory)|OutOf(pods|cpu|memory)
   unless: \[sig-scheduling\]
 - id: windows
   doctor: at-start
-  fault: Windows nodes take the pods of specs
+  fault: Windows nodes take test pods
   advice: taint them, for example with `kubectl taint node NAME os=windows:NoSchedule`
   symptom: no match(ing manifest)? for (platform|windows)|hcsshim
   is-root: true

@@ -3,7 +3,7 @@
 
 - id: ended-$EACH
   scope: one-node
-  advice: look at the settings of the container runtime, and at policies that change pods
+  advice: check the container runtime configuration, and mutating admission policies
   only-explains: true
   given:
   - ask: POST v1/~/pods
@@ -93,7 +93,7 @@
 - id: restarts
   scope: one-node
   fault: containers whose liveness probe fails are not restarted, or their restarts are not counted
-  advice: look at the log of the kubelet, at the exit statuses that the runtime reports, and at policies that change pods
+  advice: check the kubelet log, the exit statuses that the runtime reports, and mutating admission policies
   specs: should be restarted with|increasing restart count|a container that exits|are locally restarted|fail on a RestartAlways
   only-explains: true
   given:
@@ -115,7 +115,7 @@
 - id: deadlines
   scope: one-node
   fault: pods do not end at their deadline
-  advice: look at the log of the kubelet, and at whether the container runtime can stop containers
+  advice: check the kubelet log, and whether the container runtime can stop containers
   specs: activeDeadlineSeconds to be updated
   only-explains: true
   given: [*sick-pod, *sick-pod-ran, *restarted, {ask: PATCH v1/~/pods/sick, with: {spec: {activeDeadlineSeconds: 1}}}]
@@ -124,7 +124,7 @@
 - id: failing-readiness
   scope: one-node
   fault: containers get ready although their readiness probe has not passed
-  advice: look at the exit statuses that the container runtime reports, and at policies that change pods
+  advice: check the exit statuses that the container runtime reports, and mutating admission policies
   specs: with readiness probe|StatefulSet .*unhealthy
   only-explains: true
   given:
@@ -156,7 +156,7 @@
 - id: pods-deleted
   scope: one-node
   fault: deleted pods do not go away
-  advice: look at their finalizers, at the log of the kubelet, and at whether the runtime and the network plugin can remove pods
+  advice: check their finalizers, the kubelet log, and whether the runtime and the network plugin can remove pods
   specs: should be submitted and removed|delete a collection of pods
   symptom: (?i)expected pod to not be found|wait for pod \S+ to disappear|failed to observe pod deletion|pod \S+ was not deleted
   only-explains: true
@@ -168,7 +168,7 @@
 - id: ephemeral-containers
   scope: one-node
   fault: ephemeral containers do not start
-  advice: look at the log of the kubelet, at the container runtime, and at policies for `pods/ephemeralcontainers`
+  advice: check the kubelet log, the container runtime, and policies for `pods/ephemeralcontainers`
   specs: Ephemeral Containers
   only-explains: true
   given: [*target, *target-runs]
@@ -180,7 +180,7 @@
   scope: one-node
   since: 35
   fault: running containers do not get new limits
-  advice: look at the conditions of such a pod, and at whether the container runtime can update containers
+  advice: check the conditions of such a pod, and whether the container runtime can update containers
   specs: InPlace Resize Container
   only-explains: true
   given:
@@ -235,7 +235,7 @@
 - id: http-hooks
   scope: one-node
   fault: the HTTP hooks of containers do not arrive
-  advice: look at the events of such a pod, at the kubelet's variables for proxies, and at policies that change pods
+  advice: check the events of such a pod, the kubelet's proxy variables, and mutating admission policies
   specs: Container Lifecycle Hook .* http hook
   only-explains: true
   given:
@@ -264,7 +264,7 @@
 - id: stop-hooks
   scope: one-node
   fault: the hooks of containers do not run before they are stopped
-  advice: look at the events of such a pod, at when its network is removed, and at policies that change pods
+  advice: check the events of such a pod, when its network is removed, and mutating admission policies
   specs: (?i)prestop
   only-explains: true
   given:

@@ -2,7 +2,7 @@
 
 - id: pods-accepted
   fault: a kubelet refused pods
-  advice: look at the reason, and at the settings of that kubelet
+  advice: check the reason, and the settings of that kubelet
   holds-up: true
   symptom: (?i)pod .*fail
   unless: evicted|unsafe|\[sig-scheduling\]|should (not|reject)
@@ -19,7 +19,7 @@
 - id: containers-configured
   kubernetes-only: true
   fault: a kubelet could not set up containers
-  advice: look at the reason, and at the log of that kubelet
+  advice: check the reason, and the log of that kubelet
   holds-up: true
   unless: (?i)should (fail|not)|failing subpath
 - id: programs-$EACH
@@ -37,15 +37,15 @@
       output: '^exec \S+: (no such file|input/output error)|(?i:error (while )?loading shared librar)|unknown (command "\S+" for|flag: --)'
     allowed:
       fault: the node forbids what ordinary containers do
-      advice: look at seccomp, AppArmor, and SELinux on the node, and at the default capabilities of the container runtime
+      advice: check seccomp, AppArmor, and SELinux on the node, and the default capabilities of the container runtime
       output: '(?i)(^exec \S+|bind|chown|setgid|setuid|setgroups|socket|pthread_create).{0,60}(permission denied|operation not permitted)|Bad system call'
     resources:
       fault: containers run out of processes, threads, or open files
-      advice: look at `podPidsLimit` of the kubelet, at the limits of the container runtime, and at `fs.inotify` of the node
+      advice: check `podPidsLimit` of the kubelet, the limits of the container runtime, and `fs.inotify` of the node
       output: (?i)can't fork|failed to create new OS thread|(fork|pthread_create).{0,60}temporarily unavailable|too many open files
     space:
       fault: containers have no space to write to
-      advice: look at the disks of the node, and at the size limits of volumes
+      advice: check the disks of the node, and the size limits of volumes
       output: (?i)no space left on device|disk quota exceeded
     families:
       fault: the kernel of a node lacks an IP family that containers listen on
@@ -54,45 +54,45 @@
 - id: memory
   kubernetes-only: true
   fault: containers ran out of memory
-  advice: look at the memory of the node, and at default limits
+  advice: check the memory of the node, and default limits
   holds-up: true
   symptom: OOMKilled|ExitCode:137
   unless: OOM
 - id: resizes
   fault: a kubelet does not resize pods
-  advice: look at the reason, and at the policies of that kubelet for CPUs and memory
+  advice: check the reason, and the policies of that kubelet for CPUs and memory
   specs: InPlace Resize Container
 - id: pods-undisturbed
-  fault: pods of specs were evicted or preempted
-  advice: look at the reason, and pause deschedulers, autoscalers, and upgrades of nodes during a run
+  fault: test pods were evicted or preempted
+  advice: check the reason, and pause deschedulers, autoscalers, and upgrades of nodes during a run
   holds-up: true
   symptom: pods \\?"[^"]+" not found
   unless: '(?i)evict|disrupt|preempt|taint|\[sig-scheduling\]'
 - id: scheduler-filters
   fault: the scheduler puts pods on nodes that do not fit them
-  advice: look at the plugins in the profile of kube-scheduler
+  advice: check the plugins in the profile of kube-scheduler
   specs: SchedulerPredicates
 - id: preemption
   fault: the scheduler does not preempt pods of a lower priority
-  advice: look at the plugin DefaultPreemption in the profile of kube-scheduler, and at policies that set preemptionPolicy
+  advice: check the plugin DefaultPreemption in the profile of kube-scheduler, and policies that set preemptionPolicy
   specs: SchedulerPreemption.*(validates|PreemptionExecutionPath)
 - id: taint-evictions
   fault: pods are not evicted from nodes with a NoExecute taint
-  advice: look at `taint-eviction-controller` in `--controllers` of kube-controller-manager, and at programs that remove taints
+  advice: check `taint-eviction-controller` in `--controllers` of kube-controller-manager, and programs that remove taints
   symptom: Failed to evict all Pods
 - id: objects-observed
   kubernetes-only: true
   fault: a controller has not looked at its object
-  advice: look at `--controllers` of kube-controller-manager, and at its log
+  advice: check `--controllers` of kube-controller-manager, and its log
   holds-up: true
   unless: API operations|Status endpoints
 - id: objects-deleted
   kubernetes-only: true
   fault: deleted objects do not go away
-  advice: look at the controller of each finalizer; for a pod without one, at its kubelet and the container runtime
+  advice: check the controller of each finalizer; for a pod without one, its kubelet and the container runtime
   holds-up: true
 - id: namespaces-deleted
   fault: a deleted namespace does not go away
-  advice: look at its conditions; if it has none, at the controller `namespace` in kube-controller-manager
+  advice: check its conditions; if it has none, the controller `namespace` in kube-controller-manager
   holds-up: true
   specs: NamespaceDeletion|removed when a namespace is deleted

@@ -11,21 +11,21 @@
 - id: config-volumes
   scope: each-node
   fault: the files of ConfigMaps do not arrive in containers with their content and mode
-  advice: look at the file system of the kubelet's directory, and at the umask of the kubelet
+  advice: check the file system of the kubelet's directory, and the umask of the kubelet
   specs: '\[sig-storage\] ConfigMap .*volume'
   expect:
   - {run: "cat /try/config/file; stat -Lc ' %a' /try/config/file", like: ^content 644$, otherwise: "expected `content 644`, got: $GOT"}
 - id: projected-volumes
   scope: each-node
   fault: the files of projected or downward API volumes do not arrive in containers
-  advice: look at the mounts of the kubelet, and at the container runtime
+  advice: check the mounts of the kubelet, and the container runtime
   specs: '\] (Projected|Downward API volume)|(projected|downward) pod|mount projected'
   given: [&secret-arrives {run: cat /try/secret/file, like: ^content$}]
   expect: [{run: cat /try/projected/in/file /try/labels/file, like: '(?s)^content.*role='}]
 - id: file-modes
   scope: each-node
   fault: the files in volumes do not have the modes that pods ask for
-  advice: look at the file system of the kubelet's directory, at the container runtime, and at policies that set fsGroup
+  advice: check the file system of the kubelet's directory, the container runtime, and policies that set fsGroup
   specs: '(?i)\[sig-storage\] (.*(mode set|defaultMode|mode on item)|(Secrets|Projected) .*consumable)'
   given: [*secret-arrives]
   expect:
@@ -41,7 +41,7 @@
 - id: empty-dirs
   scope: each-node
   fault: emptyDir volumes, or new files in them, get a wrong mode
-  advice: look at the file system of the kubelet's directory, at its ACLs, and at its setgid bit
+  advice: check the file system of the kubelet's directory, its ACLs, and its setgid bit
   specs: EmptyDir volumes .*default
   expect:
   - run: cd /try/disk; umask 0; echo >file; echo $(stat -c %a . file)
@@ -50,13 +50,13 @@
 - id: tmpfs
   scope: each-node
   fault: emptyDir volumes in memory are no tmpfs
-  advice: look at the mounts of the kubelet, and at the container runtime
+  advice: check the mounts of the kubelet, and the container runtime
   specs: EmptyDir volumes .*tmpfs
   expect: [{run: "grep ' /try/memory ' /proc/mounts", like: " tmpfs ", otherwise: "the mount is: $GOT"}]
 - id: tmpfs-modes
   scope: each-node
   fault: emptyDir volumes in memory, or new files in them, get a wrong mode
-  advice: look at the options with which the kubelet and the container runtime mount them
+  advice: check the options with which the kubelet and the container runtime mount them
   specs: EmptyDir volumes .*tmpfs
   expect:
   - run: cd /try/memory; umask 0; echo >file; echo $(stat -c %a . file)
@@ -65,13 +65,13 @@
 - id: variables
   scope: each-node
   fault: containers do not get the variables that they ask for
-  advice: look at the container runtime, and at policies that change pods
+  advice: check the container runtime, and mutating admission policies
   specs: (ConfigMap|Secrets) should be consumable .*env|Variable Expansion should allow composing|as (an )?env var
   expect: [{run: echo $TRY_CONFIG $TRY_SECRET $TRY_BOTH, like: ^content content content-content$, otherwise: "those of a ConfigMap and a Secret are: $GOT"}]
 - id: pod-fields
   scope: each-node
   fault: the downward API does not give containers the fields of their pod
-  advice: look at the kubelet, and at programs that copy pods into another cluster
+  advice: check the kubelet, and programs that copy pods into another cluster
   specs: Downward API should provide pod
   only-explains: true
   expect:
@@ -81,13 +81,13 @@
 - id: host-addresses
   scope: each-node
   fault: pods do not get the address of their node
-  advice: look at the addresses of the node, and at `--node-ip` and `--cloud-provider` of its kubelet
+  advice: check the addresses of the node, and `--node-ip` and `--cloud-provider` of its kubelet
   specs: get a host IP|provide host ?IP
   expect: [{ask: GET v1/~/pods/pod-$INDEX, at: /status/hostIP, otherwise: a running pod has no status.hostIP}]
 - id: node-labels
   scope: one-node
   fault: nodes lack the label kubernetes.io/hostname
-  advice: look at programs and policies that change the labels of nodes
+  advice: check programs and policies that change the labels of nodes
   specs: Granular Checks|minTolerationSeconds
   only-explains: true
   given: [{ask: GET v1/nodes/$NODE, is-final: true}]
@@ -96,21 +96,21 @@
   scope: each-node
   since: 35
   fault: kubelets do not report which generation of a pod they have seen
-  advice: look at the release of the kubelet, and at its feature gate PodObservedGenerationTracking
+  advice: check the release of the kubelet, and its feature gate PodObservedGenerationTracking
   specs: Pod Generation (issue|pod generation)|InPlace Resize
   only-explains: true
   expect: [{ask: GET v1/~/pods/pod-$INDEX, at: /status/observedGeneration, otherwise: a running pod has no status.observedGeneration}]
 - id: root-file-system
   scope: each-node
   fault: containers cannot write to their root file system
-  advice: look at the settings of the container runtime, and at policies that change pods
+  advice: check the container runtime configuration, and mutating admission policies
   specs: with writable rootfs
   symptom: (?i)read-only file system
   expect: [{run: touch /file && echo written, like: ^written$}]
 - id: etc-hosts
   scope: each-node
   fault: containers do not get the kubelet's /etc/hosts
-  advice: look at the settings of the container runtime
+  advice: check the container runtime configuration
   specs: /etc/hosts|DNS for pods for Hostname
   expect: [{run: cat /etc/hosts, like: '(?s)Kubernetes-managed.*alias\.example', otherwise: "the file has: $GOT"}]
 - id: full-host-names
@@ -124,13 +124,13 @@
 - id: host-names
   scope: each-node
   fault: containers do not get the host name of their pod
-  advice: look at the settings of the container runtime
+  advice: check the container runtime configuration
   specs: DNS for pods for Hostname|serve a basic image|Granular Checks|Services should serve|specified hostname
   expect: [{run: hostname, like: ^pod-\d+$, otherwise: the name is $GOT}]
 - id: capabilities
   scope: each-node
   fault: ordinary containers have other capabilities than usual
-  advice: look at the default capabilities of the container runtime
+  advice: check the default capabilities of the container runtime
   specs: as unprivileged when false
   # Bit 12 is NET_ADMIN.
   expect: [{run: grep CapEff /proc/self/status, unlike: '[13579bdf]\w{3}$', otherwise: "they may change their network: $GOT"}]
@@ -138,7 +138,7 @@
   scope: each-node
   since: 35
   fault: containers do not get their limits as cgroups
-  advice: look at `cpuCFSQuota` of the kubelet, and at the cgroups of the container runtime
+  advice: check `cpuCFSQuota` of the kubelet, and the cgroups of the container runtime
   specs: InPlace Resize Container (burstable|guaranteed)
   given: [{ask: GET v1/~/pods/pod-$INDEX, at: /spec/containers/0/resources/limits, like: '"cpu":"1".*"512Mi"'}]
   expect:
@@ -150,7 +150,7 @@
   scope: each-node
   since: 35
   fault: the requests of containers do not become their CPU weight and OOM score
-  advice: look at the release and the cgroup settings of the container runtime
+  advice: check the release and the cgroup settings of the container runtime
   specs: InPlace Resize Container (burstable|guaranteed)
   only-explains: true
   given: [{ask: GET v1/~/pods/pod-$INDEX, at: /spec/containers/0/resources/requests, like: '"cpu":"10m".*"8Mi"'}]
@@ -162,7 +162,7 @@
 - id: volume-changes
   scope: each-node
   fault: changes do not arrive in the volumes of running containers
-  advice: check that the container runtime mounts volumes and does not copy them, and look at the log of the kubelet
+  advice: check that the container runtime mounts volumes and does not copy them, and check the kubelet log
   specs: updates should be reflected|on modification
   only-explains: true
   given:
@@ -188,7 +188,7 @@
 - id: data-changes
   scope: one-node
   fault: changes of ConfigMaps or Secrets do not arrive in volumes
-  advice: look at `configMapAndSecretChangeDetectionStrategy` of the kubelet, at its watches, and at the container runtime
+  advice: check `configMapAndSecretChangeDetectionStrategy` of the kubelet, its watches, and the container runtime
   specs: updates should be reflected
   only-explains: true
   given:
@@ -202,7 +202,7 @@
 - id: kubelet-feature-$EACH
   scope: each-node
   fault: a kubelet runs without the feature $EACH
-  advice: look at `featureGates` of the kubelet
+  advice: check `featureGates` of the kubelet
   given: [{ask: GET v1/nodes/$NODE/proxy/configz, is-final: true}]
   expect: [{ask: GET v1/nodes/$NODE/proxy/configz, unlike: '"$EACH":false', is-final: true, otherwise: its settings say that the feature gate is off}]
   each:

@@ -1,7 +1,7 @@
 # The needs for certain kinds of requests to the API server. `needs.rs` and `step.rs` explain the keys.
 
 - id: requests-$EACH
-  advice: look at proxies in front of the API server
+  advice: check proxies in front of the API server
   each:
     discovery:
       fault: the API server does not answer with aggregated discovery
@@ -51,13 +51,13 @@
       expect: [{ask: "DELETE v1/~/configmaps?labelSelector=role=listed"}]
     counts:
       fault: lists in chunks do not say how many items remain
-      advice: look at the storage of the API server, and at proxies in front of it
+      advice: check the storage of the API server, and proxies in front of it
       specs: support for API chunking
       only-explains: true
       expect: [{ask: "GET v1/~/configmaps?limit=1", at: /metadata/remainingItemCount, is-final: true, otherwise: remainingItemCount is missing}]
     history:
       fault: watches cannot begin at an earlier version
-      advice: look at the storage of the API server, and at how often it is compacted
+      advice: check the storage of the API server, and how often it is compacted
       specs: Watchers should (be able to|receive events)
       symptom: too old resource version|resourceVersion for the provided \w+ is too old|continue parameter is too old
       only-explains: true
@@ -70,20 +70,20 @@
         like: '"MODIFIED"'
     events:
       fault: the API server does not keep events
-      advice: look at its `--event-ttl` and `--etcd-servers-overrides`
+      advice: check its `--event-ttl` and `--etcd-servers-overrides`
       specs: '\[sig-instrumentation\] Events'
       only-explains: true
       given: [{ask: POST v1/~/events, with: {metadata: {name: kept}, involvedObject: {namespace: $NS}}}]
       expect: [{ask: GET v1/~/events/kept}]
     access-reviews:
       fault: the API server does not review access
-      advice: look at its `--runtime-config`
+      advice: check its `--runtime-config`
       specs: SubjectReview|should locate the groupVersion
       expect:
       - {ask: GET authorization.k8s.io/v1, has: {resources: [{name: subjectaccessreviews}, {name: localsubjectaccessreviews}]}, is-final: true}
     token-reviews:
       fault: the API server does not accept the tokens that it issues
-      advice: look at its flags `--service-account-*`, `--api-audiences`, and `--runtime-config`
+      advice: check its flags `--service-account-*`, `--api-audiences`, and `--runtime-config`
       specs: ServiceAccounts .*(TokenReview|mount an API token)
       given:
       - {ask: POST v1/~/serviceaccounts/default/token, with: {spec: {expirationSeconds: 600}}, at: /status/token, keep: TOKEN, is-final: true}
@@ -96,7 +96,7 @@
 
 - id: issuer-role
   fault: the role for discovering the issuer of tokens is missing or empty
-  advice: look at the ClusterRole system:service-account-issuer-discovery
+  advice: check the ClusterRole system:service-account-issuer-discovery
   specs: ServiceAccountIssuerDiscovery
   # The spec needs no role for an issuer outside of the cluster.
   only-explains: true
@@ -106,7 +106,7 @@
 # The specs of discovery skip groups that end in example.com. No namespace waits for a resource of the cluster's scope.
 - id: custom-resources
   fault: the API server does not serve new custom resources
-  advice: look at its log, and at caches in proxies in front of it
+  advice: check its log, and caches in proxies in front of it
   specs: CustomResource|custom resource|for CRDs|FieldValidation .* CR\b
   only-explains: true
   given: &definition

@@ -4,7 +4,7 @@
 - id: node-to-pod
   scope: each-node
   fault: nodes do not reach the pods of other nodes
-  advice: look at the routes and firewalls between the nodes' own addresses and the network of pods
+  advice: check the routes and firewalls between the nodes' own addresses and the pod network
   specs: node-pod communication
   given:
   - &host-pod
@@ -68,7 +68,7 @@
 - id: session-affinity
   scope: each-node
   fault: Services ignore session affinity
-  advice: look at the settings of kube-proxy or of its replacement; with iptables, it needs the kernel module xt_recent
+  advice: check the settings of kube-proxy or of its replacement; with iptables, it needs the kernel module xt_recent
   specs: session affinity
   given:
   - ask: POST v1/~/services
@@ -90,7 +90,7 @@
 - id: node-port-affinity
   scope: one-node
   fault: node ports ignore session affinity
-  advice: look at the settings of kube-proxy or of its replacement
+  advice: check the settings of kube-proxy or of its replacement
   specs: session affinity (work )?for NodePort
   only-explains: true
   given:
@@ -109,7 +109,7 @@
 - id: balancing
   scope: one-node
   fault: Services without affinity do not spread the requests of a client over their pods
-  advice: look at the settings of kube-proxy or of its replacement, such as the scheduler of IPVS
+  advice: check the settings of kube-proxy or of its replacement, such as the scheduler of IPVS
   specs: switch session affinity|multiple endpoint IPs
   only-explains: true
   given:
@@ -127,7 +127,7 @@
   since: 34
   scope: one-node
   fault: Services do not use EndpointSlices that a client has made
-  advice: look at kube-proxy or its replacement, and at programs that change or copy EndpointSlices
+  advice: check kube-proxy or its replacement, and programs that change or copy EndpointSlices
   specs: in multiple EndpointSlices
   given:
   - {run: "case $POD_IP in *:*) echo IPv6;; *) echo IPv4;; esac", keep: FAMILY}
@@ -147,7 +147,7 @@
 - id: service-ports
   scope: one-node
   fault: Services do not keep TCP and UDP on the same port apart, or do not follow a change of their ports
-  advice: look at the settings and the release of kube-proxy or of its replacement
+  advice: check the settings and the release of kube-proxy or of its replacement
   specs: same port and different protocols
   only-explains: true
   given:
@@ -168,7 +168,7 @@
 - id: pod-endpoints
   scope: one-node
   fault: ready pods do not get into the Endpoints of their Service
-  advice: look at the controller `endpoint` in kube-controller-manager, and at `--endpoint-updates-batch-period`
+  advice: check the controller `endpoint` in kube-controller-manager, and `--endpoint-updates-batch-period`
   specs: create Endpoints .*for Pods|endpoints latency|Kubectl expose
   only-explains: true
   given: [{ask: GET v1/~/pods/pod-$INDEX, has: {status: {conditions: [{type: Ready, status: "True"}]}}}]
@@ -191,7 +191,7 @@
 - id: webhook-calls
   scope: one-node
   fault: the API server does not reach webhooks
-  advice: look at the way from the API server to Services, at its variables for proxies, and at `--enable-aggregator-routing`
+  advice: check the network path from the API server to Services, its proxy variables, and `--enable-aggregator-routing`
   specs: AdmissionWebhook.*(mutate|should work|deny|honor timeout|unconditionally)|ConversionWebhook|Aggregator Should
   symptom: failed calling webhook|conversion webhook for
   given:
@@ -218,14 +218,14 @@
 - id: service-proxy
   scope: one-node
   fault: the API server does not pass requests on to Services
-  advice: look at proxies in front of the API server, and at its way to pods
+  advice: check proxies in front of the API server, and its network path to pods
   specs: Proxy version v1|Guestbook
   given: [{ask: "GET v1/~/pods/pod-$INDEX:8444/proxy/", like: ^pod-}]
   expect: [{ask: "GET v1/~/services/all:http/proxy/", like: ^pod-}]
 - id: proxy-methods
   scope: one-node
   fault: the API server's proxy does not pass on all methods, or does not redirect
-  advice: look at proxies in front of the API server
+  advice: check proxies in front of the API server
   specs: A set of valid responses
   only-explains: true
   given: [{ask: "GET v1/~/pods/pod-$INDEX:8444/proxy/", like: ^pod-}]
@@ -238,7 +238,7 @@
 - id: root-ca
   scope: one-node
   fault: pods cannot verify the certificate of the API server
-  advice: look at `--root-ca-file` of kube-controller-manager, and at the names and addresses in the API server's certificate
+  advice: check `--root-ca-file` of kube-controller-manager, and the names and addresses in the API server's certificate
   specs: ServiceAccountIssuerDiscovery|Aggregator Should
   given:
   - &api-answers {run: "get -ko /dev/null -w '%{http_code}' https://kubernetes.default.svc/livez", like: '^[24]\d\d$'}
@@ -252,7 +252,7 @@
 - id: tokens
   scope: one-node
   fault: the tokens of service accounts are missing in pods, or not accepted
-  advice: look at the flags `--service-account-*` and `--api-audiences` of the API server, and at `automountServiceAccountToken`
+  advice: check the flags `--service-account-*` and `--api-audiences` of the API server, and `automountServiceAccountToken`
   specs: ServiceAccounts .*(automount|mount an API token|TokenReview|OIDC discovery)|Aggregator Should
   given: [*api-answers]
   expect:
@@ -280,7 +280,7 @@
 - id: dns-search
   scope: each-node
   fault: pods do not find Services by their short names
-  advice: look at `search` and `ndots` in the pods' /etc/resolv.conf
+  advice: check `search` and `ndots` in the pods' /etc/resolv.conf
   specs: partial qualified names
   symptom: getaddrinfo
   given:
@@ -292,7 +292,7 @@
 - id: dns-foreign-search
   scope: one-node
   fault: other search domains keep pods from finding Services by their full names
-  advice: look at `search` in the resolv.conf of the nodes, and at what the upstream DNS servers answer for these domains
+  advice: check `search` in the resolv.conf of the nodes, and what the upstream DNS servers answer for these domains
   specs: DNS should provide DNS for (the cluster|services|pods for Subdomain)|change the type from \w+ to ExternalName
   only-explains: true
   given: [*service-ip, *dns-answers]
@@ -312,7 +312,7 @@
 - id: dns-pods
   scope: one-node
   fault: DNS lacks the records of pods behind headless Services
-  advice: look at the settings of the cluster's DNS, and at its right to watch EndpointSlices
+  advice: check the cluster DNS configuration, and its permission to watch EndpointSlices
   specs: DNS for pods for Subdomain|DNS should provide DNS for services|partial qualified names for services
   given:
   - {ask: "GET discovery.k8s.io/v1/~/endpointslices?labelSelector=kubernetes.io/service-name=headless", like: '"ready":true'}
@@ -321,7 +321,7 @@
 - id: dns-host-names
   scope: one-node
   fault: DNS lacks the host names of pods in their subdomain
-  advice: look at the settings of the cluster's DNS, and at the host names in EndpointSlices
+  advice: check the cluster DNS configuration, and the host names in EndpointSlices
   specs: DNS for pods for Subdomain
   only-explains: true
   given:
@@ -335,7 +335,7 @@
 - id: dns-external-names
   scope: one-node
   fault: DNS does not follow ExternalName Services
-  advice: look at the settings of the cluster's DNS, and at how long it caches records
+  advice: check the cluster DNS configuration, and how long it caches records
   specs: DNS for ExternalName|change the type from \w+ to ExternalName
   given:
   - *dns-answers

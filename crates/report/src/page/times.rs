@@ -172,7 +172,7 @@ fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
     let columns = [Column::Text("Spec"), Column::Number("Took"), Column::Text("Cluster")];
     html! {
         p {
-            "The critical path is the last parallel process of a cluster, followed by that cluster's serial specs. These are its longest specs. Speeding them up, or adding a cluster, would shorten the run."
+            "The critical path is the last parallel process of a cluster, followed by that cluster's serial specs, and likewise in earlier sessions. These are its longest specs. Speeding them up, or adding a cluster, would shorten the run."
         }
         (table("Critical path", &columns, &rows))
     }

@@ -85,7 +85,7 @@ const TABLE: [Row; 15] = [
     refused(
         Limit::DetachedChange,
         "a change of `--notes` or `--confirm-failures` with `--resume --detach`",
-        "services keep the options that a run began with",
+        "services keep the options that a run started with",
         "leave out `--detach`",
     ),
     refused(

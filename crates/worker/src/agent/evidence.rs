@@ -148,7 +148,7 @@ impl Observer {
         piles_up
     }
 
-    /// Waits for the evidence that is in progress, and sends what is new about the cluster.
+    /// Waits for pending evidence, and sends what is new about the cluster.
     pub(super) async fn end(mut self) {
         let context = Arc::clone(&self.context);
         let rest = async {

@@ -33,7 +33,7 @@ pub(crate) fn page(planned: &PlanView<'_>) -> String {
 
 fn figures(targets: &[(&str, &TargetForecast)]) -> Markup {
     let more = format!("With {MORE_PROCESSES} more processes on each");
-    let columns = ["Expected", "At best", "With one more cluster", &more].map(Column::Number);
+    let columns = ["Expected", "Best case", "With one more cluster", &more].map(Column::Number);
     let columns = [&[Column::Text("Target")], &columns[..]].concat();
     let rows = html! {
         @for (name, target) in targets {

@@ -14,7 +14,7 @@ use crate::client::input;
 
 /// What to do about credentials that expire, or only work on this host.
 pub const LASTING_TOKEN: &str =
-    "use a long-lived service account token; see \"Kubeconfigs\" in docs/services.md";
+    "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]

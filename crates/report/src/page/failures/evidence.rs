@@ -51,7 +51,7 @@ pub(super) fn summary(
             ),
         ),
         ("Pods", lines(spec.pods.iter().map(pod).collect())),
-        ("Its Services", lines(spec.services.iter().map(service).collect())),
+        ("Services", lines(spec.services.iter().map(service).collect())),
         ("Meanwhile", lines(meanwhile.map(incident).collect())),
         ("Evidence", links),
         ("Not collected", lines(spec.gaps.clone())),

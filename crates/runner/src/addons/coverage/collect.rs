@@ -96,7 +96,7 @@ fn release_of_suite(found: &RunResults, cluster: &String) -> Option<Minor> {
     targets.find_map(|target| Minor::parse(target.suite.as_ref()?.version.as_ref()?))
 }
 
-/// Timeline, for each cluster that had a session.
+/// The schedule of each cluster that had a session.
 fn schedules(found: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
     let summary = &found.summary;
     let period =

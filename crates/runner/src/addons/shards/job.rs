@@ -93,7 +93,7 @@ fn keep_whole(spec: &mut RunSpec) {
     spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
 }
 
-/// The settings with the file of durations that a run began with.
+/// The settings with the file of durations that a run started with.
 pub(crate) fn shared_durations(
     directory: &RunDirectory,
     notices: &Notices,

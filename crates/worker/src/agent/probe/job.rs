@@ -104,7 +104,7 @@ impl Job {
             self.target.own_pods.were_too_many.store(true, Ordering::Relaxed);
             let cluster = self.cluster.name();
             self.remarks.warn(format!(
-                "probe of {cluster}: the specs need all pod capacity, so some checks run after them, and only if one fails"
+                "probe of {cluster}: the specs need all pod capacity, so some checks run after them, and only if a spec fails"
             )).await;
         }
         let taken = self.target.own_pods.take(room.pods());

@@ -102,7 +102,7 @@ fn slow_what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
     let args = ["run", "--plain", "-f", path.to_str().unwrap(), "--report-dir", "out"];
     let ended = system.run(&args).expect(0);
     let said = ended.stdout + &ended.stderr;
-    assert!(said.contains("no room for some files of suites (3 MiB for each run"), "{said}");
+    assert!(said.contains("no space for some files of suites (3 MiB for each run"), "{said}");
     let files = |results: &Results| {
         (1..=4).filter(|n| results.path().join(format!("t/files/{n}.bin")).exists()).count()
     };
