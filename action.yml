@@ -4,29 +4,29 @@ description: Runs a Ginkgo suite or one shard of it, or merges the results of al
 inputs:
   command:
     description: >-
-      `run`; `merge`; `durations`, which hands the durations of earlier runs to the shards; or `install`, which only
-      puts the program on the PATH.
+      `run`; `merge`; `durations`, which passes the timing history to the shards; or `install`, which only
+      puts the binary on the PATH.
     default: run
   arguments:
-    description: Arguments of the command, one on each line. No shell reads them. `--results=DIR` adds a copy of the run to that directory.
+    description: Arguments of the command, one per line. They are not interpreted by a shell. `--results=DIR` adds a copy of the run to that directory.
     default: ""
   shard:
-    description: The part of the specs that this job runs, such as 2/4.
+    description: The shard that this job runs, such as 2/4.
     default: ""
   confirm-failures:
-    description: With `true`, each failed spec runs again alone, and the summary says whether it fails again.
+    description: With `true`, each failed spec is retried in isolation, and the summary says whether it fails consistently.
     default: "false"
   notes:
     description: A file with known failures, which do not fail the step. Give it to `run` and to `merge`. A certified run refuses it, so select the specs with `--focus`.
     default: ""
   version:
-    description: The release to install. Default is that of this action.
+    description: The release to install. Defaults to the version of this action.
     default: ""
   sha256:
-    description: The checksum of the program. Default is that in the release's SHA256SUMS.
+    description: The checksum of the binary. Defaults to the one in the release's SHA256SUMS.
     default: ""
   releases:
-    description: The URL that has a folder vVERSION for each release. Default is the releases of this action's repository.
+    description: The URL of a mirror, with a directory vVERSION for each release. Defaults to the releases of this action's repository.
     default: ""
 
 outputs:

@@ -11,11 +11,11 @@ COMMON_FLAGS = ("--color", "--log", "--help", "--version")
 
 # The variants of `Purpose` and `Value` in the table of Ginkgo's flags.
 GINKGO_PURPOSES = {
-    "Own": "Flags that Multibeam carries out",
-    "Suite": "Flags that the suite gets",
-    "Build": "Flags that `go test -c` gets",
-    "Foreign": "Flags that hand the run to the `ginkgo` of your go.mod",
-    "Ignored": "Deprecated flags without an effect",
+    "Own": "Flags that Multibeam implements",
+    "Suite": "Flags passed to the suite",
+    "Build": "Flags passed to `go test -c`",
+    "Foreign": "Flags that delegate the run to the `ginkgo` of your go.mod",
+    "Ignored": "Deprecated flags that are ignored",
 }
 GINKGO_VALUES = {"Switch": "", "Number": "number", "Time": "duration", "Text": "text", "List": "text; can be repeated"}
 

@@ -14,7 +14,7 @@ from tree import commands_of
 from variables import variables_page
 
 ROOT = Path(__file__).resolve().parents[2]
-NOTICE = "<!-- `make reference` writes this page. Change the program or tools/reference instead. -->"
+NOTICE = "<!-- `make reference` writes this page. Change the source or tools/reference instead. -->"
 
 
 def output_of(program: Path, *arguments: str) -> str:

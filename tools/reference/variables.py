@@ -35,7 +35,7 @@ def variables_page(commands: list[Command], crates: Path) -> Iterator[str]:
     del sections["unlisted"]
 
     yield "# Environment variables"
-    yield "## In place of a flag"
+    yield "## Variables for flags"
     yield "A flag on the command line overrides its variable."
     rows = (
         [f"`{variable}`", f"`{flag}`", "all" if flag == "--log" else ", ".join(map(command_link, sorted(names)))]

@@ -61,8 +61,8 @@ pub enum StoreError {
     },
     /// The directory was written by an older version.
     #[error(
-        "outdated data format {found} in {}, this version reads format {expected} (hint: finish \
-         the run with the version that began it, or use a new directory)",
+        "outdated data format {found} in {}, this version reads format {expected} (hint: finish the run with \
+         the version that started it, or use a new directory)",
         dir.display()
     )]
     Outdated {
@@ -139,7 +139,7 @@ pub enum StoreError {
         identity: Identity,
     },
     /// The caller broke the rules of [`Disk`].
-    #[error("the ledger in {} got a request that it cannot carry out: {what} (hint: please report this)", dir.display())]
+    #[error("the ledger in {} got an invalid request: {what} (hint: please report this)", dir.display())]
     Unfit {
         /// The directory.
         dir: PathBuf,

@@ -63,7 +63,7 @@ fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
          Multibeam starts it as the parallel processes of one Ginkgo run, and distributes the \
          specs among them. It merges all reports into one `e2e.log` and one `junit_01.xml`.\n\nPut \
          `e2e.test` and {} next to this `run.yaml`. Some specs call `kubectl`, which must be {}. \
-         Both programs are in `/usr/local/bin` of the release's image `registry.k8s.io/conformance`.\n",
+         Both binaries are in `/usr/local/bin` of the release's image `registry.k8s.io/conformance`.\n",
         code(version),
         match clusters {
             1 => "the cluster's kubeconfig (`cluster-1.kubeconfig`)".to_owned(),

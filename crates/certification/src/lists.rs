@@ -85,9 +85,9 @@ pub enum SourceError {
         /// Its own.
         found: String,
     },
-    /// The list of this release is not built in, and its suite cannot be had.
+    /// The list of this release is not built in, and its suite cannot be downloaded.
     #[error(
-        "the list of {release} is not built in, and its suite cannot be had: {why}; {known} \
+        "the list of {release} is not built in, and its suite cannot be downloaded: {why}; {known} \
          (hint: give its conformance.yaml or suite binary instead, or name a mirror or an image archive in \
          MULTIBEAM_REGISTRY)"
     )]

@@ -82,10 +82,10 @@ pub use worker::WorkerArgs;
 #[command(help_template = help::overview(), override_usage = "multibeam <COMMAND> [OPTIONS]")]
 #[command(subcommands = [deploy::DeployArgs::command()])]
 #[command(after_help = "\
-To begin: multibeam run --kubeconfig FILE runs the conformance suite of the cluster's release.
-Options: --color WHEN, --log FILTER, --version. `multibeam COMMAND --help` shows those of a command.
+Quick start: multibeam run --kubeconfig FILE runs the conformance suite of the cluster's release.
+Options: --color WHEN, --log FILTER, --version. See `multibeam COMMAND --help` for a command's options.
 Exit status of run, attach, and status --watch: 0 passed, 1 specs failed, 2 incomplete,
-3 the input is wrong, 4 the environment failed.")]
+3 invalid input, 4 environment error.")]
 struct Line {
     /// What to do.
     #[command(subcommand)]
@@ -275,7 +275,7 @@ pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<Parsed, clap::Error> 
 #[doc(hidden)]
 pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::Added), clap::Error> {
     let Parsed::Command(cli, added) = parse_line(args)? else {
-        let message = "this program cannot pass the command on (hint: call multibeam::run_from)";
+        let message = "this binary cannot forward the command (hint: call multibeam::run_from)";
         return Err(clap::Error::raw(clap::error::ErrorKind::InvalidSubcommand, message));
     };
     Ok((*cli, added))

@@ -32,7 +32,7 @@ pub enum CompareError {
         run: String,
     },
     /// A run has two targets with the same name.
-    #[error("run {run} has two targets called {target}")]
+    #[error("run {run} has two targets named {target}")]
     SameTarget {
         /// The run.
         run: String,

@@ -30,7 +30,7 @@ impl CoordinatorMetrics {
         for (name, help, gauge) in [
             ("epoch", "The epoch in which it is active; 0 while it is on standby", &self.epoch),
             ("workers", "Workers with a running lease", &self.workers),
-            ("runs_under_way", "Runs that have begun and not ended", &self.runs_under_way),
+            ("runs_under_way", "Runs in progress", &self.runs_under_way),
             ("runs_queued", "Runs that wait for a cluster", &self.runs_queued),
             ("queue_messages", "Messages that wait for the hub", &self.queue_messages),
         ] {

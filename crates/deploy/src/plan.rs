@@ -130,7 +130,7 @@ fn describe(clusters: &Clusters, path: &Path) -> Result<Source, Error> {
     for Access { cluster, kubeconfig, context } in accesses(None, clusters)? {
         let kubeconfig = kubeconfig.ok_or_else(|| {
             Error::input(format!("the context of {cluster} is spread over several files"))
-                .hint("make one of them with `kubectl config view --flatten`")
+                .hint("merge them with `kubectl config view --flatten`")
         })?;
         let values = [&cluster, &*kubeconfig.to_string_lossy(), &context.unwrap_or_default()]
             .map(|value: &str| json!(value.replace("${", "$${")));

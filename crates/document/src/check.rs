@@ -107,7 +107,7 @@ fn mapping(node: &Node, object: &Object, place: &str, sink: &mut Sink<'_>) {
 fn own_key(entry: &crate::yaml::Entry, extra: &Extra, place: &str, sink: &mut Sink<'_>) {
     let key = entry.key.value.as_str();
     if !(extra.keys.allows)(key) {
-        let message = format!("{} cannot be called {}", extra.keys.what, quote(key));
+        let message = format!("{} cannot be named {}", extra.keys.what, quote(key));
         sink.error(Code::BadName, entry.key.span, message, Some(extra.keys.rule.to_owned()));
     }
     check(&entry.value, &extra.value, place, sink);
@@ -136,9 +136,9 @@ fn wrong_type(node: &Node, place: &str, expected: &str, sink: &mut Sink<'_>) {
     };
     let hint = match (expected, node.describe()) {
         ("a string", "a number" | "a boolean") => Some("put it in quotes".to_owned()),
-        ("a string", "a list") => Some("put text that begins with [ in quotes".to_owned()),
+        ("a string", "a list") => Some("put text that starts with [ in quotes".to_owned()),
         ("a string", "a mapping") => {
-            Some("put text that begins with { or contains \": \" in quotes".to_owned())
+            Some("put text that starts with { or contains \": \" in quotes".to_owned())
         }
         ("a list", "a string" | "a number" | "a boolean") => Some(
             "write a list, even for one entry: [...] or \"- ...\" on a line of its own".to_owned(),

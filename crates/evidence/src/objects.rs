@@ -184,7 +184,7 @@ fn why_it_stays(object: &Value) -> Option<String> {
     )
     .join("; ");
     if said.is_empty() {
-        return Some("no controller has begun to empty it".to_owned());
+        return Some("no controller has started to empty it".to_owned());
     }
     (!is_of_spec(&said) || said.contains("ailed")).then_some(said)
 }

@@ -136,7 +136,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         "FailedMount" | "FailedAttachVolume" => Kind::Volume,
         "Pulling" => Kind::Pulling,
         "" if node.is_some() && containers(pod).next().is_none() && age >= QUEUED => {
-            return Some((Kind::NoKubelet, "the kubelet has not begun to start it".to_owned()));
+            return Some((Kind::NoKubelet, "the kubelet has not started it".to_owned()));
         }
         _ => return Some((Kind::Other, "has not started".to_owned())),
     };
@@ -201,7 +201,7 @@ fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, Str
             let (its, why) = (text(&container["name"]), text(&end["reason"]));
             (
                 Kind::Other,
-                format!("container {its} keeps ending: {why}, exit status {}", end["exitCode"]),
+                format!("container {its} keeps exiting: {why}, exit status {}", end["exitCode"]),
             )
         }
         Wait::Starting => return None,

@@ -71,7 +71,7 @@ static SIGNS: [Sign; 26] = [
     },
     Sign {
         title: "The API server turned requests away because of its limits",
-        advice: "Check its priority and fairness, at `--max-requests-inflight`, and EventRateLimit.",
+        advice: "Check its API Priority and Fairness settings, `--max-requests-inflight`, and EventRateLimit.",
         message: r"server has received too many requests|Too many requests, please try|limit reached on type",
         event: NOWHERE,
         unless: r"priority and fairness",

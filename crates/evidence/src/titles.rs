@@ -8,18 +8,18 @@ pub type Title = (&'static str, &'static str);
 pub const NODES: Title = ("Nodes were not ready", "Check the kubelets at that time.");
 
 /// A kubelet did not start pods.
-pub const NO_KUBELET: Title = (
-    "A kubelet did not start its pods",
-    "Check the kubelet log, and the load of its node.",
-);
+pub const NO_KUBELET: Title =
+    ("A kubelet did not start its pods", "Check the kubelet log, and the load of its node.");
 
 /// No scheduler has looked at pods.
-pub const NO_SCHEDULER: Title =
-    ("The scheduler did not place pods", "Look whether kube-scheduler runs, and holds its lease.");
+pub const NO_SCHEDULER: Title = (
+    "The scheduler did not place pods",
+    "Check that kube-scheduler is running and holds its lease.",
+);
 
 /// Full or tainted nodes.
 pub const NO_NODE: Title =
-    ("Pods found no node", "Check what the nodes have left, and their taints.");
+    ("Pods found no node", "Check the nodes' allocatable resources and taints.");
 
 /// A kubelet evicted pods.
 pub const EVICTED: Title = (
@@ -46,14 +46,12 @@ pub const IMAGES: Title = (
 /// Rate limits of registries.
 pub const THROTTLED: Title = (
     "A registry limits how many images can be pulled",
-    "Use a mirror: `multibeam images mirror` fills one.",
+    "Use a mirror: `multibeam images mirror` populates one.",
 );
 
 /// Mounting volumes failed.
-pub const VOLUMES: Title = (
-    "Volumes could not be mounted",
-    "Check the volumes that the events name, and their driver.",
-);
+pub const VOLUMES: Title =
+    ("Volumes could not be mounted", "Check the volumes that the events name, and their driver.");
 
 /// Full disks.
 pub const NO_SPACE: Title = ("Nodes had no space left", "Check the disks of the nodes.");
@@ -61,16 +59,16 @@ pub const NO_SPACE: Title = ("Nodes had no space left", "Check the disks of the 
 /// Admission refused objects.
 pub const POLICIES: Title = (
     "Policies of the cluster refused objects of the suite",
-    "The suite needs to create any object. Look at admission webhooks and quotas.",
+    "The suite needs to create any object. Check admission webhooks and quotas.",
 );
 
 /// The API server denied a controller the right to create objects.
 pub(crate) const CONTROLLER_RIGHTS: Title = (
     "A controller lacks the right to create its objects",
-    "Check its ClusterRole and binding, whose names begin with `system:controller:`.",
+    "Check its ClusterRole and binding, whose names start with `system:controller:`.",
 );
 /// Pods went away while their specs needed them.
 pub(crate) const PODS_DELETED: Title = (
     "Something deleted pods that specs still needed",
-    "Check `--terminated-pod-gc-threshold` of kube-controller-manager, and programs that clean up pods.",
+    "Check `--terminated-pod-gc-threshold` of kube-controller-manager, and controllers that clean up pods.",
 );

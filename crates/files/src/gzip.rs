@@ -44,7 +44,7 @@ pub fn skip_padding(mut rest: impl Read) -> io::Result<usize> {
     while let count @ 1.. = rest.read(&mut block)? {
         zeros += count;
         if zeros > MAX_PADDING || block[..count].iter().any(|byte| *byte != 0) {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it goes on behind its end"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "it has trailing data"));
         }
     }
     Ok(zeros)

@@ -94,7 +94,7 @@ impl Surroundings<'_> {
                 _ = refresh.tick() => drop(feed.as_mut().map(|feed| feed.advance(&mut show))),
                 Ok(()) = self.interrupts.changed() => {
                     if !has_started {
-                        return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite began"));
+                        return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite started"));
                     }
                     if debounce.counts() {
                         cancels.push(run.control().cancel(std::mem::replace(&mut is_cancelled, true)));

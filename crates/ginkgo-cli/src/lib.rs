@@ -63,10 +63,10 @@ Long specs start first, and each run gets an HTML report. Other commands, such a
 to the ginkgo of your go.mod. So does `help run`, which lists the flags.
 Exit status: 0 passed, 1 failed, 197 passed with programmatic focus, 141 broken pipe.
 
-MULTIBEAM_SHARD=I/N    Run one of N parts; `multibeam merge` joins their results
-MULTIBEAM_NAME=NAME    Tells the cells of a matrix apart, for `multibeam merge`
-MULTIBEAM_LABELS=K=V   Labels for `multibeam compare` and `grid`, with commas between them
-MULTIBEAM_RESULTS=DIR  Keep whole results there. A shard keeps them in ./results by default";
+MULTIBEAM_SHARD=I/N    Run shard I of N; `multibeam merge` combines their results
+MULTIBEAM_NAME=NAME    Name of the matrix cell, for `multibeam merge`
+MULTIBEAM_LABELS=K=V   Comma-separated labels for `multibeam compare` and `grid`
+MULTIBEAM_RESULTS=DIR  Write full results there. Default for a shard: ./results";
 
 /// Runs a command line of `ginkgo`, and gives its exit status.
 ///

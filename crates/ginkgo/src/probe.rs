@@ -158,7 +158,7 @@ pub enum ProbeError {
         request: &'static str,
     },
     /// The process ended before it reported its suite.
-    #[error("the process ended before its suite began")]
+    #[error("the process exited before its suite started")]
     NotBegun,
     /// The process ended too early.
     #[error(

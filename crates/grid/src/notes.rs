@@ -24,7 +24,7 @@ const DAY: i64 = 86_400_000_000_000;
 pub enum NotesError {
     /// A line begins with another word.
     #[error(
-        "line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?} (hint: comments begin with #)"
+        "line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?} (hint: comments start with #)"
     )]
     Word {
         /// The line, from 1.

@@ -54,14 +54,14 @@ pub(crate) async fn take(
     let (mut budget, mut lookups) = (Budget::new(SUITE_LAYERS), LOOKUPS);
     let mut find = |read: &[Layer], path: &str| {
         let found = layers::find(read, read.len() == layers.len(), path, &mut lookups);
-        let why = "it has too many links on the way to its programs";
+        let why = "it has too many symlinks in the paths of its binaries";
         if lookups > 0 { Ok(found) } else { Err(ImageError::malformed(name, why)) }
     };
     // The programs are in the highest layers, and what those have hides the rest.
     for layer in layers.iter().rev() {
         if before + layer.size > SUITE_LAYERS {
             let why =
-                format!("expected its programs in at most {} GiB of layers", SUITE_LAYERS >> 30);
+                format!("expected its binaries in at most {} GiB of layers", SUITE_LAYERS >> 30);
             return Err(ImageError::malformed(name, why));
         }
         let on_bytes = |done| progress(Progress::Downloading { done: before + done, total });

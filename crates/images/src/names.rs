@@ -38,7 +38,7 @@ pub(crate) fn registry(text: &str) -> Result<String, ImageError> {
     let is_host = host == "localhost" || host.contains(['.', ':']);
     if !is_host && !host.is_empty() {
         return Err(wrong(format!(
-            "a registry has a full name, such as {host}.example.com, and a folder begins with ./, as in ./{trimmed}"
+            "a registry has a full name, such as {host}.example.com, and a directory starts with ./, as in ./{trimmed}"
         )));
     }
     match image(&format!("{trimmed}/conformance:v1.0.0")) {

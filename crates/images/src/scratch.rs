@@ -67,7 +67,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.folder) {
-            tracing::warn!(path = %self.folder.display(), %error, "cannot remove a temporary folder");
+            tracing::warn!(path = %self.folder.display(), %error, "cannot remove a temporary directory");
         }
     }
 }

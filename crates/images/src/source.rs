@@ -32,7 +32,7 @@ impl SuiteSource {
             return Ok(Self::Archive(path.to_owned()));
         }
         if is_path(text) {
-            let hint = "there is no such file or folder".to_owned();
+            let hint = "no such file or directory".to_owned();
             return Err(ImageError::Place { text: text.to_owned(), hint });
         }
         names::registry(text).map(Self::Registry)
@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn everything_else_gets_a_hint() {
         for (text, hint) in [
-            ("./missing.tar", "there is no such file or folder"),
+            ("./missing.tar", "no such file or directory"),
             ("https://registry.k8s.io", "without https://"),
             ("mirror", "./mirror"),
             ("", "registry.k8s.io"),

@@ -91,7 +91,7 @@ impl Budget {
         self.entries += 1;
         self.names += bytes as u64;
         if self.entries > ENTRIES {
-            return Err(too_much(format_args!("at most {ENTRIES} files and folders")));
+            return Err(too_much(format_args!("at most {ENTRIES} files and directories")));
         }
         if self.names > NAMES {
             return Err(too_much(format_args!("at most {} MiB of file names", NAMES >> 20)));

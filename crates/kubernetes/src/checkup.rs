@@ -135,7 +135,7 @@ impl Tried {
                 check: "unprobed",
                 severity: Severity::Warning,
                 what: format!(
-                    "these needs of specs were not checked: {}",
+                    "these spec requirements were not checked: {}",
                     some(&Vec::from_iter(untried.keys().cloned()))
                 ),
                 why: format!("the probe may have missed a fault ({why})"),

@@ -75,7 +75,7 @@ pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> Stri
     let all = |holds: fn(&Observation) -> bool| failures.iter().all(|failure| holds(failure));
     match kind {
         Kind::Admission => "the API server accepts no pods".to_owned(),
-        Kind::Scheduler => "the scheduler gives pods no node".to_owned(),
+        Kind::Scheduler => "the scheduler does not schedule pods".to_owned(),
         Kind::Controllers => {
             let names = failures.iter().map(|failure| match failure.path.check {
                 Check::Endpoints => "EndpointSlices",
@@ -101,16 +101,16 @@ pub(crate) fn what(kind: Kind, place: &Place, failures: &[&Observation]) -> Stri
         Kind::LargePackets => format!("large packets between pods are lost ({pairs})"),
         Kind::Udp => format!("UDP between pods is lost ({pairs})"),
         Kind::Services if all(|failure| failure.path.from != failure.path.to) => {
-            format!("new Services do not lead to pods on other nodes ({pairs})")
+            format!("new Services do not route to pods on other nodes ({pairs})")
         }
         Kind::Services => format!("new Services cannot be reached from {on}"),
         Kind::NodePorts => format!("node ports cannot be reached on {on}"),
         Kind::ApiService => format!("pods cannot reach the API server from {on}"),
         Kind::Dns if all(|failure| failure.path.check == Check::DnsNew) => {
-            format!("DNS does not know new Services, asked from {on}")
+            format!("DNS does not resolve new Services from {on}")
         }
         Kind::Dns if all(|failure| failure.said.starts_with(WRONG_ANSWER)) => {
-            format!("DNS does not know the cluster's Services, asked from {on}")
+            format!("DNS does not resolve existing Services from {on}")
         }
         Kind::Dns => format!("DNS does not answer pods on {on}"),
         Kind::DnsResolver => {
@@ -145,10 +145,10 @@ pub(crate) fn any_specs(kind: Kind, place: &Place) -> String {
                 .into()
         }
         Kind::Readiness => format!("the specs of probes, webhooks, and StatefulSets fail{there}"),
-        Kind::KubeletAccess => format!("all specs fail that read a log or run a command{there}"),
-        Kind::Exec => format!("all specs fail that run a command in a pod{there}"),
-        Kind::Logs => format!("all specs fail that read the log of a pod{there}"),
-        _ => format!("all specs fail that start a pod{there}"),
+        Kind::KubeletAccess => format!("all specs that read a log or run a command fail{there}"),
+        Kind::Exec => format!("all specs that run a command in a pod fail{there}"),
+        Kind::Logs => format!("all specs that read a pod's log fail{there}"),
+        _ => format!("all specs that start a pod fail{there}"),
     }
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn advice(kind: Kind) -> &'static str {
             "make the registry reachable from the node, or name a mirror with --registry"
         }
         Kind::PodSandbox => {
-            "check the network plugin on the node: its pod, /etc/cni/net.d, its programs, and its free addresses"
+            "check the network plugin on the node: its pod, /etc/cni/net.d, its binaries, and its free IP addresses"
         }
         Kind::PodStart => "read the logs of the kubelet and the container runtime of the node",
         Kind::Readiness => "check the node's firewall and its routes to its own pods",
@@ -175,7 +175,7 @@ pub(crate) fn advice(kind: Kind) -> &'static str {
             "check port 10250 of the node, the kubelet's certificate, --kubelet-preferred-address-types, and konnectivity"
         }
         Kind::Exec => {
-            "check the runtime's streaming server, and that proxies before the API server pass WebSockets"
+            "check the runtime's streaming server, and that proxies in front of the API server pass WebSockets"
         }
         Kind::Logs => {
             "check the kubelet's directory of pod logs, and the runtime's settings for logs"
@@ -190,7 +190,7 @@ pub(crate) fn advice(kind: Kind) -> &'static str {
             "check the routes and firewalls from the control plane to pods, konnectivity, and the API server's NO_PROXY"
         }
         Kind::LargePackets => {
-            "lower the MTU of the network plugin: that of the nodes' network, less the header of its tunnel"
+            "lower the MTU of the network plugin: the node network's MTU minus the tunnel overhead"
         }
         Kind::Udp => {
             "check that firewalls pass UDP, and try without checksum offloading on the tunnel"
@@ -227,12 +227,12 @@ pub(crate) fn subject(check: Check) -> &'static str {
         Check::Controller | Check::Endpoints => "the controller manager",
         Check::Exec => "exec, and so the network",
         Check::Logs => "reading logs",
-        Check::Proxy => "the way from the API server to pods",
+        Check::Proxy => "the path from the API server to pods",
         Check::Tcp | Check::Large | Check::Udp => "the network between pods",
         Check::Service | Check::ServiceUdp | Check::Hairpin | Check::NodePort => {
-            "the way to Services"
+            "the path to Services"
         }
-        Check::ApiService => "the way from pods to the API server",
+        Check::ApiService => "the path from pods to the API server",
         _ => "DNS",
     }
 }

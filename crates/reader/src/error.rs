@@ -34,7 +34,7 @@ pub enum ReadError {
     #[error("no run {}in {}", run.as_ref().map_or_else(String::new, |run| format!("{run} ")), results.display())]
     NoRun { results: PathBuf, run: Option<String> },
     /// The beginning of an id is not enough.
-    #[error("several runs begin with {start}: {}", runs.join(", "))]
+    #[error("several run ids start with {start}: {}", runs.join(", "))]
     SeveralRuns { start: String, runs: Vec<String> },
     /// A run has not written its files.
     #[error("{}", path.display())]
@@ -122,7 +122,7 @@ pub enum Warning {
     #[error("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },
     /// A directory lies deeper than [`DEPTH`](crate::limits::DEPTH).
-    #[error("{} is left out: it lies too deep", path.display())]
+    #[error("{} is left out: it is nested too deeply", path.display())]
     Depth { path: PathBuf },
     /// A file lies beside the directories of runs, and in none of them.
     #[error("{} is left out: it belongs to none of the runs beside it", path.display())]
@@ -137,7 +137,8 @@ pub enum Warning {
     Layout { targets: usize, run: String },
     /// Only the times of folders tell the order of a target's runs.
     #[error(
-        "runs of {target} have no time in their files and no number in their names, so the times of their folders order them"
+        "runs of {target} have no time in their files and no number in their names, so they are ordered by \
+         the modification times of their directories"
     )]
     Order { target: String },
 }

@@ -75,13 +75,13 @@ pub fn render(
         .section("triage", "Flakes and known failures", triage)
         .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
-        .section("losses", "Lost, cancelled, and left out", losses)
+        .section("losses", "Lost, cancelled, and omitted", losses)
         .section("skipped", "What did not run", omissions)
         .section("times", "Timeline", times)
         .section("targets", "Targets", targets::section(run))
         .section("clusters", "Clusters", clusters::section(&by_cluster))
         .section("plugins", "Plugins", plugins::section(run, plugins))
-        .section("certificate", "Certificate", last)
+        .section("certificate", "Certification", last)
         .render()
 }
 

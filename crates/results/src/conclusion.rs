@@ -156,8 +156,8 @@ impl Conclusion {
             |title: &str, rows| Section { title: title.to_owned(), rows, remarks: Vec::new() };
         let Triage { alone, repeated, notes, test_main_unchecked, .. } = &self.triage;
         let mut sections = vec![
-            section("Failed specs, run again alone", alone.iter().map(counted).collect()),
-            section("Rates of failure", repeated.iter().map(counted).collect()),
+            section("Failed specs, retried in isolation", alone.iter().map(counted).collect()),
+            section("Failure rates", repeated.iter().map(counted).collect()),
         ];
         let fails = self.reasons().into_iter().map(|why| format!("The job fails: {why}."));
         let passes =
@@ -180,7 +180,7 @@ impl Conclusion {
             ]);
         } else if self.exit_status != self.verdict.exit_status() || !test_main_unchecked.is_empty()
         {
-            sections.push(Section { remarks, ..section("Beside the verdict", Vec::new()) });
+            sections.push(Section { remarks, ..section("Notes on the verdict", Vec::new()) });
         }
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());
         sections

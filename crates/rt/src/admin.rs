@@ -25,7 +25,7 @@ use crate::metrics::Metrics;
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
     /// The address cannot be used.
-    #[error("cannot serve the admin pages on {address} (hint: is the port in use?)")]
+    #[error("cannot serve the admin endpoints on {address} (hint: is the port in use?)")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -34,11 +34,11 @@ pub enum AdminError {
         source: io::Error,
     },
     /// The thread or its runtime cannot be started.
-    #[error("cannot start the thread of the admin pages")]
+    #[error("cannot start the thread of the admin endpoints")]
     Thread(#[source] io::Error),
 }
 
-/// The server of the admin pages. Dropping it shuts it down.
+/// The server of the admin endpoints. Dropping it shuts it down.
 #[derive(Debug)]
 pub struct Admin {
     address: SocketAddr,
@@ -76,7 +76,7 @@ impl Admin {
             .name("admin".to_owned())
             .spawn(move || runtime.block_on(server::serve(listener, pages, ended)))
             .map_err(AdminError::Thread)?;
-        tracing::info!(address = %bound, "admin pages");
+        tracing::info!(address = %bound, "admin endpoints");
         Ok(Self { address: bound, end, thread })
     }
 
@@ -91,7 +91,7 @@ impl Admin {
     pub fn shutdown(self) {
         drop(self.end);
         if self.thread.join().is_err() {
-            tracing::error!("the thread of the admin pages panicked");
+            tracing::error!("the thread of the admin endpoints panicked");
         }
     }
 }

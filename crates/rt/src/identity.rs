@@ -88,7 +88,7 @@ pub enum IdentityError {
     /// The certificate does not have exactly one name that begins with `multibeam://`.
     #[error(
         "the certificate has {found} subject alternative names that begin with `multibeam://`, \
-         expected one (hint: make certificates with `multibeam pki`)"
+         expected one (hint: generate certificates with `multibeam pki`)"
     )]
     Count {
         /// How many there are.

@@ -54,13 +54,13 @@ pub const CERTIFICATE_BYTES: u64 = 1 << 20;
 /// How long a service may take to shut down: calls in progress are answered, and streams end.
 pub const DRAIN_GRACE: Duration = Duration::from_secs(10);
 
-/// The most connections at a time to the admin pages.
+/// The most connections at a time to the admin endpoints.
 pub const ADMIN_CONNECTIONS: usize = 64;
 
-/// How long a connection to the admin pages may stay idle, or take for its request.
+/// How long a connection to the admin endpoints may stay idle, or take for its request.
 pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The most bytes of a request to the admin pages.
+/// The most bytes of a request to the admin endpoints.
 pub const ADMIN_REQUEST_BYTES: usize = 16 << 10;
 
 /// The most that a variable may ask for: spans in the exporter's queue or in a batch, and attributes, events, or

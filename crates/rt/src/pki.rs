@@ -54,7 +54,7 @@ pub enum PkiError {
         source: io::Error,
     },
     /// The library cannot make it, for example because of an invalid DNS name or a damaged key.
-    #[error("cannot make the certificate (hint: are all host names plain DNS names?)")]
+    #[error("cannot generate the certificate (hint: are all host names plain DNS names?)")]
     Generate(#[from] rcgen::Error),
     /// The new certificate does not work, so nothing was written.
     #[error("the new certificate does not work (hint: ca.pem and ca.key may not belong together)")]

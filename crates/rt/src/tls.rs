@@ -69,7 +69,7 @@ pub enum TlsError {
     },
     /// The certificate was not issued by the authority, or it is not valid at this time.
     #[error(
-        "{path} is not valid under {authority}: {} (hint: make a new one with `multibeam pki`)",
+        "{path} is not valid under {authority}: {} (hint: generate a new one with `multibeam pki`)",
         explain(source)
     )]
     NotValid {
@@ -156,7 +156,7 @@ fn explain(error: &webpki::Error) -> String {
         }
         // All authorities of `multibeam pki` have the same name, so only the signature shows the difference.
         webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => {
-            "another authority issued it".to_owned()
+            "a different CA issued it".to_owned()
         }
         other => other.to_string(),
     }

@@ -10,10 +10,10 @@ pub const MAX_PLAIN_NAME: usize = 63;
 
 /// The rule for the names of targets, in words.
 pub(crate) const TARGET_RULE: &str = "up to 100 characters: letters, digits, spaces, and \
-     . _ - / + = : @ , ( ), beginning with a letter or digit, without \"..\"";
+     . _ - / + = : @ , ( ), starting with a letter or digit, without \"..\"";
 
 /// The rule for the names of runs and clusters, in words.
-pub(crate) const PLAIN_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, beginning and ending with a letter or digit";
+pub(crate) const PLAIN_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, starting and ending with a letter or digit";
 
 /// Names that a run uses for other things beside the directories of its targets, and device names
 /// that Windows reserves.
@@ -32,7 +32,7 @@ pub(crate) enum NameError {
     TooLong(usize),
     #[error("it contains {}", multibeam_document::render::quote(.0))]
     Contains(String),
-    #[error("it does not begin with a letter or digit")]
+    #[error("it does not start with a letter or digit")]
     BadStart,
     #[error("it ends with a space")]
     TrailingSpace,

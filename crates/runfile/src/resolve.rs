@@ -119,7 +119,7 @@ fn one(
     let dir_name = match name::target_dir(&name) {
         Ok(dir) => dir,
         Err(why) => {
-            let message = format!("a target cannot be called {}: {why}", quote(&name));
+            let message = format!("a target cannot be named {}: {why}", quote(&name));
             out.once(Code::BadName, template.span, message, Some(TARGET_RULE.to_owned()));
             return None;
         }
@@ -149,7 +149,7 @@ impl Names {
             return;
         };
         let message = if first == name {
-            format!("two targets are called {}", quote(name))
+            format!("two targets are named {}", quote(name))
         } else {
             format!(
                 "the targets {} and {} would share the directory {dir:?}",

@@ -35,7 +35,7 @@ pub(crate) static LABELS: Extra = Extra {
     keys: KeyRule {
         what: "a label",
         pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$",
-        rule: "up to 63 letters, digits, and . _ / -, beginning with a letter or digit",
+        rule: "up to 63 letters, digits, and . _ / -, starting with a letter or digit",
         allows: crate::name::is_label,
     },
     value: Ty::Scalar,
@@ -92,7 +92,7 @@ pub(crate) fn tag<'a>(
     let node = rule.get("match")?;
     let word = node.string()?;
     if word.trim().is_empty() {
-        let hint = format!("an empty text matches every spec; use {instead} for that");
+        let hint = format!("an empty string matches every spec; use {instead} for that");
         sink.error(Code::BadValue, node.span, "match is empty", Some(hint));
     }
     Some((node, word))

@@ -326,7 +326,7 @@ pub fn queued(status: &RunStatus) -> Option<String> {
 /// How long a worker has been silent, and when it is given up.
 pub(crate) fn silence(silence: &Silence, now: Timestamp) -> String {
     let (since, until) = (between(silence.since, now), between(now, silence.until));
-    format!("not heard from for {}, given up in {}", short(since), short(until))
+    format!("unresponsive for {}, times out in {}", short(since), short(until))
 }
 
 fn run_started(status: &RunStatus) -> String {

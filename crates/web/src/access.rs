@@ -34,7 +34,7 @@ impl Access {
         }
         let mut bytes = [0; TOKEN_BYTES];
         getrandom::fill(&mut bytes)
-            .map_err(|error| Error::environment(format!("cannot make a token: {error}")))?;
+            .map_err(|error| Error::environment(format!("cannot generate a token: {error}")))?;
         Ok(Self::Token(hex::encode(bytes)))
     }
 
@@ -43,7 +43,7 @@ impl Access {
         if token.len() < TOKEN_BYTES || !token.bytes().all(is_plain) {
             let what =
                 format!("expected at least {TOKEN_BYTES} letters, digits, - or _ in {VARIABLE}");
-            return Err(Error::input(what).hint("`openssl rand -hex 16` makes a token"));
+            return Err(Error::input(what).hint("`openssl rand -hex 16` generates a token"));
         }
         Ok(Self::Token(token.to_owned()))
     }

@@ -131,7 +131,7 @@ pub struct AgentConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The coordinator has given it up, so its attempts are lost. It may connect again under another id.
-    #[error("the coordinator has given this worker up: {0}")]
+    #[error("the coordinator has expired this worker's lease: {0}")]
     GivenUp(String),
     /// The coordinator refuses the worker permanently.
     #[error("the coordinator refuses this worker: {0}")]
@@ -250,7 +250,7 @@ impl Agent {
                         silence_tx.send_replace(self.runs.silence());
                     }
                     Some(Received::Refused(error)) => break Err(error),
-                    None => break Err(AgentError::Refused("the link is gone".to_owned())),
+                    None => break Err(AgentError::Refused("the connection is closed".to_owned())),
                 },
                 // News is only taken when there is room for it. Otherwise orders and the shutdown would have
                 // to wait for a busy link. A new coordinator gets the inventory after all the news that it

@@ -101,7 +101,7 @@ pub mod control_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Does nothing. It shows that the process answers.
+        /// Checks that the process responds.
         pub async fn ping(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
@@ -145,7 +145,7 @@ pub mod control_client {
                 .insert(GrpcMethod::new("multibeam.control.v1.Control", "Stop"));
             self.inner.unary(req, path, codec).await
         }
-        /// Cancels the run for good.
+        /// Cancels the run permanently.
         pub async fn cancel(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelRequest>,
@@ -204,7 +204,7 @@ pub mod control_server {
     /// Generated trait containing gRPC methods that should be implemented for use with ControlServer.
     #[async_trait]
     pub trait Control: std::marker::Send + std::marker::Sync + 'static {
-        /// Does nothing. It shows that the process answers.
+        /// Checks that the process responds.
         async fn ping(
             &self,
             request: tonic::Request<super::Empty>,
@@ -214,7 +214,7 @@ pub mod control_server {
             &self,
             request: tonic::Request<super::Empty>,
         ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status>;
-        /// Cancels the run for good.
+        /// Cancels the run permanently.
         async fn cancel(
             &self,
             request: tonic::Request<super::CancelRequest>,

@@ -4,7 +4,7 @@
 pub struct ProcessId {
     #[prost(uint32, tag = "1")]
     pub session: u32,
-    /// Ginkgo's number of it, from 1.
+    /// Ginkgo's process number, starting at 1.
     #[prost(uint32, tag = "2")]
     pub number: u32,
     /// 1 for the first copy started under this number.
@@ -14,13 +14,13 @@ pub struct ProcessId {
 /// One execution of one group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AttemptId {
-    /// The target's place in the run's list of targets.
+    /// The target's index in the run's list of targets.
     #[prost(uint32, tag = "1")]
     pub target: u32,
     /// The group; for a parallel one also its `/counter` index.
     #[prost(uint32, tag = "2")]
     pub group: u32,
-    /// 1 for the group's first hand-out.
+    /// 1 for the group's first assignment.
     #[prost(uint32, tag = "3")]
     pub number: u32,
 }
@@ -70,7 +70,7 @@ pub mod worker_message {
         Standing(super::Standing),
     }
 }
-/// What a worker has measured last. What it cannot measure is 0.
+/// A worker's latest measurements. Unavailable values are 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Load {
     /// How many suite processes it has memory for. This replaces the slots of its hello.
@@ -78,17 +78,17 @@ pub struct Load {
     pub processes: u32,
     #[prost(message, optional, tag = "2")]
     pub room: ::core::option::Option<Room>,
-    /// How much later than at its best the API server answers, in milliseconds.
+    /// API server latency above its lowest observed value, in milliseconds.
     #[prost(uint32, tag = "3")]
     pub api_delay_ms: u32,
-    /// How long the pods that are starting have been at it, in milliseconds.
+    /// How long the pending pods have been starting, in milliseconds.
     #[prost(uint32, tag = "4")]
     pub pod_wait_ms: u32,
-    /// How long work on its host takes, in percent of the processor time that it needs.
+    /// Wall-clock time of work on its host, as a percentage of its CPU time.
     #[prost(uint32, tag = "5")]
     pub host_slowdown: u32,
 }
-/// What the nodes that can run specs have free.
+/// Free capacity of the nodes that can run specs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Room {
     #[prost(uint32, tag = "1")]
@@ -115,7 +115,7 @@ pub struct Hello {
     /// The highest epoch it has seen.
     #[prost(uint64, tag = "4")]
     pub epoch: u64,
-    /// For people.
+    /// Human-readable.
     #[prost(string, tag = "5")]
     pub host: ::prost::alloc::string::String,
     /// Suite processes it still runs.
@@ -127,10 +127,10 @@ pub struct Hello {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Heartbeat {
-    /// Microseconds on the worker's own boot-time clock; comes back unchanged.
+    /// Microseconds on the worker's own boot-time clock; echoed unchanged.
     #[prost(uint64, tag = "1")]
     pub sent_at_us: u64,
-    /// The worker ends, and none of its suite processes lives any more.
+    /// The worker is shutting down, and all its suite processes have exited.
     #[prost(bool, tag = "2")]
     pub leaves: bool,
 }
@@ -177,7 +177,7 @@ pub struct ClusterIdentity {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PrepareError {
-    /// Whether the user's input is wrong; else the environment.
+    /// True for invalid input, false for an environment error.
     #[prost(bool, tag = "1")]
     pub input: bool,
     #[prost(string, tag = "2")]
@@ -210,7 +210,7 @@ pub mod process_news {
         /// A fact of its session is in the ledger.
         #[prost(message, tag = "2")]
         Fact(super::SessionFact),
-        /// It has room for another group.
+        /// It is ready for another group.
         #[prost(message, tag = "3")]
         WantsGroup(super::Empty),
         /// It was given this attempt's group.
@@ -227,7 +227,7 @@ pub mod process_news {
         /// A selected spec of this attempt was reported as not run.
         #[prost(message, tag = "9")]
         NotRun(super::AttemptId),
-        /// The suite ran another spec than the one handed out; says which.
+        /// The suite ran a different spec than the assigned one, which this text names.
         #[prost(string, tag = "10")]
         Mismatch(::prost::alloc::string::String),
         /// The suite ended the run itself.
@@ -237,7 +237,7 @@ pub mod process_news {
         Ended(super::Ended),
         #[prost(message, tag = "13")]
         OutputCut(super::OutputCut),
-        /// This attempt, which had not begun, was taken back.
+        /// This attempt was recalled before it started.
         #[prost(message, tag = "14")]
         GivenBack(super::AttemptId),
     }
@@ -245,10 +245,10 @@ pub mod process_news {
 /// Output of a process was dropped. Sent when that starts, and with the totals at its exit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OutputCut {
-    /// So far.
+    /// The total so far.
     #[prost(uint64, tag = "1")]
     pub bytes: u64,
-    /// What the disk said; empty when there was more output than is kept.
+    /// The disk error; empty if the output exceeded its limit.
     #[prost(string, tag = "2")]
     pub error: ::prost::alloc::string::String,
 }
@@ -256,7 +256,7 @@ pub struct OutputCut {
 pub struct SpecDone {
     #[prost(message, optional, tag = "1")]
     pub attempt: ::core::option::Option<AttemptId>,
-    /// Its place in the target's catalog.
+    /// Its index in the target's catalog.
     #[prost(uint32, tag = "2")]
     pub spec: u32,
     #[prost(enumeration = "SpecState", tag = "3")]
@@ -305,13 +305,13 @@ pub mod loss_cause {
     pub enum Kind {
         #[prost(message, tag = "1")]
         ProcessDied(super::ProcessDied),
-        /// The worker that was not heard from.
+        /// The unresponsive worker.
         #[prost(string, tag = "2")]
         WorkerLost(::prost::alloc::string::String),
         /// The name of the cluster that did not answer.
         #[prost(string, tag = "3")]
         ClusterLost(::prost::alloc::string::String),
-        /// The limit that a hung spec passed, in milliseconds.
+        /// The timeout that a hung spec exceeded, in milliseconds.
         #[prost(uint64, tag = "4")]
         HungMs(u64),
         #[prost(message, tag = "5")]
@@ -384,16 +384,16 @@ pub struct BeforeSuite {
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub data: ::core::option::Option<::prost::bytes::Bytes>,
 }
-/// The cluster's API server began or ceased to answer.
+/// The cluster's API server became reachable or unreachable.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterReady {
     #[prost(bool, tag = "1")]
     pub ready: bool,
-    /// What it answered last, for people.
+    /// Its last response. Human-readable.
     #[prost(string, tag = "2")]
     pub detail: ::prost::alloc::string::String,
 }
-/// A clean-up that was asked for is done.
+/// A requested clean-up has finished.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CleanedUp {
     #[prost(string, tag = "1")]
@@ -404,14 +404,14 @@ pub struct CleanedUp {
     #[prost(string, repeated, tag = "3")]
     pub removed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// The state of all processes of this worker, sent once per epoch, after the welcome. Updates from the time
-/// before are in here, and only what follows is new.
+/// The state of all processes of this worker, sent once per epoch, after the welcome. It includes all earlier
+/// updates; only later ones are new.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Standing {
     /// The epoch.
     #[prost(uint64, tag = "1")]
     pub epoch: u64,
-    /// Those that have ended included, until their runs are forgotten.
+    /// Includes exited processes, until their runs are forgotten.
     #[prost(message, repeated, tag = "2")]
     pub processes: ::prost::alloc::vec::Vec<StandingProcess>,
 }
@@ -424,15 +424,15 @@ pub struct StandingProcess {
     /// It has asked for a group.
     #[prost(bool, tag = "3")]
     pub asked: bool,
-    /// It has room for a group and waits for one.
+    /// It is waiting for a group.
     #[prost(bool, tag = "4")]
     pub wants: bool,
-    /// Handed out and not begun.
+    /// Assigned, but not started.
     #[prost(message, optional, tag = "5")]
     pub queued: ::core::option::Option<AttemptId>,
     #[prost(message, repeated, tag = "6")]
     pub running: ::prost::alloc::vec::Vec<RunningAttempt>,
-    /// Serial attempts that have not begun, in suite order.
+    /// Serial attempts that have not started, in suite order.
     #[prost(message, repeated, tag = "7")]
     pub serial: ::prost::alloc::vec::Vec<AttemptId>,
     /// It was told that there are no more groups.
@@ -458,7 +458,7 @@ pub struct RunningAttempt {
     /// For how long it has run, in nanoseconds.
     #[prost(uint64, tag = "2")]
     pub elapsed_ns: u64,
-    /// For how long there has been no sign of it, in nanoseconds.
+    /// Time since its last activity, in nanoseconds.
     #[prost(uint64, tag = "3")]
     pub quiet_ns: u64,
 }
@@ -472,7 +472,7 @@ pub struct CoordinatorMessage {
     #[prost(uint64, tag = "15")]
     pub acknowledged: u64,
     /// Trace contexts (values of the W3C `traceparent` header), because a stream has headers only
-    /// once; none when the coordinator exports no traces. For a hand-out the attempt's; for a serial
+    /// once; none when the coordinator exports no traces. For an assignment, the attempt's; for a serial
     /// phase those of its attempts, in their order (empty where one has none); else one of the run,
     /// target, or session that the message is about.
     #[prost(string, repeated, tag = "13")]
@@ -643,14 +643,14 @@ pub mod process_order {
         SerialPhase(super::SerialPhase),
         #[prost(enumeration = "super::StopHow", tag = "5")]
         Stop(i32),
-        /// Give this attempt's group back if it has not begun.
+        /// Return this attempt's group if it has not started.
         #[prost(message, tag = "6")]
         TakeBack(super::AttemptId),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StartProcess {
-    /// The target's place in the run's list of targets.
+    /// The target's index in the run's list of targets.
     #[prost(uint32, tag = "1")]
     pub target: u32,
     /// Ginkgo's `parallel.total` for it.
@@ -788,10 +788,10 @@ pub struct UploadCatalogResponse {}
 pub struct TellRequest {
     #[prost(string, tag = "1")]
     pub run: ::prost::alloc::string::String,
-    /// The place in the run's list of a target that the worker serves.
+    /// The index of a target that the worker serves, in the run's list of targets.
     #[prost(uint32, tag = "2")]
     pub target: u32,
-    /// The remark as JSON. One of an unknown kind is refused.
+    /// The notice as JSON. Unknown kinds are rejected.
     #[prost(bytes = "bytes", tag = "3")]
     pub remark_json: ::prost::bytes::Bytes,
 }
@@ -802,13 +802,13 @@ pub struct SubmitRequest {
     /// The run, every default applied and every matrix expanded, as JSON.
     #[prost(bytes = "bytes", tag = "1")]
     pub spec_json: ::prost::bytes::Bytes,
-    /// Take up this run instead of starting a new one; the spec must be the same.
+    /// Resume this run instead of starting a new one; the spec must be the same.
     #[prost(string, optional, tag = "2")]
     pub resume_run: ::core::option::Option<::prost::alloc::string::String>,
-    /// Take up even a run that was cancelled.
+    /// Resume the run even if it was cancelled.
     #[prost(bool, tag = "3")]
     pub force: bool,
-    /// The id of a new run; the coordinator draws one when it is empty.
+    /// The id of a new run; if empty, the coordinator generates one.
     #[prost(string, tag = "4")]
     pub run: ::prost::alloc::string::String,
 }
@@ -847,13 +847,13 @@ pub struct CancelRequest {
     /// Kill running specs instead of interrupting them.
     #[prost(bool, tag = "2")]
     pub force: bool,
-    /// Who cancels, for people.
+    /// Who cancels the run. Human-readable.
     #[prost(string, tag = "3")]
     pub by: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CancelResponse {
-    /// The run had ended before, and stays as it is.
+    /// The run had already ended, and is unchanged.
     #[prost(bool, tag = "1")]
     pub has_ended: bool,
 }
@@ -1006,8 +1006,8 @@ pub mod coordinator_client {
                 .insert(GrpcMethod::new("multibeam.coordinator.v1.Coordinator", "Work"));
             self.inner.streaming(req, path, codec).await
         }
-        /// The catalog of a target, after the coordinator asked for it with `send_catalog`. Answered when
-        /// the ledger has admitted it. Caller: worker.
+        /// The catalog of a target, after the coordinator asked for it with `send_catalog`. Returns once the ledger
+        /// has admitted it. Caller: worker.
         pub async fn upload_catalog(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -1039,7 +1039,7 @@ pub mod coordinator_client {
                 );
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Something that is not stored: a warning, what a spec waits for, or a finding about a cluster.
+        /// Sends a notice that is not stored: a warning, the reason a spec is blocked, or a finding about a cluster.
         /// Caller: worker.
         pub async fn tell(
             &mut self,
@@ -1062,7 +1062,7 @@ pub mod coordinator_client {
                 .insert(GrpcMethod::new("multibeam.coordinator.v1.Coordinator", "Tell"));
             self.inner.unary(req, path, codec).await
         }
-        /// Starts a run, or takes one up again. Caller: user.
+        /// Starts a run, or resumes one. Caller: user.
         pub async fn submit(
             &mut self,
             request: impl tonic::IntoRequest<super::SubmitRequest>,
@@ -1113,7 +1113,7 @@ pub mod coordinator_client {
                 );
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Cancels a run. Answered when the ledger has it. Caller: user.
+        /// Cancels a run. Returns once the cancellation is durable. Caller: user.
         pub async fn cancel(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelRequest>,
@@ -1164,7 +1164,7 @@ pub mod coordinator_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// A run's state now. Caller: user.
+        /// A run's current state. Caller: user.
         pub async fn status(
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
@@ -1188,7 +1188,7 @@ pub mod coordinator_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
+        /// How long specs took in earlier runs (a format byte, then the body), streamed in order, in chunks of any size.
         /// Caller: user.
         pub async fn read_history(
             &mut self,
@@ -1221,7 +1221,7 @@ pub mod coordinator_client {
                 );
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Adds durations from elsewhere to that. What is known already changes nothing. Caller: user.
+        /// Imports durations into the timing history. Duplicates are ignored. Caller: user.
         pub async fn learn(
             &mut self,
             request: impl tonic::IntoRequest<super::LearnRequest>,
@@ -1245,8 +1245,8 @@ pub mod coordinator_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
-        /// order, in chunks of any size. Caller: user.
+        /// The plan of a run, and the incidents that this coordinator has seen: JSON, streamed in order, in chunks of
+        /// any size. Caller: user.
         pub async fn read_timeline(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadTimelineRequest>,
@@ -1304,8 +1304,8 @@ pub mod coordinator_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::WorkerMessage>>,
         ) -> std::result::Result<tonic::Response<Self::WorkStream>, tonic::Status>;
-        /// The catalog of a target, after the coordinator asked for it with `send_catalog`. Answered when
-        /// the ledger has admitted it. Caller: worker.
+        /// The catalog of a target, after the coordinator asked for it with `send_catalog`. Returns once the ledger
+        /// has admitted it. Caller: worker.
         async fn upload_catalog(
             &self,
             request: tonic::Request<tonic::Streaming<super::UploadCatalogRequest>>,
@@ -1313,13 +1313,13 @@ pub mod coordinator_server {
             tonic::Response<super::UploadCatalogResponse>,
             tonic::Status,
         >;
-        /// Something that is not stored: a warning, what a spec waits for, or a finding about a cluster.
+        /// Sends a notice that is not stored: a warning, the reason a spec is blocked, or a finding about a cluster.
         /// Caller: worker.
         async fn tell(
             &self,
             request: tonic::Request<super::TellRequest>,
         ) -> std::result::Result<tonic::Response<super::TellResponse>, tonic::Status>;
-        /// Starts a run, or takes one up again. Caller: user.
+        /// Starts a run, or resumes one. Caller: user.
         async fn submit(
             &self,
             request: tonic::Request<super::SubmitRequest>,
@@ -1335,7 +1335,7 @@ pub mod coordinator_server {
             &self,
             request: tonic::Request<super::WatchRequest>,
         ) -> std::result::Result<tonic::Response<Self::WatchStream>, tonic::Status>;
-        /// Cancels a run. Answered when the ledger has it. Caller: user.
+        /// Cancels a run. Returns once the cancellation is durable. Caller: user.
         async fn cancel(
             &self,
             request: tonic::Request<super::CancelRequest>,
@@ -1348,7 +1348,7 @@ pub mod coordinator_server {
             tonic::Response<super::ListRunsResponse>,
             tonic::Status,
         >;
-        /// A run's state now. Caller: user.
+        /// A run's current state. Caller: user.
         async fn status(
             &self,
             request: tonic::Request<super::StatusRequest>,
@@ -1362,7 +1362,7 @@ pub mod coordinator_server {
             >
             + std::marker::Send
             + 'static;
-        /// How long specs took in earlier runs (a format byte, then the body), in order, in chunks of any size.
+        /// How long specs took in earlier runs (a format byte, then the body), streamed in order, in chunks of any size.
         /// Caller: user.
         async fn read_history(
             &self,
@@ -1371,7 +1371,7 @@ pub mod coordinator_server {
             tonic::Response<Self::ReadHistoryStream>,
             tonic::Status,
         >;
-        /// Adds durations from elsewhere to that. What is known already changes nothing. Caller: user.
+        /// Imports durations into the timing history. Duplicates are ignored. Caller: user.
         async fn learn(
             &self,
             request: tonic::Request<super::LearnRequest>,
@@ -1385,8 +1385,8 @@ pub mod coordinator_server {
             >
             + std::marker::Send
             + 'static;
-        /// The plan of a run and when things went wrong, as far as this coordinator has seen it: JSON, in
-        /// order, in chunks of any size. Caller: user.
+        /// The plan of a run, and the incidents that this coordinator has seen: JSON, streamed in order, in chunks of
+        /// any size. Caller: user.
         async fn read_timeline(
             &self,
             request: tonic::Request<super::ReadTimelineRequest>,
@@ -2012,7 +2012,7 @@ pub mod coordinator_server {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TargetFile {
-    /// Its path in the directory of the target. It begins with `files/` or `evidence/`.
+    /// Its path in the directory of the target. It starts with `files/` or `evidence/`.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
     #[prost(bytes = "bytes", tag = "2")]
@@ -2022,7 +2022,7 @@ pub struct TargetFile {
 pub struct PutFileRequest {
     #[prost(string, tag = "1")]
     pub run: ::prost::alloc::string::String,
-    /// The target's place in the run's list of targets.
+    /// The target's index in the run's list of targets.
     #[prost(uint32, tag = "2")]
     pub target: u32,
     #[prost(message, optional, tag = "3")]
@@ -2034,7 +2034,7 @@ pub struct PutFileResponse {}
 pub struct GetFilesRequest {
     #[prost(string, tag = "1")]
     pub run: ::prost::alloc::string::String,
-    /// The target's place in the run's list of targets.
+    /// The target's index in the run's list of targets.
     #[prost(uint32, tag = "2")]
     pub target: u32,
 }
@@ -2129,8 +2129,8 @@ pub mod files_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Adds a file to a target of a run that is under way. The same file again changes nothing; another
-        /// one with the same path gets a number in its name. Caller: worker.
+        /// Adds a file to a target of a run in progress. Idempotent: only a different file with the same path gets a
+        /// number in its name. Caller: worker.
         pub async fn put(
             &mut self,
             request: impl tonic::IntoRequest<super::PutFileRequest>,
@@ -2195,8 +2195,8 @@ pub mod files_server {
     /// Generated trait containing gRPC methods that should be implemented for use with FilesServer.
     #[async_trait]
     pub trait Files: std::marker::Send + std::marker::Sync + 'static {
-        /// Adds a file to a target of a run that is under way. The same file again changes nothing; another
-        /// one with the same path gets a number in its name. Caller: worker.
+        /// Adds a file to a target of a run in progress. Idempotent: only a different file with the same path gets a
+        /// number in its name. Caller: worker.
         async fn put(
             &self,
             request: tonic::Request<super::PutFileRequest>,

@@ -109,7 +109,7 @@ pub mod reports_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// The reports that the ReportAfterSuite nodes of a session get to see: the specs of its whole target, and its own
+        /// The reports that the ReportAfterSuite nodes of a session receive: the specs of its whole target, and its own
         /// suite nodes. Caller: a worker of the session's cluster.
         pub async fn read(
             &mut self,
@@ -156,7 +156,7 @@ pub mod reports_server {
             >
             + std::marker::Send
             + 'static;
-        /// The reports that the ReportAfterSuite nodes of a session get to see: the specs of its whole target, and its own
+        /// The reports that the ReportAfterSuite nodes of a session receive: the specs of its whole target, and its own
         /// suite nodes. Caller: a worker of the session's cluster.
         async fn read(
             &self,

@@ -49,7 +49,7 @@ static LOGO: Rule = Rule {
 
 static DIRECTORY: Rule = Rule {
     what: "the name of a directory",
-    hint: "up to 63 letters, digits, dots, dashes, and underscores, beginning with a letter or digit",
+    hint: "up to 63 letters, digits, dots, dashes, and underscores, starting with a letter or digit",
     allows: is_directory,
 };
 
@@ -95,7 +95,7 @@ pub const FIELDS: [FieldInfo; 10] = [
         "contact_email_address",
         true,
         Kind::Ruled(&EMAIL),
-        "Contact for questions about the certificate.",
+        "Contact for questions about the certification.",
     ),
 ];
 

@@ -33,7 +33,8 @@ pub struct Added {
     #[arg(long, value_name = "FILE", help_heading = FLAKES)]
     pub(crate) notes: Option<PathBuf>,
 
-    /// Save six minutes of Kubernetes' serial specs with placeholder pods. The run cannot be used for certification.
+    /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
+    /// cannot be used for certification.
     #[arg(long, display_order = 100)]
     pub(crate) skip_idle_waits: bool,
 

@@ -60,7 +60,7 @@ pub struct AggregatorServeArgs {
     /// Delete runs from the ledger this many days after they end. 0 keeps them forever.
     #[arg(long, value_name = "DAYS", default_value_t = 0)]
     pub keep_days: u32,
-    /// Address for /live, /ready, and /metrics. Default: they are not served.
+    /// Address for /live, /ready, and /metrics. Default: disabled.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
     /// Certificates.

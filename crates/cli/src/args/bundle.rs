@@ -18,8 +18,8 @@ Exit status:
   0  all submissions are verified and written (with --force: written)
   1  at least one submission is not verified, and was not written
   2  at least one submission could not be verified, and was not written
-  3  the input is wrong
-  4  the environment failed
+  3  invalid input
+  4  environment error
 
 Example:
   multibeam init --example product > product.yaml

@@ -12,7 +12,7 @@ use super::clusters::ClusterArgs;
 Exit status:
   0  nothing is left, or --dry-run was given
   1  something is still there: it was not confirmed, is in use, or could not be removed
-  3  the input is wrong
+  3  invalid input
   4  a cluster cannot be reached")]
 pub struct CleanArgs {
     /// Clean the clusters of this run file.
@@ -31,7 +31,7 @@ pub struct CleanArgs {
     #[arg(short, long)]
     pub yes: bool,
 
-    /// Also remove objects that a program called e2e.test created outside the namespaces of specs, such as webhooks
+    /// Also delete objects that a client named e2e.test created outside of test namespaces, such as webhooks
     /// and priority classes. Kubernetes' suite has this name, but other projects' tests may have it too.
     #[arg(long)]
     pub by_name: bool,

@@ -61,6 +61,6 @@ fn refuse_added(matches: &ArgMatches) -> Result<(), Error> {
         return Ok(());
     };
     let name = flag.get_long().unwrap_or_default();
-    let message = format!("this program cannot pass --{name} on (hint: call multibeam::run_from)");
+    let message = format!("this binary cannot forward --{name} (hint: call multibeam::run_from)");
     Err(Error::raw(ErrorKind::UnknownArgument, message))
 }

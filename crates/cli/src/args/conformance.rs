@@ -14,8 +14,8 @@ Exit status:
   0  verified
   1  not verified: there is at least one error (with --strict: or warning)
   2  could not tell: the release or its required tests are unknown
-  3  the input is wrong: nothing to verify, a refused archive, or one list for several releases
-  4  the environment failed")]
+  3  invalid input: nothing to verify, a refused archive, or one list for several releases
+  4  environment error")]
 pub struct VerifyArgs {
     /// Submissions (vX.Y/PRODUCT), results of runs, Sonobuoy tarballs (.tar, .tar.gz, .tar.zst), or the files
     /// e2e.log and junit_01.xml.

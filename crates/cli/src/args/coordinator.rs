@@ -21,8 +21,7 @@ pub struct CoordinatorArgs {
     /// Name of this coordinator in the ledger and in messages. Default: its address and host name.
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
-    /// Address for /live, /ready, and /metrics. Only the active coordinator is ready. Default: they are not
-    /// served.
+    /// Address for /live, /ready, and /metrics. Only the active coordinator is ready. Default: disabled.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
     /// Address for the web UI. Browsers need a token on a loopback address, and a user certificate on any other.
@@ -32,7 +31,7 @@ pub struct CoordinatorArgs {
     /// With --web: a file of known failures, as for `multibeam grid`.
     #[arg(long, value_name = "FILE", requires = "web")]
     pub notes: Option<PathBuf>,
-    /// Become the active coordinator at once, even if another one is active and healthy.
+    /// Become the active coordinator immediately, even if another one is active and healthy.
     #[arg(long)]
     pub take_over: bool,
     /// Certificates.

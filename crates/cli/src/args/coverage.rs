@@ -10,7 +10,7 @@ use multibeam_runfile::DEFAULT_RESULTS_DIR;
 /// `multibeam coverage`
 #[derive(Args, Debug)]
 #[command(after_help = "\
-To begin:
+Quick start:
   multibeam coverage policy                 # how to get an audit log
   multibeam coverage add audit.log
   multibeam coverage summary")]
@@ -250,8 +250,8 @@ pub struct DiffArgs {
 Exit status:
   0  every new operation that needs a conformance test has one
   1  at least one has none
-  3  the input is wrong
-  4  the environment failed")]
+  3  invalid input
+  4  environment error")]
 pub struct GateArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]

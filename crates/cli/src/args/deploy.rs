@@ -6,9 +6,9 @@ use clap::{ArgGroup, Parser};
 
 use super::clusters::ClusterArgs;
 
-/// Write the files with which `kubectl apply -k` starts the services on Kubernetes.
+/// Generate Kubernetes manifests for the services, to apply with `kubectl apply -k`.
 ///
-/// These are manifests, certificates, and a worker for each cluster under test. No cluster is
+/// The output includes certificates, and a worker for each cluster under test. No cluster is
 /// contacted. Run it again to add or remove workers: valid certificates and your own
 /// kustomization.yaml stay.
 #[doc(hidden)]

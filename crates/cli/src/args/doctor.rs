@@ -14,8 +14,8 @@ use super::snapshot::JournalArgs;
 Exit status:
   0  ready: nothing was found, or only warnings
   1  not ready: there is at least one error
-  2  stopped with Ctrl-C before all was tried
-  3  the input is wrong
+  2  interrupted before all checks had finished
+  3  invalid input
   4  a cluster cannot be reached")]
 #[command(group = ArgGroup::new("pods").args(["pull", "probe"]).multiple(true))]
 pub struct DoctorArgs {

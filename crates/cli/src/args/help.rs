@@ -67,7 +67,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
 const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
     ("kubeconfig", "The kubeconfig of a cluster. Can be repeated"),
     ("context", "A context in the kubeconfig. Can be repeated"),
-    ("file", "A run file, in place of flags for the suite and its clusters"),
+    ("file", "A run file that describes the suite and its clusters"),
     ("suite", "A Ginkgo test binary, or a release. Default: the cluster's release"),
     ("focus", "Run the specs whose name matches, such as '\\[sig-network\\]'"),
     ("skip", "Skip the specs whose name matches"),
@@ -125,7 +125,9 @@ pub(super) fn overview() -> StyledStr {
 /// A `--help` that prints the compact layout of `-h`. In the spacious one, `run` would fill ten screens.
 pub(super) fn compact_help_flag() -> Arg {
     let flag = Arg::new("help").short('h').long("help").action(ArgAction::HelpShort);
-    flag.help("Print help. `multibeam help run` says more").help_heading(None).display_order(102)
+    flag.help("Print help. See `multibeam help run` for details")
+        .help_heading(None)
+        .display_order(102)
 }
 
 /// Gives a flag of `run` its heading and its position in the help.

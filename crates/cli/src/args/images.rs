@@ -69,12 +69,12 @@ pub struct ImagesListArgs {
 Exit status:
   0  all images are at the destination
   1  at least one image could not be copied
-  3  the input is wrong, and nothing was copied
-  4  the environment failed, or a registry blocks this address
+  3  invalid input; nothing was copied
+  4  environment error, or a registry blocks this address
 
 Environment:
   MULTIBEAM_PLAIN_HTTP   registries that are reached without TLS, such as 10.0.0.5:5000
-  MULTIBEAM_REGISTRY_CA  a file with certificates to trust beside those of this host
+  MULTIBEAM_REGISTRY_CA  a file with additional CA certificates to trust
 
 Examples:
   multibeam images mirror --release v1.36.2 registry.example.com/k8s

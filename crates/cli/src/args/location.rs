@@ -14,8 +14,7 @@ pub struct RunLocation {
     pub results: Option<PathBuf>,
 
     /// URL of a coordinator, such as `https://coordinator:7400`. Several URLs, separated by commas or each
-    /// with its own --endpoint, are tried in turn. Or the directory that `multibeam deploy` has
-    /// written.
+    /// with its own --endpoint, are tried in turn. Or the output directory of `multibeam deploy`.
     #[arg(long, value_name = "URL", env = "MULTIBEAM_ENDPOINT", value_delimiter = ',')]
     pub endpoint: Option<Vec<String>>,
 

@@ -16,7 +16,7 @@ pub struct ShardArgs {
     /// $MULTIBEAM_SHARD.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
-    /// Divide the specs by the durations in this file, which `merge` writes. Default: $MULTIBEAM_DURATIONS, or
+    /// Balance shards using the durations in this file, which `merge` writes. Default: $MULTIBEAM_DURATIONS, or
     /// else the built-in durations.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
@@ -33,10 +33,10 @@ impl From<&ShardArgs> for Sharding {
 #[command(args = Added::flag("notes").chain(Added::flags_of("merge")))]
 #[command(after_help = "\
 Results are sorted into targets by their names and labels, so those of a whole matrix can be merged
-at once. If a shard was repeated, the newer result counts. If one is missing, cut, or from another
+at once. If a shard was repeated, the newer result counts. If one is missing, truncated, or from another
 run, the merged run is incomplete.
 
-Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 the input is wrong, 4 the environment failed.
+Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 invalid input, 4 environment error.
 
 Examples:
   multibeam merge shard-1 shard-2                      # the results of two shards

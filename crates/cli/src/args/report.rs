@@ -10,7 +10,7 @@ use multibeam_runfile::DEFAULT_RESULTS_DIR;
 #[command(after_help = "\
 RUN is the id of a run in --results, a directory with a run.json, or the results of another tool: a
 Sonobuoy tarball, a directory with e2e.log and junit_01.xml, such as Hydrophone's, or Ginkgo's JSON
-report. The page of a run is index.html in its directory. For other results, it is written next to
+report. A run's report is index.html in its directory. For other results, it is written next to
 them as NAME.html.
 
 Examples:

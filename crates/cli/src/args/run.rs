@@ -42,7 +42,7 @@ pub struct PlanArgs {
     /// Also show how long each of N jobs would take with `run --shard I/N`.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SHARDS)))]
     pub shards: Option<u32>,
-    /// Also use the durations in this file, and divide shards by them. Default: $MULTIBEAM_DURATIONS.
+    /// Also use the durations in this file, and balance shards with them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
     /// What to run without a run file.

@@ -6,7 +6,7 @@ use multibeam_runner::snapshot::Journals;
 /// How a snapshot gets the journals of nodes.
 #[derive(Args, Clone, Debug, Default)]
 pub struct JournalArgs {
-    /// With --snapshot: start a privileged pod on each node whose kubelet does not offer its journal. IMAGE needs
+    /// With --snapshot: start a privileged pod on each node whose kubelet does not expose its journal. IMAGE needs
     /// `chroot`. Default: the suite's busybox.
     #[arg(long, value_name = "IMAGE", require_equals = true, requires = "snapshot")]
     pub journal_pod: Option<Option<String>>,

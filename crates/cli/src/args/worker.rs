@@ -60,7 +60,7 @@ pub struct WorkerArgs {
     /// Directory with the token of the pod's service account, to use instead of a kubeconfig.
     #[arg(long, value_name = "DIR", conflicts_with = "kubeconfig")]
     pub service_account: Option<PathBuf>,
-    /// Address for /live, /ready, and /metrics. Default: they are not served.
+    /// Address for /live, /ready, and /metrics. Default: disabled.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
     /// Certificates.

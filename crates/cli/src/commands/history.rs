@@ -75,7 +75,8 @@ async fn add(args: HistoryImportArgs) -> Result<Exit, CliError> {
     let left_out = found.left_out(&new);
     if left_out > 0 {
         warn(format_args!(
-            "the durations of {} are left out: a history takes at most 25000 from one file, 50000 specs in all, and names of up to 4096 bytes",
+            "the durations of {} were not imported: the limits are 25000 per file, 50000 specs in total, and \
+             names of up to 4096 bytes",
             count(left_out, "spec")
         ));
     }

@@ -15,7 +15,7 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
     let Some(directory) = &args.dir else {
         let mut page = Vec::new();
         Man::new(Cli::command()).render(&mut page).map_err(|error| {
-            CliError::environment(format!("cannot write the manual page: {error}"))
+            CliError::environment(format!("cannot write the man page: {error}"))
         })?;
         print_data(|out| out.write_all(&page))?;
         return Ok(Exit::SUCCESS);

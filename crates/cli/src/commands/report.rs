@@ -22,9 +22,8 @@ use crate::view::job::add_summary;
 pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
     if args.output.is_some() && args.runs.len() > 1 {
         let what = format!("expected one run with --output, got {}", args.runs.len());
-        return Err(
-            CliError::input(what).hint("without --output, each page is written beside its results")
-        );
+        return Err(CliError::input(what)
+            .hint("without --output, each HTML report is written next to its results"));
     }
     let runs: Vec<Option<&str>> = match args.runs.as_slice() {
         [] => vec![None],

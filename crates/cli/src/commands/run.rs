@@ -20,7 +20,7 @@ use crate::view::Look;
 pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Result<Exit, CliError> {
     refuse_stray_spec(&args)?;
     if args.detach && args.web.is_some() {
-        return Err(CliError::input("with --detach, this command does not stay to serve pages")
+        return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     let look = Look { json: args.json, plain: args.plain, color };

@@ -88,7 +88,7 @@ impl Cancels {
                     );
                 }
                 () = at(self.end) => {
-                    return Heard::End(Error::environment("no answer to the cancel"));
+                    return Heard::End(Error::environment("no response to the cancel request"));
                 }
             }
         }

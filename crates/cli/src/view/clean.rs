@@ -117,7 +117,7 @@ pub(crate) fn found(
         };
         let number = survey.leftovers.len();
         if number == 0 {
-            print(headed(&cluster.name, Role::Good, "nothing is left of earlier runs"))?;
+            print(headed(&cluster.name, Role::Good, "no leftovers from earlier runs"))?;
         } else {
             let text = format!("{} left", count(number, "object"));
             print(headed(&cluster.name, Role::Plain, &text))?;

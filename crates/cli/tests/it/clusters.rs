@@ -225,7 +225,7 @@ async fn leftovers_are_shown_and_go_only_when_confirmed() {
     assert_eq!((status, &cluster["removed"][0]["name"]), (0, &json!("pods-1")));
     assert_eq!((&cluster["leftovers"][0]["made"], there()), (&json!(OLD), false));
     let (status, out, _) = ask(home.path(), &with(&["--yes"])).await;
-    assert_eq!((status, out.as_str()), (0, "lab: nothing is left of earlier runs\n"));
+    assert_eq!((status, out.as_str()), (0, "lab: no leftovers from earlier runs\n"));
 
     server.objects(leftover);
     server.on(|asked, _| {

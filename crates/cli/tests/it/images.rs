@@ -203,7 +203,7 @@ targets: [{name: a, clusters: [{name: x, processes: 1}]}]
     let call = |args: &[&str]| run(multibeam(home.path()).args(args).args(["-f", "run.yaml"]));
     let (code, _, stderr) = call(&["check"]);
     assert_eq!(code, 3);
-    assert!(stderr.contains("run.yaml:3:52: error: expected a file with logins"), "{stderr}");
+    assert!(stderr.contains("run.yaml:3:52: error: expected a Docker config file"), "{stderr}");
 
     fs::write(home.path().join("docker.json"), r#"{"auths": {}}"#).unwrap();
     let (code, _, stderr) = call(&["list", "--mode", "quick"]);

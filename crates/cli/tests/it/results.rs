@@ -223,7 +223,7 @@ fn a_mode_that_cannot_certify_says_so_once() {
     write(", focus: [x]");
     let (code, _, errors) = run(home.path(), &["run", "-f", "run.yaml", "--mode", "quick"]);
     assert_eq!(code, 3);
-    assert!(errors.contains("suite.focus selects other specs than --mode quick"), "{errors}");
+    assert!(errors.contains("suite.focus selects different specs than --mode quick"), "{errors}");
     assert!(!home.path().join("results").exists(), "nothing was started");
     // The specs of an existing run are already selected.
     for other in ["--resume", "--rerun-failed"] {

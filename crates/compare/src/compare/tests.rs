@@ -227,7 +227,7 @@ fn duplicates_and_missing_targets_or_labels_are_errors() {
     assert!(of(&[run("r", 0, vec![])], &[], None).contains("at least one target"));
     assert!(of(&[one()], &[one()], None).contains("run r is given twice"));
     let twice = run("r", 0, vec![target("x", &[], "p"), target("x", &[], "p")]);
-    assert!(of(&[twice], &[], None).contains("two targets called x"));
+    assert!(of(&[twice], &[], None).contains("two targets named x"));
     assert!(of(&[one()], &[], Some(&["cnl".into()])).contains("use one of: cni"));
 }
 

@@ -79,7 +79,7 @@ fn nowhere(gaps: &Gaps) -> Option<String> {
 
 fn rerun(Rerun { target, run, selected, usual }: &Rerun) -> String {
     format!(
-        "in {target}, run {run} is taken for a rerun: another focus selects only {selected} of {usual} specs"
+        "in {target}, run {run} is treated as a rerun: another focus selects only {selected} of {usual} specs"
     )
 }
 

@@ -34,7 +34,8 @@ enum Choice {
 #[derive(Debug, thiserror::Error)]
 enum WrongSuite {
     #[error(
-        "its suite is not the one that this run began with: the binary (SHA-256 {0}) or its list of specs is another one (hint: put the old binary and its arguments back, or start a new run)"
+        "its suite has changed since the run started: the binary (SHA-256 {0}) or its list of specs differs \
+         (hint: restore the original binary and arguments, or start a new run)"
     )]
     Changed(String),
     #[error(

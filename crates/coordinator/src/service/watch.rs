@@ -29,7 +29,7 @@ impl CoordinatorService {
         watched: Watched,
         to: &mpsc::Sender<Result<wire::WatchResponse, Status>>,
     ) -> Result<(), Status> {
-        let gone = |_: mpsc::error::SendError<_>| Status::cancelled("the watcher is gone");
+        let gone = |_: mpsc::error::SendError<_>| Status::cancelled("the watcher has disconnected");
         let Watched { status, mut events } = watched;
         let mut over = status.verdict.is_some();
         let snapshot = Update::SnapshotJson(json(&status)?);

@@ -32,7 +32,7 @@ pub(super) fn syntax_hint(info: &str) -> Option<&'static str> {
             "put text with \": \" in quotes, and check the indentation of this line and the one before",
         )
     } else if has("unexpected character") || has("start any token") {
-        Some("put text that begins with @, `, % or another special character in quotes")
+        Some("put text that starts with @, `, % or another special character in quotes")
     } else if has("flow") || has("illegal placement") {
         Some(
             "a \"[\" or \"{\" is not closed, or text within it needs quotes, such as '[sig-network]' and '${matrix.cni}'",

@@ -141,7 +141,7 @@ fn what_may_be_a_bug_of_the_program_under_test_is_a_cause_only_for_kubernetes() 
 fn a_full_node_is_no_cause_while_our_own_pods_were_there() {
     let unmet = [Unmet::new("node-full", "pod web: OutOfpods"), Unmet::new(OWN_PODS, "")];
     let of = |unmet| explained_in(true, unmet, "x", "Failed", TIMEOUT, "");
-    assert!(of(&unmet[..1]).starts_with("A node had no place"));
+    assert!(of(&unmet[..1]).starts_with("A node had no pod capacity"));
     assert_eq!([of(&unmet), of(&unmet[1..])], ["", ""]);
 }
 

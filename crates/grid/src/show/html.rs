@@ -88,7 +88,7 @@ impl News {
                 html! { @if !cards.0.is_empty() { div.news { (cards) } } },
             )
             .section("targets", "Targets", targets(grid, self, link))
-            .section("gaps", "What else does not run", gaps::background(&self.gaps))
+            .section("gaps", "Other specs that do not run", gaps::background(&self.gaps))
             .section("legend", "How to read this", legend(grid))
             .render()
     }
@@ -242,7 +242,7 @@ fn legend(grid: &Grid<'_>) -> Markup {
             "The newest run is on the left. A test fails consistently after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
             (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a consistent "
-            "failure do not count for that. In older runs, a line continues the sign before it."
+            "failure do not count for that. In older runs, a line means the same result as the previous cell."
         }
         p {
             "A run is broken if more than half of its tests failed, not counting known failures, or none has a result. Its results do not "

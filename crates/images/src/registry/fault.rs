@@ -91,7 +91,8 @@ impl Fault {
         }
         let (what, hint) = if why.contains("UnknownIssuer") || why.contains("CaUsedAsEndEntity") {
             let hint = format!(
-                "set {EXTRA_CA} to a file with the certificate or its authority, or copy that to /etc/docker/certs.d/{registry}/ca.crt"
+                "set {EXTRA_CA} to a file with the certificate or its CA, or copy that to \
+                 /etc/docker/certs.d/{registry}/ca.crt"
             );
             ("its certificate is not trusted".to_owned(), hint)
         } else if why.contains("not valid for name") || why.contains("NotValidForName") {
@@ -101,7 +102,7 @@ impl Fault {
         } else if why.contains("fatal alert") && why.contains("Certificate") {
             let hint =
                 format!("put client.cert and client.key into /etc/docker/certs.d/{registry}");
-            (format!("it wants a client certificate that it trusts: {why}"), hint)
+            (format!("it requires a trusted client certificate: {why}"), hint)
         } else {
             return match (error.is_connect(), error.is_timeout()) {
                 (true, true) => Self::new(Kind::Slow, "no connection in time"),

@@ -95,7 +95,7 @@ impl Registry {
         let (path, scope) = (format!("{repository}/blobs/uploads/"), Scope::Push(repository));
         let begun = self.session.send(Method::POST, &path, scope, &empty).await?;
         let mut place = location(&begun)
-            .ok_or_else(|| Fault::new(Kind::Other, "it names no place for an upload"))?;
+            .ok_or_else(|| Fault::new(Kind::Other, "it returned no upload location"))?;
         place.query_pairs_mut().append_pair("digest", digest.as_str());
         let fill = |request: RequestBuilder| {
             sent.store(0, Ordering::Relaxed);

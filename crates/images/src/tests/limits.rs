@@ -92,7 +92,7 @@ async fn slow_layers_beyond_the_limits_are_refused() {
         (vec![repeated(b"", &extended, 1000)], "at most 32 MiB of file names"),
         (vec![repeated(b"", &empty, 100); 3], "at most 250000 files"),
         (vec![large(EntryType::Regular, "x", 600); 2], "at most 20 bytes from each compressed"),
-        (vec![archive(&[(&circle[0], b""), (&circle[1], b"")])], "too many links"),
+        (vec![archive(&[(&circle[0], b""), (&circle[1], b"")])], "too many symlinks"),
         (vec![archive(&[]); 257], "at most 256 layers"),
     ] {
         assert_image_refused(&image(layers), expected).await;

@@ -79,9 +79,10 @@ impl Outcomes {
             checkup.met.extend(NEEDS.iter().filter(is_met).map(|need| need.id.clone()));
             checkup.unmet.clone_from(unmet);
         } else if !self.verdicts.is_empty() {
-            checkup
-                .untried
-                .insert("changed-objects".to_owned(), "a dry run was not answered".to_owned());
+            checkup.untried.insert(
+                "changed-objects".to_owned(),
+                "a dry-run request got no response".to_owned(),
+            );
         }
         for (id, by_node) in &self.verdicts {
             let (mut wrong, mut open) = (Vec::new(), None);
@@ -210,7 +211,7 @@ impl<'a> Trials<'a> {
             };
             needs.iter().for_each(|need| self.note(need, node, verdict.clone()));
         };
-        note(Verdict::Unknown("the time was up".to_owned()));
+        note(Verdict::Unknown("it timed out".to_owned()));
         self.run_steps(steps, variables, &note).await
     }
 
@@ -344,7 +345,7 @@ impl<'a> Trials<'a> {
             Some(Ok(frame)) => {
                 (200, String::from_utf8_lossy(&frame.into_data().unwrap_or_default()).into())
             }
-            Some(Err(_)) => (BROKEN_OFF, "the watch broke off".into()),
+            Some(Err(_)) => (BROKEN_OFF, "the watch was interrupted".into()),
             None => (200, "".into()),
         })
     }

@@ -157,7 +157,8 @@ impl Source<'_> {
         let authorities = self.authorities(&cluster)?;
         match (authorities, cluster.insecure_skip_tls_verify.unwrap_or(false)) {
             (Some(_), true) => Err(self.unusable(
-                "`insecure-skip-tls-verify` and a certificate authority exclude each other (hint: remove one of them; kubectl and the suite refuse this as well)"
+                "`insecure-skip-tls-verify` cannot be combined with `certificate-authority` (hint: remove \
+                 one of them; kubectl and the suite refuse this as well)"
             )),
             (Some(pem), false) => Ok(Trust::Authorities(pem)),
             (None, true) => Ok(Trust::Everybody),

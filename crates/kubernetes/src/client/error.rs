@@ -262,7 +262,8 @@ pub enum Obstacle {
     ServerCertificateExpired,
     /// The server presents the certificate of a certificate authority, signed by another one.
     #[error(
-        "its certificate is that of a certificate authority, signed by another one (hint: use this certificate itself as `certificate-authority`)"
+        "its certificate is a CA certificate, signed by another CA (hint: use this certificate itself as \
+         `certificate-authority`)"
     )]
     CertificateOfAuthority,
     /// Another failure of the TLS handshake.

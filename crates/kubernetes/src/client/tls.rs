@@ -33,16 +33,17 @@ pub(crate) struct Identity {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
     #[error(
-        "the certificate authority holds no certificate, expected PEM (hint: compare `certificate-authority` or `certificate-authority-data` with the cluster's ca.crt)"
+        "the CA data contains no certificate, expected PEM (hint: compare `certificate-authority` or \
+         `certificate-authority-data` with the cluster's ca.crt)"
     )]
     NoAuthority,
     #[error(
         "the kubeconfig names no `certificate-authority`, and this host has no list of trusted CAs (hint: add one to the kubeconfig, or set SSL_CERT_FILE)"
     )]
     NoSystemAuthorities,
-    #[error("the client certificate holds no certificate, expected PEM")]
+    #[error("the client certificate data contains no certificate, expected PEM")]
     NoCertificate,
-    #[error("the client key holds no private key, expected PEM")]
+    #[error("the client key data contains no private key, expected PEM")]
     NoKey,
     #[error("{} (hint: it is encrypted; decrypt it with `openssl pkey`)", Self::NoKey)]
     EncryptedKey,

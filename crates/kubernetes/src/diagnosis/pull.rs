@@ -148,7 +148,7 @@ async fn try_all(
         let seen = each(cluster, "pods", &pods, ListParams::default(), look).await?;
         let mut seen: BTreeMap<String, Verdict> = seen.into_iter().collect();
         open.retain(|name, attempt| {
-            let gone = || Verdict::Refused("somebody has deleted the pod".to_owned());
+            let gone = || Verdict::Refused("the pod was deleted".to_owned());
             match attempt.judge(seen.remove(name).unwrap_or_else(gone), settings) {
                 Verdict::Open | Verdict::Failing(_) => return true,
                 Verdict::Arrived => {}
@@ -200,7 +200,7 @@ impl Attempt<'_> {
         if self.began.elapsed() < settings.patience {
             return Verdict::Open;
         }
-        let late = || format!("the image has not arrived within {} s", settings.patience.as_secs());
+        let late = || format!("the image was not pulled within {} s", settings.patience.as_secs());
         Verdict::Refused(self.failing.take().map_or_else(late, |(_, why)| why))
     }
 }

@@ -23,7 +23,9 @@ const MAX_CONFLICTS: u32 = 10;
 pub enum LockError {
     /// Another run holds the cluster.
     #[error(
-        "cluster `{cluster}`: in use by {holder} until {until} or longer (hint: wait for that run or cancel it; if its machine is gone, the cluster becomes free by itself, and `multibeam clean --force` removes what is left at once)"
+        "cluster `{cluster}`: in use by {holder} until {until} or longer (hint: wait for that run or cancel \
+         it; if its machine is down, the lock expires, or `multibeam clean --force` removes it and the \
+         leftovers now)"
     )]
     Held {
         /// Name of the cluster.
@@ -57,7 +59,7 @@ impl LockError {
     pub fn into_warning(self) -> Result<String, Self> {
         match self {
             Self::Cluster(error) if error.is_refusal() => {
-                Ok(format!("other runs are not kept out: {error}"))
+                Ok(format!("other runs are not locked out: {error}"))
             }
             other => Err(other),
         }
@@ -275,7 +277,7 @@ impl RunLock {
     ) -> Result<Step, LockError> {
         let (cluster, namespace) = (self.cluster.name(), &taken.namespace);
         if let Some(gone) = taken.view.as_ref().filter(|view| !view.holder.is_empty()) {
-            info!(cluster, holder = gone.holder, "taking over the run lock of a run that is gone");
+            info!(cluster, holder = gone.holder, "taking over an expired run lock");
         }
         if *namespace != self.settings.namespace {
             info!(cluster, namespace, "the usual namespace refuses the run lock, using another");

@@ -64,7 +64,7 @@ pub async fn take(
         let (nodes, since) = (&found.nodes, settings.since);
         let lacking = logs::save_nodes(cluster, &folder, nodes, since, pods.as_ref()).await?;
         if !lacking.is_empty() {
-            let why = "the kubelet does not offer them (hint: --journal-pod reads them)";
+            let why = "the kubelet does not expose them (hint: --journal-pod reads them)";
             folder.lacks(format!("the journals of {}", some(&lacking)), why);
         }
         Ok::<_, io::Error>(())

@@ -186,7 +186,7 @@ impl<'a> PluginPod<'a> {
                     out.write_all(&part)?;
                     break;
                 } else if Instant::now() >= end {
-                    return Err(Trouble::Failed("its results do not arrive whole".to_owned()));
+                    return Err(Trouble::Failed("its results are truncated".to_owned()));
                 }
                 sleep(PAUSE).await;
             }
@@ -261,7 +261,7 @@ impl<'a> PluginPod<'a> {
         let (Some(node), pods) = (node, &self.place.pods) else { return Ok(()) };
         let found = pods.ask("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await;
         match found.map(|found| found.map(NodeView::of)) {
-            Ok(None) => Err(Trouble::Lost(format!("the node {node} is gone"))),
+            Ok(None) => Err(Trouble::Lost(format!("the node {node} was deleted"))),
             Ok(Some(found)) if !found.ready => {
                 Err(Trouble::Lost(format!("the node {node} is not ready")))
             }

@@ -78,7 +78,7 @@ pub(super) fn stage(pod: &Pod) -> Stage {
 /// The stage of a pod that waits for a node, or for containers that show no trouble.
 fn not_started(status: &PodStatus, init: &[ContainerStatus], main: &[ContainerStatus]) -> Stage {
     if let Some(condition) = unscheduled(status) {
-        let why = with_details("no node takes its pod", [condition.message.as_deref()]);
+        let why = with_details("its pod is unschedulable", [condition.message.as_deref()]);
         return Stage::Waiting { why, timeout: SCHEDULING_TIMEOUT, stuck: true };
     }
     let reason = init.iter().chain(main).find_map(waiting).map(|(reason, _)| reason);
@@ -186,7 +186,7 @@ mod tests {
             json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/2"}]});
         assert_eq!(
             stage_of("Never", &full),
-            waiting("no node takes its pod: 0/2", SCHEDULING_TIMEOUT, true)
+            waiting("its pod is unschedulable: 0/2", SCHEDULING_TIMEOUT, true)
         );
     }
 }

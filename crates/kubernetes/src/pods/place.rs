@@ -66,7 +66,8 @@ pub enum PodError {
     Program(#[from] ProgramError),
     /// The program does not run in the pod.
     #[error(
-        "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, gzip, and sha256sum, as the official conformance image has them; a program that is linked statically runs in every image)"
+        "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, \
+         gzip, and sha256sum, as the official conformance image has them; a static binary runs in any image)"
     )]
     NotInstalled {
         /// Name of the cluster.

@@ -145,7 +145,7 @@ impl Placeholders {
             "name": name,
             "labels": {managed_by: program, "app.kubernetes.io/component": "placeholder", INSTANCE: self.name},
             "annotations": {"kubernetes.io/description":
-                "Made by `multibeam run --skip-idle-waits` to end a wait of a test. It does nothing, and goes by itself."}})
+                "Created by `multibeam run --skip-idle-waits` to end a test's wait. It does nothing, and is deleted automatically."}})
     }
 }
 

@@ -53,7 +53,8 @@ pub enum ProgramError {
     },
     /// The program is for another system.
     #[error(
-        "{path} is not a program for Linux on amd64 or arm64, which worker pods need (hint: name one with pods.program in the run file)"
+        "{path} is not a Linux binary for amd64 or arm64, which worker pods need (hint: name one with \
+         pods.program in the run file)"
     )]
     Foreign {
         /// The file.

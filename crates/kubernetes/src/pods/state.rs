@@ -90,7 +90,7 @@ fn end(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
     }
     let Some(ended) = container.and_then(terminated) else { return "it has ended".to_owned() };
     let reason = ended.reason.as_deref().filter(|reason| !["Error", "Completed"].contains(reason));
-    with_details(&format!("its program ended with status {}", ended.exit_code), [reason])
+    with_details(&format!("its process exited with status {}", ended.exit_code), [reason])
 }
 
 /// The reason and the message of a container that waits.
@@ -164,7 +164,7 @@ mod tests {
             json!({"phase": "Failed", "containerStatuses": [{"name": "worker", "image": "",
             "imageID": "", "ready": false, "restartCount": 0, "state": state}]}),
         );
-        let text = "its program ended with status 137: OOMKilled".to_owned();
+        let text = "its process exited with status 137: OOMKilled".to_owned();
         assert_eq!(ended, Progress::Over(text));
     }
 }

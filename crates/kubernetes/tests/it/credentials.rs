@@ -231,7 +231,7 @@ async fn no_authority_is_needed_without_verification() {
     let access = server.access("{token: t}");
     with_cluster(&access, |cluster| format!("{cluster}, insecure-skip-tls-verify: true"));
     let error = refused(&access, patient()).await;
-    assert!(error.to_string().contains("exclude each other"), "{error}");
+    assert!(error.to_string().contains("cannot be combined"), "{error}");
     with_cluster(&access, |cluster| cluster.replace("certificate-authority: ca.crt, ", ""));
     connect(&access).await;
 }

@@ -206,8 +206,11 @@ async fn what_a_run_may_need_stays() {
         objects.put("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/multibeam-run", lease);
     });
     let found = look(&cluster).await;
-    let expected =
-        ["multibeam run r1 on far-away", "Sonobuoy in the namespace sonobuoy", "a suite that made"];
+    let expected = [
+        "multibeam run r1 on far-away",
+        "Sonobuoy in the namespace sonobuoy",
+        "a suite that created",
+    ];
     assert_eq!(found.busy.len(), 3);
     for (busy, begin) in found.busy.iter().zip(expected) {
         assert!(busy.starts_with(begin), "{busy}");

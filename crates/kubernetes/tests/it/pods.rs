@@ -118,7 +118,7 @@ async fn a_program_that_does_not_run_says_why() {
     // `false --version` fails in no other way than a program that misses a library.
     let program = Program::at(Path::new("/bin/false")).unwrap();
     let error = place.install(&pod, "mine:1", &program).await.unwrap_err().to_string();
-    assert!(error.contains("mine:1") && error.contains("linked statically"), "{error}");
+    assert!(error.contains("mine:1") && error.contains("a static binary"), "{error}");
     place.remove(GRACE).await.unwrap();
 }
 

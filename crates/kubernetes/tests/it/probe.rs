@@ -61,7 +61,7 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
     let probed = probe(&server.connect().await, &settings, std::future::pending()).await;
     let found: Vec<String> = probed.findings().into_iter().map(|finding| finding.what).collect();
     let expected = [
-        "the scheduler gives pods no node",
+        "the scheduler does not schedule pods",
         "controllers do not act on DaemonSets, Deployments, Jobs, StatefulSets, and kube-root-ca.crt",
         "an image cannot be pulled on any node (a, b)",
     ];

@@ -31,7 +31,7 @@
 # Some products give every pod a label for SELinux, a seccomp profile, and fewer capabilities, and specs pass.
 - id: changed-privileges
   fields: \.(privileged|allowPrivilegeEscalation|capabilities|sysctls|hostNetwork|hostPID|hostIPC)\b
-  fault: admission changes what containers may do
+  fault: admission changes the security context of containers
   advice: *exempt
   symptom: '(?i)bind: permission denied|operation not permitted|Effective uid|shm_rmid_forced'
 - id: changed-resources
@@ -63,12 +63,12 @@
   symptom: secrets/kubernetes\.io/serviceaccount
 - id: changed-dns
   fields: ^spec\.(dnsPolicy|dnsConfig\.options\[ndots)
-  fault: admission changes how pods look up names
+  fault: admission changes the DNS settings of pods
   advice: *exempt
   specs: partial qualified names
 - id: changed-service-links
   fields: ^spec\.enableServiceLinks
-  fault: admission takes the variables of Services from pods
+  fault: admission disables the Service environment variables of pods
   advice: *exempt
   specs: environment variables for services
 - id: changed-tolerations
@@ -100,7 +100,7 @@
 - id: foreign-$EACH
   kubernetes-only: true
   fault: something puts a $EACH into test namespaces
-  advice: exempt namespaces with the label `e2e-framework` from the program that makes it
+  advice: exempt namespaces with the label `e2e-framework` from the controller that creates it
   each:
     LimitRange: {specs: LimitRange should create, symptom: (minimum|maximum) \S+ usage per|limit to request ratio}
     ResourceQuota: {symptom: exceeded quota|failed quota|status unknown for quota, unless: ResourceQuota|exceeded quota, is-root: true}

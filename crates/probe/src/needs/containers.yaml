@@ -43,7 +43,7 @@
     otherwise: a container has written `bye`, and its status has $GOT
 - id: probes
   scope: each-node
-  fault: the kubelet's probes by a command or by gRPC do not pass
+  fault: the kubelet's exec or gRPC probes fail
   advice: check the events of such a pod, and the log of the container runtime
   specs: Probing container .*(exec|GRPC)
   given: *second-pod
@@ -93,7 +93,7 @@
       specs: node allocatable
       expect: [{pod: second-$INDEX, run: echo $TRY_CPU $TRY_MEMORY, like: '^[1-9]\d* [1-9]', otherwise: "CPU and memory are: $GOT"}]
     service-variables:
-      fault: containers do not get the variables of Services
+      fault: containers do not get the Service environment variables
       specs: environment variables for services
       # The kubelet may hear of the pod before the Service.
       only-explains: true
@@ -110,7 +110,7 @@
   given: *second-pod
   each:
     ended:
-      fault: the logs of containers that have ended are missing or changed
+      fault: the logs of terminated containers are missing or changed
       specs: should print the output to logs|retrieve and filter logs|termination message from log
       symptom: in container output|(?i:(failed|unable) to (get|retrieve container) logs)
       expect: [{ask: "GET v1/~/pods/second-$INDEX/log?container=first", like: '(?m)^1\n2\n3$', otherwise: "expected 1 2 3, got: $GOT"}]

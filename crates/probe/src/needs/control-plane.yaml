@@ -100,29 +100,29 @@
   given: [*plain-pod]
   each:
     host-network:
-      fault: policies of the cluster refuse pods in the network of their node
+      fault: admission policies reject hostNetwork pods
       specs: HostPort validates|kubelet managed /etc/hosts|node-pod communication
       expect: [{ask: "POST v1/~/pods?dryRun=All", with: {metadata: {name: feature}, spec: {hostNetwork: true, containers: *plain}}}]
     host-paths:
-      fault: policies of the cluster refuse pods with hostPath volumes
+      fault: admission policies reject pods with hostPath volumes
       specs: kubelet managed /etc/hosts
       expect:
       - ask: POST v1/~/pods?dryRun=All
         with: {metadata: {name: feature}, spec: {containers: *plain, volumes: [{name: host, hostPath: {path: /etc/hosts}}]}}
     host-ports:
-      fault: policies of the cluster refuse pods with host ports
+      fault: admission policies reject pods with host ports
       specs: HostPort validates|recreate evicted statefulset|same hostPort and protocol
       expect:
       - ask: POST v1/~/pods?dryRun=All
         with: {metadata: {name: feature}, spec: {containers: [{name: agnhost, image: $IMAGE, ports: [{containerPort: 8080, hostPort: 54323}]}]}}
     selinux-levels:
-      fault: policies of the cluster refuse pods with an SELinux level
+      fault: admission policies reject pods with an SELinux level
       specs: EmptyDir volumes (should support|volume on)
       expect:
       - ask: POST v1/~/pods?dryRun=All
         with: {metadata: {name: feature}, spec: {securityContext: {seLinuxOptions: {level: s0}}, containers: *plain}}
     groups:
-      fault: policies of the cluster refuse pods with an fsGroup
+      fault: admission policies reject pods with an fsGroup
       specs: fsGroup set
       expect:
       - ask: POST v1/~/pods?dryRun=All
@@ -146,7 +146,7 @@
   - {ask: GET discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes, at: /endpoints/0, otherwise: "its EndpointSlice: $GOT"}
 - id: api-addresses
   fault: the Endpoints and the EndpointSlices of the Service kubernetes differ
-  advice: check `--endpoint-reconciler-type` of the API server, and other programs that write them
+  advice: check `--endpoint-reconciler-type` of the API server, and other controllers that modify them
   specs: pointing to API Server
   only-explains: true
   given: [{ask: GET v1/namespaces/default/endpoints/kubernetes, at: /subsets/0/addresses/0/ip, keep: API_IP}]
@@ -205,7 +205,7 @@
   - {ask: GET /version, at: /gitVersion, like: '^v\d+\.\d+\.\d+', is-final: true, otherwise: the version is $GOT}
 - id: api-port
   fault: the Service kubernetes lacks the port 443 with the name https
-  advice: check programs that write this Service
+  advice: check controllers that modify this Service
   specs: secure master service
   only-explains: true
   expect: [{ask: GET v1/namespaces/default/services/kubernetes, has: {spec: {ports: [{name: https, port: 443}]}}}]
@@ -239,7 +239,7 @@
   expect:
   - {ask: "GET v1/~/events?fieldSelector=involvedObject.name=nowhere", like: FailedScheduling, otherwise: a pod that fits no node gets no event}
 - id: quota-release
-  fault: quotas go on counting objects that are deleted
+  fault: quotas keep counting deleted objects
   advice: look for `resource quota` and for errors of discovery in the log of kube-controller-manager
   specs: ResourceQuota should (verify|.*capture the life)
   only-explains: true
@@ -253,7 +253,7 @@
 
 - id: controller-$EACH
   fault: the controller `$EACH` does not act
-  advice: check `--controllers` of kube-controller-manager, its log, and the rights of that controller
+  advice: check `--controllers` of kube-controller-manager, its log, and the RBAC permissions of that controller
   each:
     garbagecollector:
       specs: Garbage collector should|should delete a job|replace jobs when

@@ -14,7 +14,7 @@
   symptom: Fail to access. /apis/|stale GroupVersion discovery|unable to retrieve the complete list of server APIs|Discovery failed for some groups
 - id: webhooks
   doctor: at-start
-  fault: a webhook that decides about every pod does not answer
+  fault: an admission webhook for all pods does not respond
   advice: start the Service behind it, or delete its configuration
   symptom: failed calling webhook
 - id: dns
@@ -31,13 +31,13 @@
   symptom: not yet valid|webhook configuration to be ready
 - id: release
   doctor: always
-  fault: the suite is for another release than the cluster
+  fault: the suite and the cluster have different releases
   advice: use the suite of the cluster's release
   symptom: could not find the requested resource($|[^ ])|no matches for kind|unknown field
 - id: nodes
   doctor: at-start
   fault: fewer than two nodes can run test pods
-  advice: add a node, or take the taints and cordons off one
+  advice: add a node, or untaint and uncordon one
   specs: at least two untainted nodes|rollback without unnecessary restarts
   symptom: (?i)at least (2|two) nodes|no ready, schedulable nodes
 - id: system-pods
@@ -58,13 +58,13 @@
   symptom: (?i)nodes should be ready|not ready nodes|Unschedulable nodes
 - id: pending-pods
   doctor: at-start
-  fault: other pods in the cluster have no node
+  fault: other pods in the cluster are unschedulable
   advice: delete the pods, or add capacity
   specs: SchedulerPredicates .*(resource limits|if not matching)
 - id: pressure
   doctor: always
   with-warnings: true
-  fault: nodes are short of disk space, memory, or processes
+  fault: nodes are short of disk space, memory, or PIDs
   advice: free them on the node
   symptom: 'Evicted|had condition: \['
 - id: room
@@ -76,7 +76,7 @@
   unless: \[sig-scheduling\]
 - id: windows
   doctor: at-start
-  fault: Windows nodes take test pods
+  fault: test pods can be scheduled on Windows nodes
   advice: taint them, for example with `kubectl taint node NAME os=windows:NoSchedule`
   symptom: no match(ing manifest)? for (platform|windows)|hcsshim
   is-root: true

@@ -43,7 +43,7 @@
   - {ask: "GET v1/~/pods/ends/log?container=passes", like: '(?m)^end$'}
   each:
     status:
-      fault: kubelets do not report how containers have ended
+      fault: kubelets do not report the termination state of containers
       specs: a container that exits|an terminated reason|if init containers fail|termination message from log|Job .*fail
       expect:
       - ask: GET v1/~/pods/ends
@@ -57,7 +57,7 @@
       specs: termination message from log
       expect: [{ask: GET v1/~/pods/ends, at: /status/containerStatuses/0/state/terminated/message, like: reason, otherwise: the message is $GOT}]
     message-path:
-      fault: a termination message at another path than the usual one is lost
+      fault: a termination message at a custom path is lost
       specs: if TerminationMessagePath
       expect: [{ask: GET v1/~/pods/ends, has: {status: {containerStatuses: [{name: passes, state: {terminated: {message: bye}}}]}}}]
     errors:
@@ -73,7 +73,7 @@
       specs: in volume .*as non-root
       expect: [{ask: "GET v1/~/pods/ends/log?container=passes", like: read content}]
     folders:
-      fault: only root can enter the folders in volumes
+      fault: only root can enter the directories in volumes
       advice: set the umask of the kubelet to 0022
       specs: with mappings as non-root
       expect: [{ask: "GET v1/~/pods/ends/log?container=passes", like: below content}]
@@ -123,7 +123,7 @@
 
 - id: failing-readiness
   scope: one-node
-  fault: containers get ready although their readiness probe has not passed
+  fault: containers become ready although their readiness probe has not passed
   advice: check the exit statuses that the container runtime reports, and mutating admission policies
   specs: with readiness probe|StatefulSet .*unhealthy
   only-explains: true
@@ -155,7 +155,7 @@
   expect: [{ask: GET v1/~/pods/target, has: {status: {containerStatuses: [{name: agnhost, ready: false}]}}}]
 - id: pods-deleted
   scope: one-node
-  fault: deleted pods do not go away
+  fault: deleted pods are stuck terminating
   advice: check their finalizers, the kubelet log, and whether the runtime and the network plugin can remove pods
   specs: should be submitted and removed|delete a collection of pods
   symptom: (?i)expected pod to not be found|wait for pod \S+ to disappear|failed to observe pod deletion|pod \S+ was not deleted

@@ -7,7 +7,7 @@
   symptom: (?i)pod .*fail
   unless: evicted|unsafe|\[sig-scheduling\]|should (not|reject)
 - id: node-full
-  fault: a node had no place for a pod that a spec has bound to it
+  fault: a node had no pod capacity for a pod that a spec bound to it
   advice: run fewer specs at once, raise `maxPods` of the kubelets, or remove other workloads
   holds-up: true
   symptom: (?i)pod .*fail|OutOfpods
@@ -78,21 +78,21 @@
   specs: SchedulerPreemption.*(validates|PreemptionExecutionPath)
 - id: taint-evictions
   fault: pods are not evicted from nodes with a NoExecute taint
-  advice: check `taint-eviction-controller` in `--controllers` of kube-controller-manager, and programs that remove taints
+  advice: check `taint-eviction-controller` in `--controllers` of kube-controller-manager, and controllers that remove taints
   symptom: Failed to evict all Pods
 - id: objects-observed
   kubernetes-only: true
-  fault: a controller has not looked at its object
+  fault: a controller has not reconciled its object
   advice: check `--controllers` of kube-controller-manager, and its log
   holds-up: true
   unless: API operations|Status endpoints
 - id: objects-deleted
   kubernetes-only: true
-  fault: deleted objects do not go away
+  fault: deleted objects are stuck terminating
   advice: check the controller of each finalizer; for a pod without one, its kubelet and the container runtime
   holds-up: true
 - id: namespaces-deleted
-  fault: a deleted namespace does not go away
+  fault: a deleted namespace is stuck terminating
   advice: check its conditions; if it has none, the controller `namespace` in kube-controller-manager
   holds-up: true
   specs: NamespaceDeletion|removed when a namespace is deleted

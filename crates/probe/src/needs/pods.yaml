@@ -49,7 +49,7 @@
     otherwise: "expected the modes 777 and 666, got: $GOT"
 - id: tmpfs
   scope: each-node
-  fault: emptyDir volumes in memory are no tmpfs
+  fault: emptyDir volumes in memory are not tmpfs
   advice: check the mounts of the kubelet, and the container runtime
   specs: EmptyDir volumes .*tmpfs
   expect: [{run: "grep ' /try/memory ' /proc/mounts", like: " tmpfs ", otherwise: "the mount is: $GOT"}]
@@ -71,7 +71,7 @@
 - id: pod-fields
   scope: each-node
   fault: the downward API does not give containers the fields of their pod
-  advice: check the kubelet, and programs that copy pods into another cluster
+  advice: check the kubelet, and controllers that copy pods into another cluster
   specs: Downward API should provide pod
   only-explains: true
   expect:
@@ -87,7 +87,7 @@
 - id: node-labels
   scope: one-node
   fault: nodes lack the label kubernetes.io/hostname
-  advice: check programs and policies that change the labels of nodes
+  advice: check controllers and policies that change the labels of nodes
   specs: Granular Checks|minTolerationSeconds
   only-explains: true
   given: [{ask: GET v1/nodes/$NODE, is-final: true}]
@@ -129,7 +129,7 @@
   expect: [{run: hostname, like: ^pod-\d+$, otherwise: the name is $GOT}]
 - id: capabilities
   scope: each-node
-  fault: ordinary containers have other capabilities than usual
+  fault: ordinary containers have non-default capabilities
   advice: check the default capabilities of the container runtime
   specs: as unprivileged when false
   # Bit 12 is NET_ADMIN.

@@ -13,7 +13,7 @@
         has: {kind: APIGroupDiscoveryList}
         is-final: true
     tables:
-      fault: the API server does not get the header Accept as it was sent
+      fault: the Accept header is changed on its way to the API server
       specs: Table transformation
       expect:
       - {ask: GET v1/~/configmaps/data, headers: {Accept: "application/json;as=Table;v=v1;g=meta.k8s.io"}, has: {kind: Table}, is-final: true}
@@ -56,7 +56,7 @@
       only-explains: true
       expect: [{ask: "GET v1/~/configmaps?limit=1", at: /metadata/remainingItemCount, is-final: true, otherwise: remainingItemCount is missing}]
     history:
-      fault: watches cannot begin at an earlier version
+      fault: watches cannot start at an earlier resourceVersion
       advice: check the storage of the API server, and how often it is compacted
       specs: Watchers should (be able to|receive events)
       symptom: too old resource version|resourceVersion for the provided \w+ is too old|continue parameter is too old

@@ -49,7 +49,7 @@
   - {pod: host-$INDEX, run: echo hostname | nc -u -w 1 $HOST_IP $PORT, like: ^ports-, otherwise: "over UDP, $NODE gets $GOT"}
 - id: host-port-addresses
   scope: one-node
-  fault: host ports do not keep to the address that they are bound to
+  fault: host ports ignore their hostIP
   advice: check that the network plugin honours hostIP, also 127.0.0.1, which needs `snat` of portmap and route_localnet
   specs: HostPort validates
   only-explains: true
@@ -126,8 +126,8 @@
 - id: own-endpoints
   since: 34
   scope: one-node
-  fault: Services do not use EndpointSlices that a client has made
-  advice: check kube-proxy or its replacement, and programs that change or copy EndpointSlices
+  fault: Services do not use EndpointSlices that a client created
+  advice: check kube-proxy or its replacement, and controllers that change or copy EndpointSlices
   specs: in multiple EndpointSlices
   given:
   - {run: "case $POD_IP in *:*) echo IPv6;; *) echo IPv4;; esac", keep: FAMILY}

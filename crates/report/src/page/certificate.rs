@@ -56,7 +56,7 @@ pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
         problem.findings.iter().any(|finding| links.contains_key(finding.as_str()))
     };
     html! {
-        p { "This run has only a part of the required tests. " code { "multibeam verify" } " lists what is missing." }
+        p { "This run includes only some of the required tests. " code { "multibeam verify" } " lists what is missing." }
         @for problem in problems.filter(has_failed) { (one(None, problem, false, links)) }
         (others(run))
     }

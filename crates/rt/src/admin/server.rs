@@ -38,7 +38,7 @@ pub(super) async fn serve(listener: TcpListener, pages: Pages, mut end: oneshot:
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => {
-            tracing::error!(%error, "cannot serve the admin pages");
+            tracing::error!(%error, "cannot serve the admin endpoints");
             return;
         }
     };
@@ -77,7 +77,7 @@ async fn converse(stream: TcpStream, pages: Pages, shutdown: Watcher) {
         .max_buf_size(limits::ADMIN_REQUEST_BYTES)
         .serve_connection(TokioIo::new(stream), answer);
     if let Err(error) = shutdown.watch(connection).await {
-        tracing::debug!(%error, "a connection to the admin pages broke");
+        tracing::debug!(%error, "a connection to the admin endpoints broke");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The admin pages, requested as a probe or a scraper does it.
+//! The admin endpoints, requested as a probe or a scraper does it.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -123,7 +123,7 @@ async fn without_a_certificate_of_the_authority_nobody_gets_in() {
         key: other.path().join("worker-blue.key"),
     };
     let error = Credentials::read(&stranger).unwrap_err();
-    assert!(error.to_string().contains("another authority issued it"));
+    assert!(error.to_string().contains("a different CA issued it"));
     let tls = ClientTlsConfig::new()
         .ca_certificate(Certificate::from_pem(std::fs::read(&stranger.authority).unwrap()))
         .identity(tonic::transport::Identity::from_pem(

@@ -61,7 +61,7 @@ pub(super) fn resolve(
             let Some(at) = &entry.name else { continue };
             let name = out.write(at, row, index);
             if !is_plain(&name) {
-                let message = format!("a cluster cannot be called {}", quote(&name));
+                let message = format!("a cluster cannot be named {}", quote(&name));
                 out.once(Code::BadName, at.span, message, Some(PLAIN_RULE.to_owned()));
                 continue;
             }
@@ -77,7 +77,7 @@ pub(super) fn resolve(
             let kubeconfig = path(&entry.kubeconfig, "kubeconfig");
             let context = path(&entry.context, "context");
             if let Some(first) = here.get(&name) {
-                let message = format!("the target has two clusters called {}", quote(&name));
+                let message = format!("the target has two clusters named {}", quote(&name));
                 let hint = if first.start == at.span.start {
                     "put ${cluster.index} into the name".to_owned()
                 } else {
@@ -177,7 +177,7 @@ impl Bindings {
         let written_once = first.start == at.span.start;
         let line = first.start.line;
         let (message, hint) = if *other != access {
-            let message = format!("two different clusters are called {}", quote(name));
+            let message = format!("two different clusters are named {}", quote(name));
             let hint = if written_once {
                 "put the axis that the kubeconfig depends on into the name".to_owned()
             } else {

@@ -30,7 +30,7 @@ impl Mode {
     }
 
     fn refuse(self, key: &str, span: Span, out: &mut Writer<'_, '_>) {
-        let message = format!("{key} selects other specs than --mode {self}");
+        let message = format!("{key} selects different specs than --mode {self}");
         let hint = format!("remove either {key} or --mode");
         out.once(Code::ModeConflict, span, message, Some(hint));
     }

@@ -170,7 +170,8 @@ fn patterns(
             continue;
         }
         if text.trim().is_empty() {
-            let message = format!("suite.{key}: a pattern of blanks matches nearly every spec");
+            let message =
+                format!("suite.{key}: a whitespace-only pattern matches nearly every spec");
             out.once(Code::BadPattern, template.span, message, Some("remove it".to_owned()));
         } else if let Err(error) = pattern::check(&text) {
             let message = format!("suite.{key}: not a Go regular expression: {}", error.message);
@@ -191,7 +192,7 @@ fn patterns(
         } else if key == "skip" && pattern::matches_everything(&text) {
             let message = format!("suite.skip: {} matches every spec", quote(&text));
             let hint =
-                "remove the part that matches an empty text, such as a | with nothing beside it";
+                "remove the part that matches the empty string, such as a | with nothing beside it";
             out.once(Code::BadPattern, template.span, message, Some(hint.to_owned()));
         } else if let Some((from, tag)) = pattern::unescaped_tag(&text) {
             let message = format!("suite.{key}: {tag} matches any one of its letters, not the tag");

@@ -46,7 +46,8 @@ pub(crate) static CLUSTER: Object = Object {
         optional(
             "count",
             Ty::Int { min: 1, max: MAX_CLUSTERS as i64 },
-            "How many clusters this entry stands for. Their names must contain ${cluster.index}, which counts them from 1. Default 1.",
+            "Number of clusters that this entry expands to. Their names must contain ${cluster.index}, which \
+             starts at 1. Default 1.",
         ),
         optional(
             "processes",

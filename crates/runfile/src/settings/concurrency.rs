@@ -12,14 +12,18 @@ const SOME: Ty = Ty::Int { min: 1, max: (MAX_PROCESSES * MAX_WORKERS) as i64 };
 
 static RULE: Object = Object {
     name: "a rule of concurrency",
-    doc: "A limit on how many of some specs run at once.",
+    doc: "A concurrency limit for specs that match a tag.",
     fields: &[
         required(
             "match",
             Ty::Text,
             "Text in the full name of a spec, or one of its labels, such as \"[Feature:Volumes]\". It is not a regular expression.",
         ),
-        required("atOnce", SOME, "How many of these specs can run on one cluster at once."),
+        required(
+            "atOnce",
+            SOME,
+            "Maximum number of matching specs that run concurrently on one cluster.",
+        ),
     ],
     extra: None,
 };
@@ -28,12 +32,13 @@ static RULE_TY: Ty = Ty::Object(&RULE);
 
 pub(crate) static CONCURRENCY: Object = Object {
     name: "concurrency",
-    doc: "How much can run on a cluster at once. Serial specs always run alone.",
+    doc: "Concurrency limits per cluster. Serial specs always run alone.",
     fields: &[
         optional(
             "perCluster",
             SOME,
-            "Most suite processes on one cluster, even if its workers offer more. Default: as many as they offer.",
+            "Maximum number of suite processes per cluster, even if its workers offer more. Default: as many \
+             as they offer.",
         ),
         optional(
             "adaptive",
@@ -43,13 +48,13 @@ pub(crate) static CONCURRENCY: Object = Object {
         optional(
             "byTag",
             Ty::List { item: &RULE_TY, min: 0 },
-            "Limits on how many of some specs can run on one cluster at once. All rules that match apply.",
+            "Concurrency limits for specs that match a tag. All rules that match apply.",
         ),
     ],
     extra: None,
 };
 
-/// How much can run on a cluster at once.
+/// Concurrency limits per cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Concurrency {

@@ -10,23 +10,24 @@ use crate::template::{Row, Scope};
 
 pub(crate) static IMAGES: Object = Object {
     name: "images",
-    doc: "Where the images of the specs come from.",
+    doc: "Registry settings for test images.",
     fields: &[
         optional(
             "mirror",
             Ty::Text,
-            "A registry with copies of the images, as `multibeam images mirror` makes them. Default: the registries of Kubernetes.",
+            "A registry mirror, as populated by `multibeam images mirror`. Default: the upstream registries.",
         ),
         optional(
             "dockerConfig",
             Ty::Text,
-            "A file with logins to registries, as `docker login` writes it. The suite gives them to its pods. Relative to the run file; workers on other hosts need it at the same path. Default: no logins.",
+            "A Docker config file with registry credentials, which the suite passes to its pods. Relative to \
+             the run file; workers on other hosts need it at the same path. Default: none.",
         ),
     ],
     extra: None,
 };
 
-/// Where the images of the specs come from.
+/// Registry settings for test images.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Images {

@@ -44,7 +44,7 @@ pub const MIN_HEARTBEATS_PER_LEASE: u32 = 3;
 
 pub(crate) static LIMITS: Object = Object {
     name: "limits",
-    doc: "How long to wait, how often to retry, and how much output to keep.",
+    doc: "Timeouts, retries, and output limits.",
     fields: &[
         optional(
             "grace",
@@ -54,12 +54,14 @@ pub(crate) static LIMITS: Object = Object {
         optional(
             "attempts",
             Ty::Int { min: 1, max: 5 },
-            "How often a group of specs is started at most if attempts are lost. There are fewer attempts if the API server is lost twice, or if a spec hangs. A failed spec is retried only with flake attempts. Default 3.",
+            "Maximum attempts for a group of specs when its process, worker, or cluster is lost. There are \
+             fewer attempts if the API server is lost twice, or if a spec hangs. A failed spec is retried \
+             only with flake attempts. Default 3.",
         ),
         optional(
             "lease",
             Ty::Duration { min: HumanDuration::from_secs(10), max: HOUR },
-            "How long a worker that does not answer keeps its specs. Default 60s.",
+            "How long an unresponsive worker keeps its specs. Default 60s.",
         ),
         optional(
             "heartbeat",
@@ -69,7 +71,7 @@ pub(crate) static LIMITS: Object = Object {
         optional(
             "clusterUnreadyGiveUp",
             Ty::Duration { min: SECOND, max: DAY },
-            "Give up a cluster whose API server has not answered for this long. Default 5m.",
+            "Stop using a cluster whose API server has been unreachable for this long. Default 5m.",
         ),
         optional(
             "noWorkerGiveUp",
@@ -85,7 +87,7 @@ pub(crate) static LIMITS: Object = Object {
     extra: None,
 };
 
-/// How long to wait, how often to retry, and how much output to keep.
+/// Timeouts, retries, and output limits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Limits {

@@ -19,7 +19,7 @@ const fn axis_rule() -> KeyRule {
     KeyRule {
         what: "a matrix axis",
         pattern: "^[A-Za-z][A-Za-z0-9_-]{0,62}$",
-        rule: "up to 63 letters, digits, dashes, and underscores, beginning with a letter",
+        rule: "up to 63 letters, digits, dashes, and underscores, starting with a letter",
         allows: crate::name::is_axis,
     }
 }
@@ -43,12 +43,12 @@ pub(crate) static MATRIX: Object = Object {
         optional(
             "include",
             Ty::List { item: &ROW_TY, min: 0 },
-            "More rows. Each must name every axis.",
+            "Additional rows. Each must name every axis.",
         ),
         optional(
             "exclude",
             Ty::List { item: &ROW_TY, min: 0 },
-            "Rows to leave out: all that have these values.",
+            "Exclude all rows that have these values.",
         ),
     ],
     extra: Some(&AXIS),

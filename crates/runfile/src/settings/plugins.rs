@@ -43,12 +43,14 @@ static PLUGIN: Object = Object {
         optional(
             "namespace",
             Ty::Text,
-            "An existing namespace, with the service account and the Secrets that the plugin needs. Default: one that is made for the run, and removed with it.",
+            "An existing namespace, with the service account and the Secrets that the plugin needs. Default: \
+             a temporary namespace for the run.",
         ),
         optional(
             "sidecarImage",
             Ty::Text,
-            "An image with busybox, which hands over the results. Default: the busybox of Kubernetes' own tests, from images.mirror if there is one.",
+            "An image with busybox, for the sidecar that collects the results. Default: Kubernetes' e2e \
+             busybox image, from images.mirror if there is one.",
         ),
     ],
     extra: None,

@@ -13,7 +13,7 @@ use super::{LABELS, TEXT, unit};
 
 static NODES: Object = Object {
     name: "nodeSelector",
-    doc: "Labels of the nodes that the pods may run on.",
+    doc: "Node selector for the pods.",
     fields: &[],
     extra: Some(&LABELS),
 };
@@ -25,7 +25,7 @@ pub(crate) static PODS: Object = Object {
         optional(
             "image",
             Ty::Text,
-            "Image with the suite. Without a tag, it gets that of the cluster's release. Default \"registry.k8s.io/conformance\".",
+            "Image with the suite. The default tag is the cluster's release. Default \"registry.k8s.io/conformance\".",
         ),
         optional(
             "suite",
@@ -35,24 +35,21 @@ pub(crate) static PODS: Object = Object {
         optional(
             "namespace",
             Ty::Text,
-            "An existing namespace, prepared with `multibeam init --example pods`. Default: one that is made for the run, and removed with it.",
+            "An existing namespace, prepared with `multibeam init --example pods`. Default: a temporary \
+             namespace for the run.",
         ),
-        optional(
-            "nodeSelector",
-            Ty::Object(&NODES),
-            "Labels of the nodes that the pods may run on.",
-        ),
+        optional("nodeSelector", Ty::Object(&NODES), "Node selector for the pods."),
         optional(
             "pullSecrets",
             Ty::List { item: &TEXT, min: 0 },
-            "Secrets in the existing namespace with logins for the registry of the image.",
+            "Image pull secrets in the existing namespace.",
         ),
         optional("cpu", Ty::Scalar, "CPU request of each pod. Default 100m."),
-        optional("memory", Ty::Text, "Memory that each pod requests. Default 512Mi."),
+        optional("memory", Ty::Text, "Memory request of each pod. Default 512Mi."),
         optional(
             "program",
             Ty::Text,
-            "Path of the multibeam program for the pods, if their nodes have another architecture than this machine. Default: the running program.",
+            "Path of a multibeam binary for nodes with a different architecture. Default: the running binary.",
         ),
         optional(
             "patience",
@@ -60,7 +57,7 @@ pub(crate) static PODS: Object = Object {
                 min: HumanDuration::from_secs(30),
                 max: HumanDuration::from_secs(86_400),
             },
-            "How long the pods wait for somebody who resumes the run. After that, they remove themselves. Default 10m.",
+            "How long the pods wait for `multibeam run --resume` before they delete themselves. Default 10m.",
         ),
     ],
     extra: None,
@@ -146,7 +143,7 @@ fn check_namespace(name: &str, at: Span, sink: &mut Sink<'_>) {
         && name.ends_with(plain)
         && name.chars().all(|c| plain(c) || c == '-');
     if !valid && !name.is_empty() {
-        let message = format!("a namespace cannot be called {}", quote(name));
+        let message = format!("a namespace cannot be named {}", quote(name));
         let hint = "up to 63 lower-case letters, digits, and dashes, with no dash at either end";
         sink.error(Code::BadName, at, message, Some(hint.to_owned()));
     }

@@ -18,7 +18,7 @@ pub(crate) static RESULTS: Object = Object {
         optional(
             "dir",
             Ty::Text,
-            "Directory in which each run gets its own. Relative to the run file. Default \"results\".",
+            "Results directory, with one subdirectory per run. Relative to the run file. Default \"results\".",
         ),
         optional(
             "matrixJUnit",

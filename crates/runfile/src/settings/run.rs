@@ -67,7 +67,8 @@ pub(crate) static RUN: Object = Object {
         optional(
             "certified",
             Ty::Bool,
-            "Whether the results are to be submitted. Refuses what would make them differ from a plain run (skips, label filters that exclude specs, specs focused in code), and warns about flake attempts. Default false.",
+            "Whether the run is for certification. Rejects skips, label filters that exclude specs, and \
+             specs focused in code, and warns about flake attempts. Default false.",
         ),
         optional(
             "seed",
@@ -82,17 +83,20 @@ pub(crate) static RUN: Object = Object {
         optional(
             "skipIdleWaits",
             Ty::Bool,
-            "Whether placeholder pods end the minute that some of Kubernetes' serial specs wait for nothing. Not allowed in a certified run. Default false.",
+            "Whether to skip the one-minute idle wait in some of Kubernetes' serial specs, using placeholder \
+             pods. Not allowed in a certified run. Default false.",
         ),
         optional(
             "probe",
             Ty::Choice(&["warn", "require", "off"]),
-            "What the probe of the clusters does for Kubernetes' suite: warn of faults, end the run at one (--require-ready), or nothing (--no-probe). Default warn.",
+            "Action when the cluster probe fails, for Kubernetes' suite: warn, or require to stop the run \
+             (--require-ready). off disables the probe (--no-probe). Default warn.",
         ),
         optional(
             "keepArguments",
             Ty::Bool,
-            "Whether to run Kubernetes' suite as ginkgo would: without checks of the cluster, a wait for its nodes, or flags about them, and with [Disruptive] specs beside others. Default false.",
+            "Whether to run Kubernetes' suite as ginkgo would: no cluster checks, no wait for nodes, no \
+             added node flags, and [Disruptive] specs run in parallel. Default false.",
         ),
         optional(
             "notes",
@@ -102,17 +106,17 @@ pub(crate) static RUN: Object = Object {
         optional(
             "repeat",
             Ty::Int { min: 2, max: MAX_TARGETS as i64 },
-            "How often all specs run, to show how often each fails. Default: once.",
+            "Number of times to run all specs, to measure their failure rates. Default: once.",
         ),
         optional(
             "confirmFailures",
             Ty::Bool,
-            "Whether each failed spec runs three more times alone at the end. Default false.",
+            "Whether to retry each failed spec three times in isolation after the run. Default false.",
         ),
         optional(
             "confirmSpecs",
             Ty::Int { min: 1, max: MAX_CONFIRM_SPECS as i64 },
-            "With confirmFailures: how many failed specs run again. Default 10.",
+            "With confirmFailures: maximum number of specs to retry. Default 10.",
         ),
         optional(
             "confirmTimeout",
@@ -120,28 +124,26 @@ pub(crate) static RUN: Object = Object {
                 min: HumanDuration::from_secs(0),
                 max: HumanDuration::from_secs(30 * 86_400),
             },
-            "With confirmFailures: how long that may take. Default 15m.",
+            "With confirmFailures: time limit for all retries. Default 15m.",
         ),
         optional(
             "shard",
             Ty::Text,
-            "The part of the specs to run, such as 2/4. Default: $MULTIBEAM_SHARD, or else all.",
+            "The shard to run, such as 2/4. Default: $MULTIBEAM_SHARD, or else all.",
         ),
         optional(
             "durations",
             Ty::Text,
-            "A file with the durations by which shards are divided, relative to the run file. Default: $MULTIBEAM_DURATIONS.",
+            "A file of spec durations for balancing shards, relative to the run file. \
+             Default: $MULTIBEAM_DURATIONS.",
         ),
         optional(
             "reportDir",
             Ty::Text,
-            "A directory that also gets junit_01.xml, and all that the suite writes to its own --report-dir. Relative to the run file.",
+            "An additional directory for junit_01.xml, and for the files that the suite writes to its own \
+             --report-dir. Relative to the run file.",
         ),
-        optional(
-            "reportPrefix",
-            Ty::Text,
-            "With reportDir: what comes before 01 in the name of the JUnit file.",
-        ),
+        optional("reportPrefix", Ty::Text, "With reportDir: the PREFIX in junit_PREFIX01.xml."),
         optional(
             "snapshot",
             Ty::Bool,
@@ -150,19 +152,17 @@ pub(crate) static RUN: Object = Object {
         optional(
             "journalPod",
             Ty::Text,
-            "With snapshot: the image of privileged pods that read the journals which kubelets do not offer. An empty text is the suite's busybox. Default: no such pods.",
+            "With snapshot: the image for privileged pods that read node journals if the kubelet does not \
+             expose them. An empty string means the suite's busybox. Default: no such pods.",
         ),
         optional("specTimeout", Ty::Object(&SPEC_TIMEOUT), "When a spec counts as hung."),
-        optional("concurrency", Ty::Object(&CONCURRENCY), "How much can run on a cluster at once."),
-        optional(
-            "limits",
-            Ty::Object(&LIMITS),
-            "How long to wait, how often to retry, and how much output to keep.",
-        ),
+        optional("concurrency", Ty::Object(&CONCURRENCY), "Concurrency limits per cluster."),
+        optional("limits", Ty::Object(&LIMITS), "Timeouts, retries, and output limits."),
         optional(
             "cleanup",
             Ty::Choice(&["auto", "off"]),
-            "Whether to remove what a killed spec left in the cluster before its group is run again there. Default auto.",
+            "Whether to delete a killed spec's leftover resources before its group runs again on that \
+             cluster. Default auto.",
         ),
         optional(
             "pods",
@@ -175,7 +175,7 @@ pub(crate) static RUN: Object = Object {
             Ty::Object(&COVERAGE),
             "Measures which operations of the Kubernetes API the specs use.",
         ),
-        optional("images", Ty::Object(&IMAGES), "Where the images of the specs come from."),
+        optional("images", Ty::Object(&IMAGES), "Registry settings for test images."),
         optional(
             "suite",
             Ty::Object(&SUITE),
@@ -194,7 +194,7 @@ pub(crate) static RUN: Object = Object {
         required(
             "targets",
             Ty::List { item: &TARGET_TY, min: 1 },
-            "What to certify: one or more targets, each with its clusters.",
+            "The systems under test: one or more targets, each with its clusters.",
         ),
     ],
     extra: None,
@@ -230,10 +230,10 @@ pub struct RunFile {
     pub fail_fast: bool,
     /// When a spec counts as hung.
     pub spec_timeouts: SpecTimeouts,
-    /// How much can run on a cluster at once.
+    /// Concurrency limits per cluster.
     #[serde(default)]
     pub concurrency: Concurrency,
-    /// How long to wait, how often to retry, and how much output to keep.
+    /// Timeouts, retries, and output limits.
     pub limits: Limits,
     /// Whether to remove what killed specs leave in a cluster.
     pub cleanup: Cleanup,
@@ -242,7 +242,7 @@ pub struct RunFile {
     pub pods: Option<Pods>,
     /// Where reports are written.
     pub results: Results,
-    /// Where the images of the specs come from.
+    /// Registry settings for test images.
     #[serde(default, skip_serializing_if = "Images::is_usual")]
     pub images: Images,
     /// Where the audit events of the clusters are; `None` if API coverage is not measured.
@@ -357,7 +357,7 @@ fn name(node: &Node, sink: &mut Sink<'_>) -> String {
     };
     let name = template.expand(&Row::new(), 0);
     if !is_plain(&name) {
-        let message = format!("a run cannot be called {}", quote(&name));
+        let message = format!("a run cannot be named {}", quote(&name));
         sink.error(Code::BadName, template.span, message, Some(PLAIN_RULE.to_owned()));
     }
     name

@@ -19,7 +19,7 @@ pub(super) static ENV: Extra = Extra {
     keys: KeyRule {
         what: "an environment variable",
         pattern: "^[A-Za-z_][A-Za-z0-9_]{0,127}$",
-        rule: "letters, digits, and underscores, not beginning with a digit",
+        rule: "letters, digits, and underscores, not starting with a digit",
         allows: crate::name::is_variable,
     },
     value: Ty::Scalar,

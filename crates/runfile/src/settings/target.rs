@@ -18,7 +18,7 @@ static CLUSTER_TY: Ty = Ty::Object(&CLUSTER);
 
 static LABEL_MAP: Object = Object {
     name: "labels",
-    doc: "What sets a target apart, such as kubernetes, cni, or kube-proxy. Comparisons use labels to explain differences.",
+    doc: "Labels that distinguish a target, such as kubernetes, cni, or kube-proxy. Comparisons use labels to explain differences.",
     fields: &[],
     extra: Some(&LABELS),
 };
@@ -27,7 +27,7 @@ pub(crate) const LABELS_TY: Ty = Ty::Object(&LABEL_MAP);
 
 pub(crate) static TARGET: Object = Object {
     name: "a target",
-    doc: "One thing to certify, or many with a matrix. Each target gives one e2e.log and one junit_01.xml.",
+    doc: "One system under test, or many with a matrix. Each target produces one e2e.log and one junit_01.xml.",
     fields: &[
         required(
             "name",
@@ -37,7 +37,8 @@ pub(crate) static TARGET: Object = Object {
         optional(
             "labels",
             LABELS_TY,
-            "What sets the target apart, such as kubernetes: \"1.36\", cni: cilium, or kube-proxy: ipvs. Comparisons use labels to explain differences. Every axis of the matrix is also a label.",
+            "Labels that distinguish the target, such as kubernetes: \"1.36\", cni: cilium, or kube-proxy: \
+             ipvs. Comparisons use labels to explain differences. Every axis of the matrix is also a label.",
         ),
         optional(
             "matrix",

@@ -63,7 +63,7 @@ impl ReportDir {
             )));
         }
         fs::create_dir_all(&self.path).map_err(|error| {
-            let what = format!("cannot make the report directory {}", self.path.display());
+            let what = format!("cannot create the report directory {}", self.path.display());
             Error::new(ErrorKind::of_directory(&error), what).caused_by(error)
         })
     }

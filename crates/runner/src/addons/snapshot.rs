@@ -168,7 +168,7 @@ pub async fn take(
 ) -> Result<bool, Error> {
     if fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some()) {
         return Err(Error::input(format!("{} is not empty", directory.display()))
-            .hint("each snapshot needs a directory of its own"));
+            .hint("each snapshot needs its own directory"));
     }
     let since = Timestamp::now() - jiff::SignedDuration::from_hours(1);
     let stop = stop.shared();

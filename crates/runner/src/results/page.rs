@@ -79,7 +79,7 @@ pub(crate) fn finish(
         }
         Err(error) => {
             let _ = notices.announce(error);
-            notices.note("the run has no page (hint: `multibeam report` writes it)");
+            notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
             Written::read(&found.clone().with_plugins(), None)
         }
     };

@@ -125,7 +125,7 @@ impl Plan {
 
     pub(super) fn announce(&self, notices: &Notices) {
         notices.info(format_args!(
-            "running {} of {} again alone, {TRIES} times each, for at most {}",
+            "retrying {} of {} in isolation, {TRIES} times each, for at most {}",
             self.round.len(),
             count(self.all.len(), "failed spec"),
             short(self.limit)

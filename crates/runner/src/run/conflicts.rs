@@ -75,15 +75,11 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "--mode cannot select the specs of this run",
             "give it a run file or a selection",
         ),
-        (
-            is_shard && run.is_rerun,
-            "a run of earlier failures cannot be divided",
-            "leave out --shard",
-        ),
+        (is_shard && run.is_rerun, "a rerun cannot be sharded", "leave out --shard"),
         (
             is_shard && run.has_plugins,
             "plugins cannot run in a shard",
-            "give them a job of their own",
+            "run them in a separate job",
         ),
         (
             run.is_dry && (is_shard || has_reports),
@@ -98,7 +94,7 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
         (
             repeats && (is_shard || run.has_plugins || run.is_dry),
             "--repeat does not work with shards, plugins, or a dry run",
-            "give the rounds a run of their own",
+            "use a separate run for --repeat",
         ),
         (
             repeats && confirms,

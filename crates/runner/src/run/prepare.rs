@@ -85,7 +85,7 @@ fn continue_on_service(run: &mut Resolved, stored: Option<Request>) -> Result<()
     // Whoever has submitted the run must not choose where this program writes.
     if first.options.reports().is_some() && run.request.options.reports().is_none() {
         run.notices
-            .warn("the run began with --report-dir, which is not filled unless it is given again");
+            .warn("the run was started with --report-dir; pass it again to write reports there");
     }
     first.options.set_reports(None);
     run.continue_with(first, is_whole)

@@ -305,7 +305,7 @@ fn beyond_specs(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
     for test in target.tests.iter().filter(|test| test.has_failed() && !is_spec(test)) {
         let then =
             if is_failed_suite_node(test) { ", so all specs of its target run again" } else { "" };
-        notices.warn(format_args!("{} also failed, but is no spec{then}", test.name));
+        notices.warn(format_args!("{} also failed, but is not a spec{then}", test.name));
         lacks.extend(is_plugin_test(&test.name).then(|| format!("{} failed", test.name)));
     }
     if !names_all_specs(target) {

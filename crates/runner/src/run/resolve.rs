@@ -268,7 +268,9 @@ impl Resolved {
             return Err(cannot_change(&list(&too_late)));
         }
         for flag in too_late {
-            self.notices.warn(format_args!("{flag} has no effect: a run is resumed as it began"));
+            self.notices.warn(format_args!(
+                "{flag} has no effect: a resumed run keeps its original settings"
+            ));
         }
         first.options = given.or(&first.options)?;
         first.criteria.notes = self.request.criteria.notes.take().or(first.criteria.notes);
@@ -285,8 +287,8 @@ impl Resolved {
 }
 
 fn cannot_change(flags: &str) -> Error {
-    Error::input(format!("{flags} cannot change a run that has begun"))
-        .hint("it is resumed as it began")
+    Error::input(format!("{flags} cannot change a run that has already started"))
+        .hint("a resumed run keeps its original settings")
 }
 
 /// Names the settings that have no effect on services.

@@ -25,7 +25,7 @@ pub fn security(tls: &Tls) -> Result<Security, Error> {
     }
     let (Some(authority), Some(certificate), Some(key)) = (&tls.ca, &tls.cert, &tls.key) else {
         return Err(Error::input("expected --ca, --cert, and --key").hint(
-            "`multibeam pki` makes them; on loopback addresses, --plaintext works without them",
+            "`multibeam pki` generates them; on loopback addresses, --plaintext works without them",
         ));
     };
     let files = PemFiles {
@@ -87,7 +87,7 @@ pub async fn coordinators(
 /// What to do about a coordinator that does not answer.
 fn hint(status: &Status, plaintext: bool) -> String {
     if is_of_another_name(status) {
-        return "issue a certificate for this name with `multibeam pki issue coordinator --host NAME`, or use a name from the present certificate in --endpoint".to_owned();
+        return "issue a certificate for this name with `multibeam pki issue coordinator --host NAME`, or use a name from the current certificate in --endpoint".to_owned();
     }
     let mode = if plaintext { "without TLS" } else { "with TLS" };
     format!("is `multibeam coordinator` running there, {mode}?")

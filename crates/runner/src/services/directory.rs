@@ -22,7 +22,7 @@ pub(crate) fn create(results: &Path, name: &str) -> Result<Owner, Error> {
         .and_then(|owner| fs::write(directory.title(), name).map(|()| owner));
     made.map_err(|error| {
         remove(&directory);
-        let what = format!("cannot make a directory in {}", results.display());
+        let what = format!("cannot create a directory in {}", results.display());
         Error::new(ErrorKind::of_directory(&error), what).caused_by(error)
     })
 }

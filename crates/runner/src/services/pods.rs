@@ -82,7 +82,9 @@ struct Member {
 enum Unconnected {
     #[error(transparent)]
     Pod(#[from] PodError),
-    #[error("its pod is gone ({0}), and a new one would disturb the serial specs on its cluster")]
+    #[error(
+        "its pod no longer exists ({0}), and a new one would disturb the serial specs on its cluster"
+    )]
     NotNow(String),
 }
 

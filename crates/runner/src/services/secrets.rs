@@ -34,8 +34,10 @@ pub(crate) fn encrypted_text(text: &str, notices: &Notices) -> String {
 /// When this user has another key, or none.
 pub(crate) fn decrypted_text(stored: &str) -> Result<String, Error> {
     kept_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED)?)).ok_or_else(|| {
-        Error::input("cannot decrypt it")
-            .hint(format!("copy {} from where the run began", shown_key_file().display()))
+        Error::input("cannot decrypt it").hint(format!(
+            "copy {} from the machine that started the run",
+            shown_key_file().display()
+        ))
     })
 }
 
@@ -68,7 +70,7 @@ pub(crate) fn decrypted(spec: &RunSpec) -> Result<RunSpec, Error> {
         let file = shown_key_file();
         Error::input(format!("cannot decrypt the run's secrets: {}", missing.join(", "))).hint(
             format!(
-                "set variables of these names, or copy {} from where the run began",
+                "set variables of these names, or copy {} from the machine that started the run",
                 file.display()
             ),
         )

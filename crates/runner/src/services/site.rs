@@ -78,7 +78,7 @@ pub(super) async fn endpoints(site: &Path, tls: &Tls) -> Result<Endpoints, Error
         async move {
             let stream = pods.connect(PORT).await;
             let stream = stream.map_err(|error| io::Error::other(error.to_string()))?;
-            stream.ok_or_else(|| io::Error::other("no pod of a coordinator is running"))
+            stream.ok_or_else(|| io::Error::other("no coordinator pod is running"))
         }
     });
     // What is cached of the runs goes by this name.

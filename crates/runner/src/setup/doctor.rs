@@ -240,7 +240,7 @@ async fn own_domain(cluster: &Cluster, diagnosis: &mut Diagnosis) -> Option<Stri
         check: "dns",
         severity: Severity::Warning,
         what: format!("the cluster's DNS domain is {domain}"),
-        why: format!("the suite expects {usual}, and its specs of DNS fail unless it is told"),
+        why: format!("the suite expects {usual}, so its DNS specs will fail"),
         todo: format!("give the suite `--dns-domain={domain}`"),
     }]);
     Some(domain)

@@ -250,7 +250,7 @@ impl From<WebhookError> for Error {
     fn from(error: WebhookError) -> Self {
         match error {
             WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
-                .hint("`multibeam coverage policy --for webhook` says how to make them"),
+                .hint("`multibeam coverage policy --for webhook` explains how to generate them"),
             WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
         }
     }

@@ -15,7 +15,7 @@ pub struct Location {
     pub tls: Tls,
 }
 
-/// Certificates in PEM files, as `multibeam pki` makes them.
+/// Certificates in PEM files, as `multibeam pki` generates them.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
     /// The certificate of the authority.

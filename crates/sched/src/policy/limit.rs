@@ -179,7 +179,7 @@ impl State {
         } else if api_ratio >= worst {
             format!("its API server is {:.1} s late", api_delay.as_secs_f64())
         } else {
-            format!("the host of its worker is so busy that work takes {slowdown:.0} times as long")
+            format!("its worker's host is so busy that work takes {slowdown:.0} times as long")
         };
         Self::Overloaded {
             why,

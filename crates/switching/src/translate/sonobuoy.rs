@@ -16,12 +16,12 @@ Sonobuoy's commands, run by Multibeam. See docs/switching.md.
 
 Commands:
   run        Start a run in the background: --mode, --e2e-focus, --e2e-skip, --plugin, --wait, ...
-  wait       Wait until it has ended
-  status     Show how far it is: --json, --show-all
+  wait       Wait for it to finish
+  status     Show its progress: --json, --show-all
   logs       Print its log: -f
   retrieve   Copy its archive to a directory, and print the name: -f NAME, -x
   results    Show the results in an archive: -p PLUGIN, -m report|detailed|dump|readable
-  delete     End it, and forget it: --all also cleans the cluster
+  delete     Cancel and delete it: --all also cleans the cluster
   images     list, pull, push, download, or delete the images of the suite
   gen plugin Print the definition of a plugin: --name, --image, --cmd, --env, ...
   gen default-image-config

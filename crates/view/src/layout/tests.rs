@@ -202,17 +202,17 @@ fn a_silent_worker_is_no_healthy_one() {
     story.session(1, 0, 0, 4).session(2, 0, 1, 4);
     fall_silent(&mut story, "w0", 0);
     let text = plain(&story, 125.0, 90, 40);
-    assert!(text.contains("    east  not heard from for 25s, given up in 46s\n"), "{text}");
+    assert!(text.contains("    east  unresponsive for 25s, times out in 46s\n"), "{text}");
     assert!(text.contains("    west  parallel, 0 of 4 running\n"), "{text}");
-    assert!(text.contains("\n! east not heard from for 25s, given up in 46s"), "{text}");
+    assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
     // Another one of the cluster is there.
     let (worker, cluster) = ("new".to_owned(), ClusterId(0));
     story.tell(What::WorkerJoined { worker, cluster, slots: 4 });
     let text = plain(&story, 125.0, 90, 40);
-    let line = "parallel, 0 of 4 running, 1 of 2 workers not heard from for 25s, given up in 46s";
+    let line = "parallel, 0 of 4 running, 1 of 2 workers unresponsive for 25s, times out in 46s";
     assert!(text.contains(&format!("    east  {line}\n")), "{text}");
     story.tell(What::WorkerHeard { worker: "w0".to_owned(), cluster });
-    assert!(!plain(&story, 126.0, 90, 40).contains("not heard from"));
+    assert!(!plain(&story, 126.0, 90, 40).contains("unresponsive"));
 }
 
 #[test]
@@ -221,10 +221,10 @@ fn a_worker_that_never_came_back_may_not_be_known() {
     story.prepared(0, 40, 0, 600).session(1, 0, 0, 4);
     fall_silent(&mut story, "of another time", 0);
     let text = plain(&story, 125.0, 90, 40);
-    assert!(text.contains("\n! east not heard from for 25s, given up in 46s"), "{text}");
+    assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
     let (worker, cluster) = ("of another time".to_owned(), ClusterId(0));
     story.tell(What::WorkerLeft { worker, cluster, reason: String::new() });
-    assert!(!plain(&story, 172.0, 90, 40).contains("not heard from"));
+    assert!(!plain(&story, 172.0, 90, 40).contains("unresponsive"));
 }
 
 #[test]

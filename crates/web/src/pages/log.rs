@@ -84,7 +84,7 @@ impl Tail {
         let specs = html! {
             p.muted {
                 @match self.specs {
-                    0 => "Nothing yet. A spec appears here when it has ended.",
+                    0 => "Nothing yet. Specs appear here when they finish.",
                     all @ 1..=MAX_SPECS => { (count(all, "spec")) ", the newest first." },
                     all => { "The newest " (MAX_SPECS) " of " (all) " specs. Search for the others by name." },
                 }

@@ -154,7 +154,7 @@ impl Shown<'_> {
         let status = self.status;
         if status.targets.is_empty() {
             let command = format!("multibeam results {}", visible(&status.run));
-            return html! { p { "The results of this run are not written yet. " code { (command) } " writes them." } };
+            return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
         let all = html! {
             @for (index, target) in status.targets.iter().enumerate() {

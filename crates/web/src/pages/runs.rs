@@ -67,7 +67,7 @@ pub(crate) fn document(runs: &[Listed<'_>], now: Timestamp, addresses: &Addresse
         news: String::new(),
         introduction: html! {},
         sections: vec![
-            ("open", "In progress", list(&open, "A run appears here when it begins.", "run")),
+            ("open", "In progress", list(&open, "Runs appear here when they start.", "run")),
             ("earlier", "Earlier", list(&earlier, "There are no earlier runs.", "earlier run")),
         ],
         is_settled: false,

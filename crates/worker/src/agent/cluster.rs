@@ -141,7 +141,8 @@ impl ClusterLink {
             .map_err(|error| environment(error.to_string()))?;
         let credentials = CredentialsDirectory::create().map_err(|error| {
             environment(format!(
-                "cannot make a temporary directory for the suite's kubeconfig: {error} (hint: set TMPDIR to a directory that you can write to)"
+                "cannot create a temporary directory for the suite's kubeconfig: {error} (hint: set TMPDIR \
+                 to a directory that you can write to)"
             ))
         })?;
         let kubeconfig = cluster.share(credentials.path()).await;

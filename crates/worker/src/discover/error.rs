@@ -25,7 +25,8 @@ pub enum DiscoverError {
     },
     /// It is a directory or a device.
     #[error(
-        "expected a suite binary at {suite}, but that is not a file (hint: name the binary itself, such as FOLDER/e2e.test)"
+        "expected a suite binary at {suite}, but that is not a file (hint: name the binary itself, such as \
+         DIR/e2e.test)"
     )]
     NotAFile {
         /// Path of the suite.

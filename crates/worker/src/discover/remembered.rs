@@ -176,7 +176,7 @@ async fn start(
     if equal == Some(false) {
         tracing::info!(
             suite = %binary.path.display(),
-            "its specs or their order depend on the seed in a way of its own, so it is started for every new seed"
+            "its specs or their order depend on the seed in a custom way, so it is started for every new seed"
         );
     }
     if is_worth_remembering(&catalog) {

@@ -35,7 +35,7 @@ pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infal
     super::signals::blocked().thread_unblock()?;
     // The guard may have died before the kernel was asked.
     if getppid().as_raw() != guard {
-        return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the guard is gone"));
+        return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the guard has exited"));
     }
     // Raising the score needs no privileges. Without /proc it stays as it is.
     if !memory::ends_all_at_once() {

@@ -200,7 +200,7 @@ impl Handle {
     pub async fn wait(&mut self) -> Exit {
         match self.exit.wait_for(Option::is_some).await {
             Ok(exit) => exit.unwrap_or(Exit::GuardLost),
-            // The task that owns the guard is gone, and the guard with it.
+            // The task that owns the guard has exited, and the guard with it.
             Err(_) => Exit::GuardLost,
         }
     }
@@ -270,7 +270,7 @@ pub(crate) async fn spawn_without(
             let _ = child.wait().await;
             return Err(refused(reason));
         }
-        Some(_) | None => return Err(refused("the guard ended before it began".to_owned())),
+        Some(_) | None => return Err(refused("the guard exited during start-up".to_owned())),
     };
 
     let (orders_tx, orders_rx) = mpsc::channel(ORDER_QUEUE);
@@ -297,7 +297,7 @@ struct Reports {
 }
 
 impl Reports {
-    /// The next report; `None` if the guard is gone.
+    /// The next report; `None` if the guard has exited.
     async fn next(&mut self) -> Option<Report> {
         loop {
             let line = self.lines.next_line().await.ok()??;

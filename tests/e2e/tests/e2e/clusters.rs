@@ -291,7 +291,7 @@ fn a_run_continues_without_the_lock_if_that_is_forbidden() {
                 .then(|| Reply::failure(status, "", "managed"))
         });
         let (done, _) = run(&Scratch::new(), small(1000).target_json(target("one", &[&a])));
-        assert_says(&done.expect(0), &["other runs are not kept out"]);
+        assert_says(&done.expect(0), &["other runs are not locked out"]);
     }
 }
 

@@ -191,7 +191,7 @@ fn a_pod_that_cannot_start_is_named_and_nothing_is_left() {
     // Nobody looks for this one.
     let file = file.set(&["suite", "binary"], "/nowhere/e2e.test");
     let ended = start_with(&scratch, file).wait().expect(4);
-    for text in ["cluster `east`", "registry.k8s.io/conformance:v1.36.2", "linked statically"] {
+    for text in ["cluster `east`", "registry.k8s.io/conformance:v1.36.2", "a static binary"] {
         assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
     }
     assert_eq!(objects(&east), [""; 0]);

@@ -77,7 +77,7 @@ fn a_skip_loses_specs_and_a_rerun_of_a_few_does_not() {
     let suite = suite(&["pass"], &["pass"]);
     suite.output(RUN, 0);
     suite.output(&format!("{RUN} --focus starts"), 0);
-    assert_has(&suite.output(STRICT, 0), &["is taken for a rerun"]);
+    assert_has(&suite.output(STRICT, 0), &["is treated as a rerun"]);
 
     let printed = suite.output(&format!("{RUN} --skip 'nodes|no such spec'"), 0);
     assert_has(&printed, &["that --skip leaves", "note: the skip `no such spec` matches no spec"]);

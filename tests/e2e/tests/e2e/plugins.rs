@@ -395,7 +395,7 @@ fn mistakes_start_nothing_and_a_refusal_is_named() {
     assert_has(&site.start(&[]).wait().expect(3).stderr, &["expected plugins that end in .yaml"]);
     site.plugin("p", "Job", "raw", "", |_| {});
     for (more, said) in [
-        (["--plugin", "plugins/p.yaml"], "two plugins are called p"),
+        (["--plugin", "plugins/p.yaml"], "two plugins are named p"),
         (["--plugin", "kubeconfig"], "there is no sonobuoy-config"),
         (["--plugin-env", "q.A=b"], "q.A is a variable for a plugin that is not in the run"),
     ] {

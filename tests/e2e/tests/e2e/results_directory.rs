@@ -59,7 +59,7 @@ fn a_file_cannot_be_the_results_directory() {
     let file = file.to_str().unwrap();
     let _ = scratch.write("taken", "");
     let refused = scratch.run(["run", "--plain", "-f", file, "--results", "taken"]).expect(3);
-    assert!(refused.stderr.contains("cannot make a directory in taken"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("cannot create a directory in taken"), "{}", refused.stderr);
     let _ = scratch.run(["run", "--plain", "-f", file]).expect(0);
     let refused = scratch.run(["results", "--to", "taken"]).expect(3);
     assert!(refused.stderr.contains("taken"), "{}", refused.stderr);

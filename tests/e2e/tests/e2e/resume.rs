@@ -211,7 +211,7 @@ fn slow_a_run_is_not_resumed_with_another_suite() {
     replace(suites::NEWEST);
     let refused = resume(&scratch, &[]).expect(4);
     assert!(
-        refused.stdout.contains("its suite is not the one that this run began with"),
+        refused.stdout.contains("its suite has changed since the run started"),
         "{}",
         refused.stdout
     );

@@ -164,7 +164,7 @@ fn slow_a_stopped_run_gets_its_tries_when_it_is_resumed() {
     let first = scratch.start(words("run -f run.yaml --confirm-failures --notes notes"));
     scratch.wait_for_a_spec("a");
     first.signal(nix::sys::signal::Signal::SIGINT);
-    assert!(!first.wait().expect(2).stderr.contains("again alone"));
+    assert!(!first.wait().expect(2).stderr.contains("in isolation"));
     scratch.open_gate();
     assert_has(
         &output(&scratch, "run --resume --confirm-failures --notes notes", 0),

@@ -143,7 +143,7 @@ pub(crate) fn new(coverage: &[&Coverage], scope: &Scope, style: Style) -> String
     for entry in coverage {
         let state = match entry {
             entry if entry.conformance => "yes",
-            entry if entry.credited_conformance => "only by other programs",
+            entry if entry.credited_conformance => "only by other clients",
             entry if entry.pending => "later",
             _ => "no",
         };

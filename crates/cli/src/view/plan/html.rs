@@ -27,7 +27,7 @@ pub(crate) fn page(planned: &PlanView<'_>) -> String {
         return page.render();
     }
     page.section("timeline", "What runs when", html! { (timeline(planned)) })
-        .section("critical", "What the end waits for", critical(planned, &targets))
+        .section("critical", "Critical path", critical(planned, &targets))
         .render()
 }
 
@@ -47,7 +47,7 @@ fn figures(targets: &[(&str, &TargetForecast)]) -> Markup {
             }
         }
     };
-    table("Expected times of the targets", &columns, &rows)
+    table("Estimated duration by target", &columns, &rows)
 }
 
 /// One row for each process of each cluster.
@@ -83,7 +83,7 @@ fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
     };
     Timeline {
         id: "plan",
-        label: "What each process of each cluster runs",
+        label: "Planned timeline by cluster and process",
         end: planned.forecast.course.end(),
         lanes: planned.scenario.clusters().map(lane).collect(),
     }
@@ -109,10 +109,10 @@ fn critical(planned: &PlanView<'_>, targets: &[(&str, &TargetForecast)]) -> Mark
     };
     let columns = [
         Column::Text("Spec"),
-        Column::Number("Takes"),
-        Column::Number("Begins after"),
+        Column::Number("Duration"),
+        Column::Number("Starts after"),
         Column::Text("Cluster"),
         Column::Text("Target"),
     ];
-    table("Specs that decide when their target ends", &columns, &rows)
+    table("Specs on the critical path of each target", &columns, &rows)
 }

@@ -76,7 +76,7 @@ pub(super) fn write(
     let jobs = count(shards.len(), "job");
     writeln!(
         out,
-        "With {jobs}, each on clusters of its own: {} instead of {}.",
+        "With {jobs}, each on its own clusters: {} instead of {}.",
         time(slowest),
         short(whole)
     )

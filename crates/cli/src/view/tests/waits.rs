@@ -30,7 +30,7 @@ fn a_silence_is_told_when_it_begins_and_when_it_is_over() {
     assert_eq!(
         lines,
         [
-            "[   26.0s] east  worker w0 not heard from for 16s, given up in 55s",
+            "[   26.0s] east  worker w0 unresponsive for 16s, times out in 55s",
             "[   40.0s] east  worker w0 is responding again",
         ]
     );

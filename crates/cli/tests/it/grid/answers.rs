@@ -69,7 +69,8 @@ fn a_gate_that_cannot_know_the_order_is_inconclusive() {
             touch(home.path(), &format!("job/{run}"), at * apart);
         }
         assert!(
-            gate(home.path(), &[], code, shown).contains("the times of their folders order them")
+            gate(home.path(), &[], code, shown)
+                .contains("ordered by the modification times of their directories")
         );
     }
 }
@@ -222,7 +223,7 @@ fn an_import_reads_what_the_others_read_and_says_what_it_leaves_out() {
     let rows: String = (0..25_010).map(|n| format!("spec {n},1\n")).collect();
     write(home.path(), "many.csv", &format!("spec,seconds\n{rows}"));
     let errors = import("many.csv").2;
-    assert!(errors.starts_with("warning: the durations of 10 specs are left out"), "{errors}");
+    assert!(errors.starts_with("warning: the durations of 10 specs were not imported"), "{errors}");
 }
 
 #[test]

@@ -139,7 +139,7 @@ async fn a_target_without_a_worker_that_has_its_suite_ends() {
     prepared(&mut hub, "b-1", 1, "newer");
     let (over, warnings) = stand(&mut hub);
     assert!(over && warnings.len() == 2, "{warnings:?}");
-    assert!(warnings[1].contains("not the one that this run began with"), "{warnings:?}");
+    assert!(warnings[1].contains("has changed since the run started"), "{warnings:?}");
 }
 
 #[tokio::test]

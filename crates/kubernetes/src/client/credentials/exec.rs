@@ -122,7 +122,7 @@ fn command(source: &Source<'_>, exec: &ExecConfig) -> Result<Command, ClusterErr
             source.authorities(&cluster)?.map(|pem| STANDARD.encode(pem));
         cluster.certificate_authority = None;
         let cluster = ExecAuthCluster::try_from(&cluster)
-            .map_err(|_| source.unusable("the exec plugin needs `provideClusterInfo`, but the cluster's certificate authority cannot be read"))?;
+            .map_err(|_| source.unusable("the exec plugin needs `provideClusterInfo`, but the cluster's CA certificate cannot be read"))?;
         spec["cluster"] = json!(cluster);
     }
     let info = json!({"kind": "ExecCredential", "apiVersion": exec.api_version, "spec": spec});

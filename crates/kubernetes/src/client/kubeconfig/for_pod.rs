@@ -13,8 +13,7 @@ use crate::client::error::ClusterError;
 use crate::client::input;
 
 /// What to do about credentials that expire, or only work on this host.
-pub const LASTING_TOKEN: &str =
-    "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
+pub const LASTING_TOKEN: &str = "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +67,8 @@ fn detach_cluster(cluster: &mut Cluster) -> Result<(), String> {
     };
     // The URL may contain a password, so only its host is shown.
     let uri = url.parse::<Uri>().ok();
-    let host = uri.as_ref().and_then(Uri::host).ok_or_else(|| format!("its `{key}` is no URL"))?;
+    let host =
+        uri.as_ref().and_then(Uri::host).ok_or_else(|| format!("its `{key}` is not a URL"))?;
     if is_this_host(host) {
         return Err(format!(
             "its `{key}` is at {host}, which in a pod is the pod itself (hint: use an address that \

@@ -99,8 +99,8 @@ impl Report<'_> {
             self.seen.unseen.iter().map(|(what, _)| (*what).to_owned()).collect();
         missing.dedup();
         let what =
-            format!("some checks were left out, because these cannot be read: {}", some(&missing));
-        let todo = format!("use a user who may read them; the first error is: {first}");
+            format!("some checks were skipped, because these cannot be read: {}", some(&missing));
+        let todo = format!("use credentials that can read them; the first error is: {first}");
         self.add("unseen", Severity::Warning, (what, "they may hide another problem", todo));
     }
 }

@@ -33,7 +33,7 @@ pub enum LoadError {
     #[error("it needs the loader {}, which this host lacks", .0.display())]
     NoLoader(PathBuf),
     /// A library is missing or too old.
-    #[error("the libraries of this host do not fit: {0}")]
+    #[error("the libraries on this host are incompatible: {0}")]
     Libraries(String),
 }
 

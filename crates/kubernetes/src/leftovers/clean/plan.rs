@@ -112,7 +112,7 @@ impl Inventory {
         for (name, namespace) in &self.state.namespaces {
             let (uid, id) = (&namespace.object.uid, &namespace.e2e_run);
             if self.of_specs.contains(uid) {
-                let why = format!("made for a spec, labelled e2e-run={id}");
+                let why = format!("created for a spec, labelled e2e-run={id}");
                 self.delete(&mut survey, Kind::Namespace, name, uid, why);
             } else {
                 let why = format!("labelled e2e-run={id}, but not as Kubernetes' suite does it");
@@ -121,10 +121,10 @@ impl Inventory {
         }
         for ToolNamespace { tool, name, uid, own } in &self.tools {
             if *own {
-                let why = format!("made by {tool}, which keeps results there");
+                let why = format!("created by {tool}, which keeps results there");
                 self.delete(&mut survey, Kind::Namespace, name, uid, why);
             } else {
-                let why = format!("{tool} has used it, but may not have made it");
+                let why = format!("{tool} has used it, but may not have created it");
                 keep(&mut survey, Kind::Namespace, name, why);
             }
         }
@@ -163,7 +163,7 @@ impl Inventory {
         Some(if is_own {
             Verdict::Remove(format!("belongs to {tool}"))
         } else {
-            Verdict::Keep(format!("has labels of {tool}, which may not have made it"))
+            Verdict::Keep(format!("has labels of {tool}, which may not have created it"))
         })
     }
 
@@ -263,7 +263,7 @@ fn recent<'a>(namespaces: impl Iterator<Item = &'a Namespace>, now: Timestamp) -
     let recent = newest.into_values().filter_map(|(made, name)| {
         let age = now.duration_since(made);
         let seconds = age.as_secs().max(0);
-        (age < RECENT).then(|| format!("a suite that made the namespace {name} {seconds} s ago"))
+        (age < RECENT).then(|| format!("a suite that created the namespace {name} {seconds} s ago"))
     });
     recent.collect()
 }

@@ -103,7 +103,7 @@ impl Plan {
 
     fn keep(&mut self, kind: Kind, name: &str, owner: Option<&str>) {
         let owner = owner.unwrap_or("an unknown client");
-        let why = format!("new since the run began, but made by {owner}");
+        let why = format!("new since the run started, but created by {owner}");
         self.kept.push(Kept { kind, name: name.to_owned(), why });
     }
 

@@ -75,5 +75,5 @@ async fn the_pods_that_pull_images_are_accepted_and_removed() {
     let never = std::future::pending();
     let pulled = pull(&cluster, &nodes, &images, &settings, never).await.unwrap();
     assert_eq!((pulled.failed.len(), pulled.untried, pulled.left), (2, 0, None));
-    assert!(pulled.failed[0].why.contains("has not arrived within 1 s"), "{:?}", pulled.failed);
+    assert!(pulled.failed[0].why.contains("was not pulled within 1 s"), "{:?}", pulled.failed);
 }

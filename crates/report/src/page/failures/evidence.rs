@@ -52,7 +52,7 @@ pub(super) fn summary(
         ),
         ("Pods", lines(spec.pods.iter().map(pod).collect())),
         ("Services", lines(spec.services.iter().map(service).collect())),
-        ("Meanwhile", lines(meanwhile.map(incident).collect())),
+        ("Cluster incidents", lines(meanwhile.map(incident).collect())),
         ("Evidence", links),
         ("Not collected", lines(spec.gaps.clone())),
     ])

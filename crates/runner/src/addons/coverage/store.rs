@@ -20,7 +20,7 @@ pub fn complain(added: &Added, notices: &Notices) {
     }
     for path in &added.skipped {
         notices.warn(format_args!(
-            "{} is skipped: it does not begin with audit events (hint: name the file itself to see why)",
+            "{} is skipped: it does not start with audit events (hint: name the file itself to see why)",
             path.display()
         ));
     }

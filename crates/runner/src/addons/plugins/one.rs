@@ -291,6 +291,6 @@ impl<'a> ProgressReporter<'a> {
 fn what(news: &News) -> &str {
     match news {
         News::Starting(why) | News::Stuck(why) => why,
-        News::Running(_) => "it still runs, and has not written its file done",
+        News::Running(_) => "it is still running, and has not written its `done` file",
     }
 }

@@ -103,7 +103,7 @@ impl Plan {
                 let found = definition(&file, notices)?;
                 let name = &found.config.plugin_name;
                 if all.iter().any(|(other, _)| other.config.plugin_name == *name) {
-                    return Err(Error::input(format!("two plugins are called {name}"))
+                    return Err(Error::input(format!("two plugins are named {name}"))
                         .within(file.display().to_string()));
                 } else if all.len() == MAX_PLUGINS {
                     return Err(Error::input(format!("expected at most {MAX_PLUGINS} plugins")));

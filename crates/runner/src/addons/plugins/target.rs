@@ -172,8 +172,7 @@ async fn connect(target: &Target, earlier: Option<&str>) -> Result<(Cluster, Ide
             }
         }
     }
-    Err(first
-        .unwrap_or_else(|| Error::input("the cluster on which they have begun is not in the run")))
+    Err(first.unwrap_or_else(|| Error::input("the cluster where they started is not in the run")))
 }
 
 fn places<'a>(

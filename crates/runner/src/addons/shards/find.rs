@@ -123,7 +123,7 @@ impl Search<'_> {
     fn look(&mut self, place: &Place) -> io::Result<()> {
         let Place { path, shown, depth, nested } = place;
         if *depth > DEPTH || *nested > MAX_NESTED {
-            return Err(io::Error::other("it lies too deep in directories or archives"));
+            return Err(io::Error::other("it is nested too deeply in directories or archives"));
         }
         if path.is_file() && is_record(&path.file_name().unwrap_or_default().to_string_lossy()) {
             let (record, is_copy) = (read_record(path)?, path.ends_with(COMMAND));

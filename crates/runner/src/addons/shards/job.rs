@@ -128,7 +128,7 @@ impl Job {
         match Self::record(directory) {
             Ok(record) if record.shard == shard => Ok(()),
             _ => Err(Error::input(format!("run {} is not shard {shard}", directory.name()))
-                .hint("a run is resumed as it began, so leave out --shard")),
+                .hint("a resumed run keeps its original settings, so omit --shard")),
         }
     }
 

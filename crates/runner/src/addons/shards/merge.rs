@@ -165,7 +165,7 @@ fn write_run(
     let mut targets = into_targets(&found.jobs, &invocations);
     let mut summary = Summary::new(id, &targets).ok_or_else(|| {
         let none = Error::input("found no run to merge")
-            .hint("name the results of the jobs: directories or archives with a run.json somewhere in them");
+            .hint("pass the jobs' results: directories or archives that contain a run.json");
         found.problems.iter().fold(none, |error, problem| error.and(Error::input(problem)))
     })?;
     let mut used = BTreeSet::new();

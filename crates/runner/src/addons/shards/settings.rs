@@ -117,7 +117,7 @@ pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, 
     let bytes = read(path, MAX_DURATIONS).map_err(|error| {
         Error::input(format!("cannot read the durations in {name}"))
             .caused_by(error)
-            .hint("until `multibeam merge --durations` has written the file, an empty one will do")
+            .hint("until `multibeam merge --durations` has written the file, use an empty file")
     })?;
     if bytes.trim_ascii().is_empty() {
         return Ok(History::default());

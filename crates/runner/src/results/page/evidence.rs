@@ -55,5 +55,5 @@ pub(super) fn collected(target: &Path) -> Collected {
 /// Keeps the page from linking to files that are gone.
 fn mark_missing(spec: &mut Spec, folder: &Path) {
     let gone = spec.files.extract_if(.., |file| !folder.join(file).exists());
-    spec.gaps.extend(gone.map(|file| format!("{file} was not in the ledger, and is gone")));
+    spec.gaps.extend(gone.map(|file| format!("{file} was not in the ledger, and is lost")));
 }

@@ -66,7 +66,7 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
                 .hint(written))
         }
         Err(_) => Err(Error::input(format!("{path} has results, but no ledger"))
-            .hint(format!("this run was done by services, so use --endpoint; {written}"))),
+            .hint(format!("this run was executed on services, so use --endpoint; {written}"))),
     }
 }
 

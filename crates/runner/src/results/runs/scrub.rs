@@ -43,7 +43,8 @@ pub fn scrub(path: &Path, notices: &Notices) {
             let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
             if !files.is_empty() {
                 notices.warn(format_args!(
-                    "{done} credentials that an earlier version has left in {} (hint: if these results were passed on, replace the credentials)",
+                    "{done} credentials that an earlier version has left in {} (hint: if you shared these \
+                     results, rotate the credentials)",
                     files.join(", ")
                 ));
             }

@@ -78,7 +78,7 @@ pub(crate) fn choose(args: &Clusters) -> Result<Vec<Chosen>, Error> {
     for (index, entry) in entries.iter().enumerate() {
         if let Some(other) = entries[..index].iter().find(|other| other.server == entry.server) {
             return Err(Error::input(format!(
-                "expected different clusters, but the contexts `{}` and `{}` lead to the same API server, {}",
+                "expected different clusters, but the contexts `{}` and `{}` point to the same API server, {}",
                 other.context, entry.context, entry.server
             )));
         }

@@ -121,7 +121,7 @@ fn check_work_dir(path: &Path) -> Result<(), Error> {
 /// The suite makes a secret of the file in every namespace. A cluster refuses one without `auths`.
 fn check_logins(path: &Path) -> Result<(), Error> {
     let expected =
-        || format!("expected a file with logins, as of `docker login`, at {}", path.display());
+        || format!("expected a Docker config file with registry credentials at {}", path.display());
     let text = read(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
     match serde_json::from_slice::<serde_json::Value>(&text) {
         Ok(config) if config["auths"].is_object() => Ok(()),

@@ -91,7 +91,7 @@ pub(crate) fn leave_to_pods(loaded: &mut Loaded, is_named: bool) -> Result<(), E
             if let Some(other) = other.filter(|other| other != release) {
                 let what =
                     format!("the worker pods of {name} cannot run both {other} and {release}");
-                return Err(Error::input(what).hint("make a run for each release"));
+                return Err(Error::input(what).hint("use one run per release"));
             }
         }
     }

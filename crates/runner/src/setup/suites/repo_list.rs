@@ -50,7 +50,7 @@ impl Registries {
             }
             (None, Some(repository)) => check(&repository).map(|()| Self::Repository(repository)),
             (Some(_), Some(_)) => Err(Error::input(format!("expected {LIST} or {REPO}, not both"))),
-            (None, None) => Err(Error::input("expected a place for the images")
+            (None, None) => Err(Error::input("expected a destination for the images")
                 .hint(format!("name a registry, a directory, or an archive, or set {LIST}"))),
         }
     }
@@ -82,7 +82,7 @@ impl Registries {
         if let Some(PlannedCopy { image, .. }) = stay.first() {
             let number = count(stay.len(), "image");
             notices.note(format_args!(
-                "not copied, for lack of another name: {number}, such as {image}"
+                "not copied, because they have no destination: {number}, such as {image}"
             ));
         }
         Ok(moved)
@@ -111,7 +111,10 @@ pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
             Ok(list) => suite.images.repo_list = Some(list),
             // The path may be one in the image of the pods, or begin at the suite's working directory.
             Err(error) => {
-                notices.warn(format_args!("{LIST} is left to the suite: {}", error.message()));
+                notices.warn(format_args!(
+                    "{LIST} is passed to the suite unchecked: {}",
+                    error.message()
+                ));
                 continue;
             }
         }

@@ -41,7 +41,7 @@ pub fn too_old(version: &str, certified: bool) -> Option<Finding> {
         severity: if certified { Severity::Error } else { Severity::Info },
         what: format!("{own} can no longer be certified"),
         why: format!(
-            "the CNCF accepts only the newest three releases, which begin with {oldest} or later"
+            "the CNCF accepts only the newest three releases, currently {oldest} or later"
         ),
         todo: "upgrade the cluster".to_owned(),
     })

@@ -307,7 +307,7 @@ pub(crate) fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, Erro
         let what =
             format!("the context {} is spread over several files in $KUBECONFIG", one.context);
         return Err(Error::input(what).hint(
-            "make one of them: `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
+            "merge them with `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
         ));
     };
     let directory = saved.and_then(|saved| std::path::absolute(saved).ok());

@@ -240,7 +240,7 @@ enum LogError {
     Forbidden(&'static str),
     #[error("no answer within {} s", LOG_TIME.as_secs())]
     Timeout,
-    #[error("it was gone by then")]
+    #[error("it had been deleted")]
     Gone,
     #[error("{0}")]
     Api(String),

@@ -55,7 +55,7 @@ fn the_beginning_of_an_id_is_enough() {
     site.suite.go_on();
     assert_has(
         &site.output("status 2", 3),
-        &format!("several runs begin with 2: {first}, {second}"),
+        &format!("several run ids start with 2: {first}, {second}"),
     );
     assert_has(&site.output("cancel 1999", 3), "no run");
     let unique = |id: &'_ str, other: &str| {

@@ -100,7 +100,9 @@ fn missing_programs_are_named_before_the_run() {
     let ended =
         run(&scratch, kubernetes(&scratch, &east).env("PATH", "/nowhere"), |_| {}).expect(0);
     let doctor = scratch.run(["doctor", "--json", "-f", "run.yaml"]).stdout;
-    for words in ["no program `diff`", "diffutils", "no program `kubectl`"] {
+    for words in
+        ["not found on this host: `diff`", "diffutils", "not found on this host: `kubectl`"]
+    {
         assert_eq!(ended.stderr.matches(words).count(), 1, "{}", ended.stderr);
         assert!(doctor.contains(words), "{doctor}");
     }

@@ -111,7 +111,7 @@ impl Report<'_> {
         }
         let lasting = named(|key| !is_test_key(key) && key != CONTROL_PLANE);
         if !lasting.is_empty() {
-            let what = format!("taints keep specs away from {}", some(&lasting));
+            let what = format!("taints keep test pods off {}", some(&lasting));
             let why = "without a flag the suite waits 30 minutes for nodes with an unknown taint, and then fails";
             let todo = self.or_flags("remove the taints");
             self.add("taints", Severity::Warning, (what, why, todo));
@@ -129,7 +129,7 @@ impl Report<'_> {
                 are(foreign.len(), "node"),
                 some(&foreign)
             );
-            let why = "specs for Linux do not choose a node, and their pods cannot run there";
+            let why = "Linux specs set no node selector, and their pods cannot run there";
             let todo =
                 "taint them, for example with `kubectl taint node NAME os=windows:NoSchedule`"
                     .to_owned();

@@ -20,9 +20,8 @@ impl Report<'_> {
             let todo = "use an administrator: `kubectl auth can-i '*' '*'` must say yes".to_owned();
             self.add("rights", Severity::Error, (what, why, todo));
         } else if self.seen.may_read_all == Some(false) {
-            let what =
-                "the user of the kubeconfig may not read all URLs of the API server".to_owned();
-            let why = "some specs read /metrics or /openapi, or grant the right to do so";
+            let what = "the kubeconfig's user cannot read all non-resource URLs".to_owned();
+            let why = "some specs read /metrics or /openapi, or grant access to them";
             let todo = "use an administrator: `kubectl auth can-i get '*'` must say yes".to_owned();
             self.add("rights", Severity::Warning, (what, why, todo));
         }
@@ -47,7 +46,7 @@ impl Report<'_> {
         }
         let seconds = ahead.abs().as_secs();
         let (side, why, severity) = if ahead.is_positive() {
-            let why = "to the API server, the certificates that specs make are not valid yet, so specs with webhooks fail";
+            let why = "the API server rejects the certificates that specs generate as not yet valid, so webhook specs fail";
             ("ahead of", why, self.fatal())
         } else {
             ("behind", "specs compare times of both clocks", Severity::Warning)
@@ -61,7 +60,7 @@ impl Report<'_> {
         let Seen { busy, leftovers, .. } = self.seen;
         if !busy.is_empty() {
             let what = format!("the cluster seems to be in use by {}", some(busy));
-            let why = "runs disturb each other, and what is found now may belong to that one";
+            let why = "concurrent runs interfere with each other, and these findings may come from the other run";
             let todo = "wait until it has ended, or, if it was killed, remove what it left with `multibeam clean --force`";
             let todo = todo.to_owned();
             self.add("in-use", Severity::Warning, (what, why, todo));

@@ -83,7 +83,7 @@ fn nothing(results: &Results, wanted: &Wanted) -> Error {
     } else {
         format!("the targets are {targets}, their labels: {labels}")
     };
-    Error::input("expected the name or the labels of a target that there is").hint(hint)
+    Error::input("expected the name or labels of an existing target").hint(hint)
 }
 
 /// The address of a run's page at which only the failure of this test is shown.

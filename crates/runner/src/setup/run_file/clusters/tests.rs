@@ -65,7 +65,7 @@ fn mistakes_are_explained() {
         chosen(kubeconfig, context).unwrap_err().to_string()
     };
     let same = text(&[&lab], &["a", "again"]);
-    assert!(same.contains("`a` and `again` lead to the same API server, https://a:1"), "{same}");
+    assert!(same.contains("`a` and `again` point to the same API server, https://a:1"), "{same}");
     let unknown = text(&[&lab], &["b"]);
     assert!(unknown.contains("has no context `b`"), "{unknown}");
     assert!(!unknown.contains("``"), "{unknown}");

@@ -86,7 +86,7 @@ impl<'a> Service<'a> {
 /// A unit on a host.
 pub(crate) struct Installed {
     unit: Unit,
-    /// The address of its admin pages.
+    /// The address of its admin endpoints.
     admin: String,
     /// The suite of a worker.
     pub(crate) suite: Option<PathBuf>,
