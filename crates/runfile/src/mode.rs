@@ -182,14 +182,19 @@ mod tests {
     #[test]
     fn another_selection_is_a_mistake_with_a_position() {
         for (mode, suite, more, expected) in [
-            (Mode::Quick, ", focus: [x]", "", "run.yaml:4:36: error: suite.focus selects other"),
+            (
+                Mode::Quick,
+                ", focus: [x]",
+                "",
+                "run.yaml:4:36: error: suite.focus selects different",
+            ),
             (
                 Mode::Quick,
                 ", skip: [x]",
                 "",
                 "suite.skip selects different specs than --mode quick",
             ),
-            (Mode::Quick, ", labelFilter: x", "", "suite.labelFilter selects other"),
+            (Mode::Quick, ", labelFilter: x", "", "suite.labelFilter selects different"),
             (Mode::CertifiedConformance, ", skip: [x]", "", "a certified run must run every"),
             (Mode::CertifiedConformance, ", labelFilter: x", "", "suite.labelFilter selects"),
             (Mode::ConformanceLite, "", "certified: true", "error: certified: true cannot be"),
