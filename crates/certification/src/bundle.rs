@@ -114,7 +114,7 @@ pub fn note_example(keys: &[&str], notices: &Notices) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
         notices.note(format_args!(
-            "the product file still has values of the example: {keys} (hint: replace them with your own)"
+            "the product file still has example values: {keys} (hint: replace them with your own)"
         ));
     }
 }

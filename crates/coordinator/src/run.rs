@@ -272,7 +272,7 @@ impl ActiveRun {
         self.dequeue();
         self.workers_due = Some(now + WORKERS_DUE);
         let (targets, clusters) = (self.spec.targets.len(), self.spec.clusters.len());
-        tracing::info!(run = %self.id, name = self.spec.name, targets, clusters, "run begins");
+        tracing::info!(run = %self.id, name = self.spec.name, targets, clusters, "run started");
         self.await_workers(now);
         self.restore(now);
         self.tick(now);

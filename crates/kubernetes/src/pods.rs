@@ -1,4 +1,4 @@
-//! Workers as pods of the cluster under test.
+//! Worker pods of the cluster under test.
 //!
 //! The objects are made by pure functions ([`objects`]), and another one reads what a pod says about itself
 //! ([`state`]). [`RunPods`] creates the pods, copies the program into them, connects to them, and removes them.

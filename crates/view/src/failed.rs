@@ -97,7 +97,7 @@ fn cancelled(status: &RunStatus, lines: &mut Vec<Line>) {
     let failures = status.targets.iter().flat_map(|target| &target.failures);
     let number = failures.filter(|failure| cut_short(status, failure)).count();
     if number > 0 {
-        let text = format!("{} interrupted by the cancel", count(number, "spec"));
+        let text = format!("{} interrupted by the cancellation", count(number, "spec"));
         lines.extend([Line::new(), Line::of(Role::Warn, &text)]);
     }
 }
@@ -135,7 +135,7 @@ pub(super) fn failures(
         let again = reported.reason(one).map_or("", |reason| &reason.again);
         // For a single failure, the command at the end does the same.
         if (2..=EACH_AGAIN).contains(&failing.len()) && !again.is_empty() {
-            lines.push(labelled("    again: ", again));
+            lines.push(labelled("    rerun: ", again));
         }
     }
     if failing.len() > MAX_FAILURES {
@@ -150,8 +150,8 @@ pub(super) fn failures(
     }
     if !reported.again.is_empty() {
         lines.push(Line::new());
-        lines.push(labelled("their logs:  ", &reported.logs));
-        lines.push(labelled("run again:   ", &reported.again));
+        lines.push(labelled("logs:   ", &reported.logs));
+        lines.push(labelled("rerun:  ", &reported.again));
     }
 }
 

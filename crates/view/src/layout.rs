@@ -78,7 +78,7 @@ fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
     let name = Line::of(Role::Bold, name);
     let mut flags = Line::new();
     if status.certified {
-        flags.push(Role::Good, "  certified");
+        flags.push(Role::Good, "  for certification");
     }
     if status.cancelling && status.verdict.is_none() {
         flags.push(Role::Warn, "  cancelling");

@@ -143,7 +143,7 @@ impl Narrator {
             }
             What::TargetPlanned { target, planned } => {
                 let range = format!("{} to {}", short(planned.low), short(planned.high));
-                let text = format!("planned: {} ({range})", short(planned.expected));
+                let text = format!("estimated time: {} ({range})", short(planned.expected));
                 passing(&target_name(status, *target), text)
             }
             What::SessionOpened { target, cluster, processes, .. } => {
@@ -330,7 +330,7 @@ pub(crate) fn silence(silence: &Silence, now: Timestamp) -> String {
 }
 
 fn run_started(status: &RunStatus) -> String {
-    let certified = if status.certified { " (certified)" } else { "" };
+    let certified = if status.certified { " (for certification)" } else { "" };
     let resumed = if status.resumed { " (resumed)" } else { "" };
     format!(
         "run {} of {}{certified}{resumed}: {}, {}",

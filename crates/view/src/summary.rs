@@ -163,7 +163,7 @@ fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
         };
         let Planned { expected, low, high } = planned;
         let [expected, low, high, took] = [expected, low, high, took].map(short);
-        let text = format!("{name}planned {expected} ({low} to {high}), took {took}");
+        let text = format!("{name}estimated {expected} ({low} to {high}), took {took}");
         lines.push(Line::of(Role::Dim, &text));
     }
 }

@@ -153,7 +153,7 @@ static CHANGES: Object = Object {
 
 static RELEASES: Object = Object {
     name: "releases",
-    doc: "Values for single releases of Kubernetes.",
+    doc: "Overrides for individual releases of Kubernetes.",
     fields: &[],
     extra: Some(&Extra {
         keys: KeyRule {
@@ -168,7 +168,7 @@ static RELEASES: Object = Object {
 
 static TARGETS: Object = Object {
     name: "targets",
-    doc: "Values for single targets, by name. They override those for the release.",
+    doc: "Overrides for individual targets, by name. They override those for the release.",
     fields: &[],
     extra: Some(&Extra {
         keys: KeyRule {
@@ -205,11 +205,15 @@ static ROOT: Object = Object {
             Ty::List { item: &MINOR_TY, min: 1 },
             "Releases of Kubernetes that can be certified now. Default: the newest release that is built in, and the two before it.",
         ),
-        optional("releases", Ty::Object(&RELEASES), "Values for single releases of Kubernetes."),
+        optional(
+            "releases",
+            Ty::Object(&RELEASES),
+            "Overrides for individual releases of Kubernetes.",
+        ),
         optional(
             "targets",
             Ty::Object(&TARGETS),
-            "Values for single targets, by name. They override those for the release.",
+            "Overrides for individual targets, by name. They override those for the release.",
         ),
     ],
     extra: None,

@@ -52,7 +52,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         ],
     ),
     (
-        "Services and set-up",
+        "Services and setup",
         &[
             ("deploy", "Generate Kubernetes manifests for the services"),
             ("coordinator, worker", "Start a service"),
@@ -74,7 +74,7 @@ const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
     ("mode", "Run a predefined set of specs"),
     ("processes", "Suite processes per cluster, or auto"),
     ("results", "Directory for the results"),
-    ("registry", "A mirror of Kubernetes' images, such as localhost:5000/k8s"),
+    ("registry", "A registry mirror, or a directory with e2e.test and kubectl"),
     ("seed", "Ginkgo's random seed"),
     ("save", "Save these settings as a run file"),
 ];
@@ -99,7 +99,7 @@ const RUN_FLAGS: &[(&str, &[&str])] = &[
     ("Resume or repeat", &["resume", "force", "rerun_failed", "spec"]),
     ("Shards", &["target", "shard", "durations"]),
     ("Plugins", &["plugin", "plugin_env", "plugin_timeout"]),
-    ("Workers as pods", &["in_cluster", "namespace", "pod_image"]),
+    ("Worker pods", &["in_cluster", "namespace", "pod_image"]),
     ("Snapshot", &["snapshot", "journal_pod"]),
     ("Services and TLS", &["endpoint", "ca", "cert", "key", "plaintext"]),
 ];

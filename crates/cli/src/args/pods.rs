@@ -1,4 +1,4 @@
-//! Workers as pods in the clusters under test.
+//! Worker pods in the clusters under test.
 
 use clap::Args;
 

@@ -41,7 +41,7 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
     }
     let targets = count(loaded.run.targets.len(), "target");
     let clusters = count(loaded.run.clusters.len(), "cluster");
-    print_text(&format!("{}: good, {targets} on {clusters}\n", loaded.name))?;
+    print_text(&format!("{}: valid, {targets} on {clusters}\n", loaded.name))?;
     Ok(Exit::SUCCESS)
 }
 
@@ -54,7 +54,7 @@ fn check_product(source: &Source, json: bool) -> Result<Exit, CliError> {
         };
     }
     note_example(&example_keys(&product::content(parsed)?), &notices());
-    print_text(&format!("{}: good\n", source.name))?;
+    print_text(&format!("{}: valid\n", source.name))?;
     Ok(Exit::SUCCESS)
 }
 

@@ -12,6 +12,6 @@ use crate::terminal::say;
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
     let run = stop(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
     let resume = command(&["run", "--resume", &run], RunAt::Here(args.location.results()));
-    say(format_args!("stopping {run}; `{resume}` continues"));
+    say(format_args!("stopping {run}; resume with `{resume}`"));
     Ok(Exit::SUCCESS)
 }

@@ -1,4 +1,4 @@
-//! How far slow work is, as a line on standard error that is drawn again and again.
+//! The progress of slow work, as a line on standard error that is redrawn.
 
 use std::io::{self, IsTerminal as _};
 use std::sync::{Mutex, PoisonError};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use multibeam_text::fit;
 
-use super::notice::print_error;
+use super::notice::{print_error, print_progress};
 
 /// How often the line is drawn.
 const FRAME: Duration = Duration::from_millis(200);
@@ -23,15 +23,15 @@ impl Meter {
         let mut drawn = self.drawn.lock().unwrap_or_else(PoisonError::into_inner);
         if drawn.is_none_or(|last| last.elapsed() >= FRAME) && io::stderr().is_terminal() {
             let room = terminal_size::terminal_size().map_or(80, |(width, _)| usize::from(width.0));
-            print_error(format_args!("\r\x1b[K{}", fit(&text(), room.saturating_sub(1))));
+            print_progress(&fit(&text(), room.saturating_sub(1)));
             *drawn = Some(Instant::now());
         }
     }
 
-    /// Removes the line, so that other text can be printed.
+    /// Erases the line. Any message on standard error does that too.
     pub(crate) fn clear(&self) {
         if self.drawn.lock().unwrap_or_else(PoisonError::into_inner).take().is_some() {
-            print_error("\r\x1b[K");
+            print_error("");
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use multibeam_files::Waiting;
 use multibeam_runfile::Styles;
@@ -13,6 +14,29 @@ use crate::args::ColorChoice;
 
 /// Whether messages have colours. There is one standard error, so there is one answer.
 static HAS_COLOR: AtomicBool = AtomicBool::new(false);
+
+/// The last line of standard error. Progress and messages come from different tasks, so they share this state.
+static LAST_LINE: Mutex<LastLine> = Mutex::new(LastLine::Message);
+
+/// What was printed last.
+#[derive(Clone, Copy, Debug)]
+enum LastLine {
+    /// Text that stays.
+    Message,
+    /// A progress line, which the next text replaces.
+    Progress,
+}
+
+impl LastLine {
+    /// The bytes that print `text` as the `next` line.
+    fn advance(&mut self, next: Self, text: &str) -> String {
+        let erase = match std::mem::replace(self, next) {
+            Self::Message => "",
+            Self::Progress => "\r\x1b[K",
+        };
+        format!("{erase}{}", ci::as_text(text))
+    }
+}
 
 /// Sets whether messages have colours.
 pub(crate) fn color_errors(choice: ColorChoice) {
@@ -48,5 +72,29 @@ pub(crate) fn say(text: impl Display) {
 /// Prints text, in which a CI runner finds no command. All messages on standard error come through here, except for
 /// the log. If the terminal is gone, nobody is there to read them.
 pub(crate) fn print_error(text: impl Display) {
-    let _ = Waiting(io::stderr().lock()).write_all(ci::as_text(&text.to_string()).as_bytes());
+    write(LastLine::Message, &text.to_string());
+}
+
+/// Prints a progress line for a terminal. The next text erases it.
+pub(super) fn print_progress(text: &str) {
+    write(LastLine::Progress, text);
+}
+
+fn write(line: LastLine, text: &str) {
+    let mut last = LAST_LINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _ = Waiting(io::stderr().lock()).write_all(last.advance(line, text).as_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LastLine::{Message, Progress};
+
+    #[test]
+    fn any_text_erases_a_progress_line_and_never_a_message() {
+        let mut last = Message;
+        assert_eq!(last.advance(Progress, "reading … 1s"), "reading … 1s");
+        assert_eq!(last.advance(Progress, "reading … 2s"), "\r\x1b[Kreading … 2s");
+        assert_eq!(last.advance(Message, "checking\n"), "\r\x1b[Kchecking\n");
+        assert_eq!(last.advance(Message, "done\n"), "done\n");
+    }
 }

@@ -61,7 +61,7 @@ impl<'a> PlanView<'a> {
         };
         let said: Vec<String> = Basis::ALL.iter().filter_map(said).collect();
         format!(
-            "Durations of {}. A process takes {} to start, its before-suite {}, its after-suite {}.",
+            "Durations of {}. A process takes {} to start, BeforeSuite {}, and AfterSuite {}.",
             said.join(", "),
             short(boot),
             short(before_suite),

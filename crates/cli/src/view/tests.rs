@@ -106,11 +106,11 @@ fn the_summary_holds_the_plan_against_what_it_took() {
     let planned = Planned { expected: secs(725), low: secs(600), high: secs(850) };
     story.at(5.0).prepared(0, 4, 0, 700).tell(What::TargetPlanned { target: TargetId(0), planned });
     story.session(1, 0, 0, 2).pass(1, 4);
-    assert!(!summary(&story.status(), None, Style::PLAIN).contains("planned"));
+    assert!(!summary(&story.status(), None, Style::PLAIN).contains("estimated"));
     let (target, verdict) = (TargetId(0), Verdict::Passed);
     story.at(756.0).tell(What::TargetEnded { target, verdict, cause: None });
     let text = summary(&story.status(), None, Style::PLAIN);
-    assert!(text.contains("\nplanned 12m05s (10m00s to 14m10s), took 12m31s\n"), "{text}");
+    assert!(text.contains("\nestimated 12m05s (10m00s to 14m10s), took 12m31s\n"), "{text}");
 }
 
 #[test]

@@ -54,6 +54,6 @@ pub trait View: Send {
 /// What a user reads who has pressed Ctrl-C.
 pub(super) fn stopping(resume: &str) -> String {
     format!(
-        "stopping; `{resume}` continues\na second Ctrl-C, or `multibeam cancel`, cancels the run permanently"
+        "stopping; resume with `{resume}`\na second Ctrl-C, or `multibeam cancel`, cancels the run permanently"
     )
 }

@@ -97,7 +97,7 @@ fn three_releases_become_three_submissions() {
     assert_eq!(code, 0, "{errors}\n{text}");
     // The example has settings for no other target.
     assert!(!errors.contains("settings for a target"), "{errors}");
-    let note = "note: the product file still has values of the example: directory, vendor, name, ";
+    let note = "note: the product file still has example values: directory, vendor, name, ";
     assert!(errors.starts_with(note), "{errors}");
     assert!(errors.contains("note: target v1.36 ran on 2 clusters, and no such"), "{errors}");
     let written = files(&at.join("bundle"));
@@ -338,15 +338,12 @@ fn product_files_are_checked_by_themselves() {
     let at = home.path();
     product(at);
     let (code, text, errors) = run(at, &["check", "-f", "product.yaml"]);
-    assert_eq!((code, text.as_str()), (0, "product.yaml: good\n"));
-    assert!(
-        errors.starts_with("note: the product file still has values of the example"),
-        "{errors}"
-    );
+    assert_eq!((code, text.as_str()), (0, "product.yaml: valid\n"));
+    assert!(errors.starts_with("note: the product file still has example values"), "{errors}");
     // A pipe can be read only once.
     let piped = fs::File::open(at.join("product.yaml")).unwrap();
     let (code, text, _) = crate::common::run(multibeam(at).args(["check", "-f", "-"]).stdin(piped));
-    assert_eq!((code, text.as_str()), (0, "-: good\n"));
+    assert_eq!((code, text.as_str()), (0, "-: valid\n"));
     let text = fs::read_to_string(at.join("product.yaml")).unwrap();
     fs::write(at.join("product.yaml"), text.replacen("directory: turbo", "directory: a/b", 1))
         .unwrap();

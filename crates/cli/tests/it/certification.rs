@@ -188,7 +188,10 @@ fn the_way_to_a_certificate_names_the_releases_that_qualify() {
     }
     fs::write(at.join("run.yaml"), file).unwrap();
     let (_, text, errors) = run(at, &["check", "--file-only", "-f", "run.yaml"]);
-    assert_eq!((text.as_str(), errors.as_str()), ("run.yaml: good, 3 targets on 3 clusters\n", ""));
+    assert_eq!(
+        (text.as_str(), errors.as_str()),
+        ("run.yaml: valid, 3 targets on 3 clusters\n", "")
+    );
     // The example also has a version in quotes.
     let product = example("product").replace("'1.30'", "");
     assert_eq!(releases(&product), qualifying, "the example product");

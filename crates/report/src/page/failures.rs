@@ -137,7 +137,7 @@ fn overview(causes: &[Cause<'_>]) -> Markup {
     let words = [
         (Kind::OverTime, "took too long"),
         (Kind::Lost, "lost with a process, worker, or cluster"),
-        (Kind::Cancelled, "interrupted by the cancel"),
+        (Kind::Cancelled, "interrupted by the cancellation"),
     ];
     html! {
         p {
@@ -203,7 +203,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
 fn heading(cause: &Cause<'_>) -> String {
     let number = cause.members.len();
     let what = match (cause.kind, &cause.known) {
-        (Kind::Cancelled, _) => "Interrupted by the cancel".to_owned(),
+        (Kind::Cancelled, _) => "Interrupted by the cancellation".to_owned(),
         (_, Some(known)) if known.proof.is_empty() => known.title.clone(),
         (_, Some(known)) => return format!("{} ({})", known.title, count(number, "spec")),
         (kind, None) => {
@@ -263,7 +263,7 @@ fn about(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
                 "Cause unknown; grouped by failure message."
                 @if let Some(stood) = cause.first().stood_at() {
                     @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
-                    " was stuck for " (visible(&stood)) "."
+                    " spent " (visible(&stood)) "."
                 }
             }
         }

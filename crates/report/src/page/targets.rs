@@ -63,7 +63,7 @@ fn planned(planned: Option<PlannedJson>) -> String {
         return planned.actual_seconds.map(time).unwrap_or_default();
     }
     let expected = format!(
-        "planned {} ({} to {})",
+        "estimated {} ({} to {})",
         time(planned.expected_seconds),
         time(planned.low_seconds),
         time(planned.high_seconds)

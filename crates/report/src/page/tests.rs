@@ -79,7 +79,7 @@ fn failures_with_one_message_stand_together_and_a_message_is_no_cause() {
     let text = text(&page);
     for part in [
         "3 failures with no known cause.",
-        "Cause unknown; grouped by failure message. The spec was stuck for 1",
+        "Cause unknown; grouped by failure message. The spec spent 1",
         "1. timed out after 30s (2 times)",
         "2. Expected 1",
         "create it ← failed here",

@@ -63,7 +63,7 @@ pub(crate) static PODS: Object = Object {
     extra: None,
 };
 
-/// Workers as pods. What is not set is left to the program.
+/// Worker pods. What is not set is left to the program.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pods {

@@ -237,7 +237,7 @@ pub struct RunFile {
     pub limits: Limits,
     /// Whether to remove what killed specs leave in a cluster.
     pub cleanup: Cleanup,
-    /// Workers as pods of the clusters; `None` for workers on hosts.
+    /// Worker pods of the clusters; `None` for workers on hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
     /// Where reports are written.

@@ -273,7 +273,7 @@ fn phase(phase: Phase) -> &'static str {
     match phase {
         Phase::Starting => "starting",
         Phase::Parallel => "parallel",
-        Phase::Draining => "draining",
+        Phase::Draining => "finishing",
         Phase::Serial => "serial",
         Phase::Done => "ending",
     }

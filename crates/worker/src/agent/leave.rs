@@ -139,7 +139,8 @@ impl Agent {
         }
         for remarks in killed.iter().filter_map(|run| runs.remarks(run)) {
             let warning = format!(
-                "the suite was killed during its clean-up on {}, and may have left things behind (hint: `limits.grace` sets the time limit)",
+                "the suite was killed during its clean-up on {}, and may have left resources behind (hint: \
+                 `limits.grace` sets the time limit)",
                 config.cluster
             );
             let _ = tokio::time::timeout(SHIPPING, remarks.warn(warning)).await;

@@ -39,7 +39,7 @@ pub async fn serve_with_setup<S: Future<Output = ()>, H: Future<Output = ()>>(
 ) -> Result<(), AgentError> {
     for start in 1u32.. {
         let config = config(start);
-        tracing::info!(worker = %config.worker, cluster = config.cluster, "worker starts");
+        tracing::info!(worker = %config.worker, cluster = config.cluster, "worker starting");
         let agent =
             Agent::with_setup(config, setup.clone(), coordinator.clone(), aggregator.clone());
         match agent.serve(shutdown(), hurry()).await {

@@ -46,8 +46,8 @@ fn clusters_of_one_version_share_the_conformance_suite_of_its_release() {
     let args = ["list", "--counts", "--registry", "official", "--save", "run.yaml"];
     let ended = Program::start(multibeam(&scratch, &[&a, &b, &old], &args)).wait().expect(0);
     for line in [
-        "v1.36.2: all conformance tests, certified, on a and b",
-        "v1.35.4+k3s1: all conformance tests, certified, on old",
+        "v1.36.2: all conformance tests, for certification, on a and b",
+        "v1.35.4+k3s1: all conformance tests, for certification, on old",
     ] {
         assert!(ended.stderr.contains(line), "{line:?} in {}", ended.stderr);
     }

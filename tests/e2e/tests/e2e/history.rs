@@ -74,7 +74,7 @@ fn forecasts_are_shown_next_to_real_durations() {
     scratch.write("old.csv", &format!("spec,seconds\n\"{name}\",30\n"));
     let _ = scratch.run(["durations", "import", "old.csv"]).expect(0);
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    run.wait_for_output("planned: ");
+    run.wait_for_output("estimated time: ");
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let ended = run.wait().expect(2);

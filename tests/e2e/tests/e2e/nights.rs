@@ -80,7 +80,10 @@ fn a_skip_loses_specs_and_a_rerun_of_a_few_does_not() {
     assert_has(&suite.output(STRICT, 0), &["is treated as a rerun"]);
 
     let printed = suite.output(&format!("{RUN} --skip 'nodes|no such spec'"), 0);
-    assert_has(&printed, &["that --skip leaves", "note: the skip `no such spec` matches no spec"]);
+    assert_has(
+        &printed,
+        &["not excluded by --skip", "note: the skip `no such spec` matches no spec"],
+    );
     assert_eq!(printed.matches("matches no spec").count(), 1, "{printed}");
     assert_has(
         &suite.output(STRICT, 1),

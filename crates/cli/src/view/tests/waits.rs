@@ -58,7 +58,7 @@ fn what_a_cancel_cuts_short_is_one_line_and_no_finding() {
     let text = summary(&status, None, Style::PLAIN);
     let (_, after_table) = text.split_once("\n\n").unwrap();
     let expected = "\
-3 specs interrupted by the cancel
+3 specs interrupted by the cancellation
 
 2 specs failed
   failed is broken

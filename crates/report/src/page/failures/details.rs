@@ -104,7 +104,7 @@ fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) 
         ("Described at", place(&failure.source, target)),
         ("Cluster", html! { (visible(cluster(&run.summary.targets[index], target, failure))) }),
         ("When", lasted),
-        ("Stuck for", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
+        ("Time spent", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
     ]);
     let directory = &run.summary.targets[index].dir;
     let (kept, left) = failure.message.split_at(failure.message.floor_char_boundary(share / 3));

@@ -97,15 +97,14 @@ impl Written {
         with_key(&summary, "causes", &self.causes)
     }
 
-    /// The message of a failure for a summary. If no cause is known, a last line says where the spec stood.
+    /// The message of a failure for a summary. If no cause is known, a last line names the step that it was in.
     #[doc(hidden)]
     #[must_use]
     pub fn message(&self, failure: &Failure) -> String {
         let has_cause = self.causes.iter().any(|cause| cause.specs.contains(&failure.name));
+        let unknown = if failure.state == "interrupted" { "" } else { "cause unknown; " };
         match failure.stood_at().filter(|_| !has_cause) {
-            Some(stood) => {
-                format!("{}\nno cause is known; the spec was stuck for {stood}", failure.message)
-            }
+            Some(stood) => format!("{}\n{unknown}the spec spent {stood}", failure.message),
             None => failure.message.clone(),
         }
     }
@@ -139,6 +138,7 @@ fn with_key<T: Serialize>(object: &str, key: &str, list: &[T]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use multibeam_report::log::Step;
     use serde_json::json;
 
     use super::*;
@@ -154,6 +154,19 @@ mod tests {
             "{once}"
         );
         assert_eq!(written.with_causes(&once), once);
+    }
+
+    #[test]
+    fn an_interrupted_spec_has_no_unknown_cause() {
+        let message = |state: &str| {
+            let steps = vec![Step { text: "waiting".to_owned(), at: 0, until: None }];
+            let (state, message) = (state.to_owned(), "no".to_owned());
+            let at = 200_000_000;
+            Written::default().message(&Failure { state, message, at, steps, ..Failure::default() })
+        };
+        let spent = "the spec spent 0.2s at the step \"waiting\"";
+        assert_eq!(message("failed"), format!("no\ncause unknown; {spent}"));
+        assert_eq!(message("interrupted"), format!("no\n{spent}"));
     }
 
     #[test]

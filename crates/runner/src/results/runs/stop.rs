@@ -75,5 +75,5 @@ pub async fn cancel(
 
 fn not_under_way() -> Error {
     Error::input("the run is not running")
-        .hint("a stopped run holds no cluster; `multibeam status` shows whether it can be resumed")
+        .hint("a stopped run locks no cluster, so it needs no cancel; `multibeam status` shows whether it can be resumed")
 }

@@ -330,22 +330,24 @@ fn understood(described: &Described, target: &str, clusters: &[&Known]) -> Strin
         _ if described.has_only_plugins => {
             "only plugins (--mode or --focus adds the suite)".to_owned()
         }
-        Some(Mode::CertifiedConformance) => format!("all conformance tests{suite}, certified"),
+        Some(Mode::CertifiedConformance) => {
+            format!("all conformance tests{suite}, for certification")
+        }
         Some(mode) => format!("mode {mode}{suite}"),
         None if described.is_rerun => format!("the failed specs{suite}"),
         None if described.settings.label_filter.is_some() => {
-            format!("the specs{suite} that the filters select")
+            format!("specs{suite} matching the filters")
         }
         None if described.focus.is_empty() && described.skip.is_empty() => {
             format!("all specs{suite}")
         }
-        None if described.focus.is_empty() => format!("the specs{suite} that --skip leaves"),
+        None if described.focus.is_empty() => format!("all specs{suite} not excluded by --skip"),
         None if described.focus == Mode::CertifiedConformance.focus()
             && described.skip.is_empty() =>
         {
             format!("all conformance tests{suite}")
         }
-        None => format!("the specs{suite} that --focus and --skip select"),
+        None => format!("specs{suite} matching the filters"),
     };
     let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();
     let places = match names.split_last() {

@@ -161,7 +161,7 @@ impl Job {
         {
             *text = self.target.redactor.redact(text).into_owned();
         }
-        tracing::info!(cluster = self.cluster.name(), untried = ?checkup.untried, "a checkup has ended");
+        tracing::info!(cluster = self.cluster.name(), untried = ?checkup.untried, "requirement checks finished");
         self.target.checkups.send_modify(|all| all.push(checkup.clone()));
         for unmet in &checkup.unmet {
             let Some(need) = unmet.need() else { continue };
@@ -187,7 +187,7 @@ impl Job {
         let found = Probed { at, faults: diagnose(seen), doubts: doubts(seen) };
         self.target.probed.send_modify(|all| all.push(found.clone()));
         let cluster = self.cluster.name();
-        tracing::info!(cluster, faults = found.faults.len(), doubts = ?found.doubts, "a probe has ended");
+        tracing::info!(cluster, faults = found.faults.len(), doubts = ?found.doubts, "probe finished");
         let faults = Vec::from_iter(found.faults.iter().filter(|fault| !fault.is_minor));
         for fault in &faults {
             // Without the proof, which varies: the same warning is shown only once.

@@ -21,10 +21,10 @@ fn what_was_understood_is_one_line_for_each_target() {
     let mut described =
         Described { mode: Some(Mode::CertifiedConformance), ..Described::default() };
     let text = understood(&described, "v1.36.2", &[&a, &b, &c]);
-    assert_eq!(text, "v1.36.2: all conformance tests, certified, on a, b and c");
+    assert_eq!(text, "v1.36.2: all conformance tests, for certification, on a, b and c");
     described.suite = Some(Suite::Release("v1.36.1".to_owned()));
     let text = understood(&described, "v1.36.2", &[&a]);
-    assert_eq!(text, "v1.36.2: all conformance tests of v1.36.1, certified, on a");
+    assert_eq!(text, "v1.36.2: all conformance tests of v1.36.1, for certification, on a");
     (described.mode, described.suite) = (None, Some(Suite::Binary("/my.test".to_owned())));
     let text =
         understood(&described, "my", &[&Known { name: String::from("local"), ..Known::default() }]);
