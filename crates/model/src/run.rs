@@ -257,7 +257,7 @@ impl RunMode {
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         let why = self.cannot_certify.as_ref()?;
-        Some(format!("this run cannot be used for certification: {why}"))
+        Some(format!("mode {} cannot be used for certification: {why}", self.name))
     }
 }
 

@@ -30,7 +30,7 @@ fn what_init_writes_passes_the_check() {
         child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
         let output = child.wait_with_output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        assert!(String::from_utf8_lossy(&output.stdout).contains("good, "));
+        assert!(String::from_utf8_lossy(&output.stdout).contains("valid, "));
     }
 }
 

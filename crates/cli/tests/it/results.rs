@@ -233,7 +233,7 @@ fn a_mode_that_cannot_certify_says_so_once() {
     }
     write("");
     let (code, _, errors) = run(home.path(), &["run", "-f", "run.yaml", "--mode", "quick"]);
-    let note = "note: this run cannot be used for certification: it runs a single spec";
+    let note = "note: mode quick cannot be used for certification: it runs a single spec";
     assert_eq!((code, errors.matches(note).count()), (0, 1), "{errors}");
     let (_, summary, _) = run(home.path(), &["results", "--json"]);
     let summary: Value = serde_json::from_str(&summary).unwrap();

@@ -203,7 +203,7 @@ fn ctrl_c_stops_then_cancels_and_then_kills() {
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     wait_until_only(&scratch, STUBBORN);
     run.signal(Signal::SIGINT);
-    run.wait_for_output("stopping; `multibeam run --resume ");
+    run.wait_for_output("stopping; resume with `multibeam run --resume ");
     assert_eq!(status(&scratch).unwrap()["cancelling"], false);
     run.signal_again(Signal::SIGINT);
     run.wait_for_output("cancelling");
@@ -297,7 +297,7 @@ fn list_shows_the_specs_that_run() {
     let file = scratch.run_file("run.yaml", file);
     let file = file.to_str().unwrap();
     let good = scratch.run(["check", "-f", file]).expect(0).stdout;
-    assert!(good.contains("good, 1 target on 2 clusters"), "{good}");
+    assert!(good.contains("valid, 1 target on 2 clusters"), "{good}");
     let ended = scratch.run(["list", "-f", file, "--json", "--seed", "7"]).expect(0);
     let listed: Value = serde_json::from_str(&ended.stdout).unwrap();
     let suite = &listed["suites"][0];

@@ -78,7 +78,7 @@ fn forecasts_are_shown_next_to_real_durations() {
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let ended = run.wait().expect(2);
-    assert!(ended.stdout.contains("\nplanned "), "{}", ended.stdout);
+    assert!(ended.stdout.contains("\nestimated "), "{}", ended.stdout);
 
     let results = scratch.results();
     let planned = &results.target("zoo")["planned"];
@@ -101,7 +101,7 @@ fn a_run_without_durations_shows_no_time_that_it_does_not_know() {
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let shown = run.wait().expect(2).stdout;
-    assert!(!shown.contains("\nplanned ") && !shown.contains(", about "), "{shown}");
+    assert!(!shown.contains("estimated"), "{shown}");
     let results = scratch.results();
     assert_eq!(results.target("zoo")["planned"]["lowSeconds"], 0.0);
     assert!(!results.read("index.html").contains(" in the plan"));

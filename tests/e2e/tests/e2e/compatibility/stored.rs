@@ -196,7 +196,7 @@ fn files() {
         for entry in fs::read_dir(stored.file("files")).unwrap() {
             let path = entry.unwrap().path();
             let checked = stored.run(&["check", "--file-only", "-f", path.to_str().unwrap()]);
-            assert!(checked.expect(0).stdout.contains("good"), "{}", path.display());
+            assert!(checked.expect(0).stdout.contains(": valid"), "{}", path.display());
         }
         // The cache of discoveries may be ignored, but must not be misread.
         let file = stored.file("files/interrupted.yaml");
