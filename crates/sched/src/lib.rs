@@ -49,6 +49,7 @@ mod messages;
 mod policy;
 mod state;
 mod steps;
+mod tuning;
 mod view;
 
 use std::collections::BTreeMap;

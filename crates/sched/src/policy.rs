@@ -15,8 +15,3 @@ pub(crate) mod limit;
 pub(crate) mod recall;
 pub(crate) mod shares;
 pub(crate) mod take_back;
-
-use std::time::Duration;
-
-/// How long a decision to wait for something holds if nothing else happens: that may be late.
-pub(crate) const RECONSIDER: Duration = Duration::from_secs(5);

@@ -13,9 +13,7 @@ use multibeam_model::{AttemptId, ClusterId};
 use crate::state::cluster::Cluster;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// Nodes with fewer free places for pods are small. One conformance spec alone starts 33 pods.
-const SMALL_NODE_PODS: u32 = 50;
+use crate::tuning::SMALL_NODE_PODS;
 
 /// Whether the specs that run at once can fill a node of a cluster with this capacity.
 fn has_small_nodes(room: Capacity) -> bool {

@@ -29,9 +29,7 @@ use crate::state::horizon::Horizon;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// How many groups are looked at to find one that works.
-const LOOKED_AT: usize = 256;
+use crate::tuning::MAX_SEARCHED;
 
 /// What to do with a group that has to run alone.
 pub(crate) enum Alone {
@@ -71,7 +69,7 @@ impl Run {
         let is_short = expected < left / 2;
         let can_wait = || expected < left.max(self.busy_time(session.target, session.cluster)) / 4;
         let group = if usage.is_light() && can_wait() {
-            let mut shorter = target.waiting_up_to(expected).take(LOOKED_AT);
+            let mut shorter = target.waiting_up_to(expected).take(MAX_SEARCHED);
             shorter.find(|id| target.hints.weight(*id) >= 1.0 && suits(id)).unwrap_or(group)
         } else {
             group

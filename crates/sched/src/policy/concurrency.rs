@@ -19,9 +19,7 @@ use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Target;
-
-/// The weight from which a group counts as heavy.
-pub(super) const HEAVY: f64 = 2.0;
+use crate::tuning::HEAVY;
 
 /// What runs on a cluster, and what the limits are.
 #[derive(Clone, Debug)]

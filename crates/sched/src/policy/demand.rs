@@ -11,16 +11,7 @@ use std::time::Duration;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// The other groups should be done after this part of the time that the longest one still takes. The rest is for
-/// estimates that are too low.
-const PART: f64 = 0.6;
-
-/// The least time that another process must save to be worth starting.
-const WORTH: Duration = Duration::from_secs(5);
-
-/// How many processes start at once while a cluster is overloaded.
-const SMALL_WAVE: u32 = 2;
+use crate::tuning::{GOAL_PART, MIN_PROCESS_GAIN, SMALL_WAVE};
 
 impl Run {
     /// How many more processes a session should start now; `None` if its number of processes is fixed.
@@ -75,7 +66,8 @@ impl Run {
         // Only one cluster has to wait for the longest. The others can begin their serial groups.
         let clusters = if target.serial.is_empty() { 1 } else { target.clusters.len().max(1) };
         let busy = self.busy_time(id, session.cluster);
-        let goal = longest.div_f64(clusters as f64).max(busy).mul_f64(PART).max(WORTH);
+        let goal =
+            longest.div_f64(clusters as f64).max(busy).mul_f64(GOAL_PART).max(MIN_PROCESS_GAIN);
         // A group needs one process, however long it is. So may each of unknown length.
         let long = target.pool.iter().map(|(time, _)| time.0).take_while(|time| *time > goal);
         let waiting = target.pool_time.saturating_sub(long.map(|time| time - goal).sum());

@@ -22,18 +22,7 @@ use multibeam_model::GroupId;
 use multibeam_model::plan::GroupPlan;
 
 use super::horizon::water_level;
-
-/// What a group counts at least, so that groups of unknown duration are divided by their number.
-const MIN_GROUP_TIME: Duration = Duration::from_millis(1);
-
-/// How many clusters may be given a lead.
-const MAX_LEADS: usize = 4;
-
-/// The leads that are tried, in quarters of an even share.
-const LEADS: [u32; 8] = [1, 2, 3, 4, 6, 8, 16, 64];
-
-/// How much earlier a division must be over than a simpler one: this fraction of its time.
-const WORTH: u32 = 200;
+use crate::tuning::{DIVISION_GAIN_DIVISOR, LEADS, MAX_LEADS, MIN_GROUP_TIME};
 
 /// What a cluster has to do before the division.
 #[derive(Clone, Debug)]
@@ -79,12 +68,12 @@ pub(crate) fn first_share<'a>(
     let least = earliest_end(clusters, pool).max(even);
     for leading in 1..open.min(MAX_LEADS + 1) {
         for lead in LEADS {
-            if end <= least + least / WORTH {
+            if end <= least + least / DIVISION_GAIN_DIVISOR {
                 return best.first(&units);
             }
             let other = divide(&units, clusters, leading, even * lead / 4);
             let over = other.end(&units, clusters, pool);
-            if over + over / WORTH < end {
+            if over + over / DIVISION_GAIN_DIVISOR < end {
                 (best, end) = (other, over);
             }
         }

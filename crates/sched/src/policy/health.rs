@@ -23,23 +23,19 @@ use std::time::Duration;
 
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId, WorkerId};
 
-use super::RECONSIDER;
 use crate::state::group::GroupState;
 use crate::state::health::{ClusterHealth, Counts, Fault, Health, Probe, Skip, Streak};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Target;
-use crate::steps::targets::PREPARE_LIMIT;
+use crate::tuning::{
+    FIRST_STALL, LOST_GROUPS, MAX_CHANCE, MAX_HOLD, MIN_FAILURES, PREPARE_LIMIT, PROBE_TIME,
+    RECONSIDER, STALL_FACTOR, STALL_MARGIN,
+};
 
 /// How many groups a cluster must wrongly skip to be set aside.
 const WRONG_SKIPS: u32 = 6;
-
-/// How many groups in a row a cluster must fail to be set aside.
-const FAILURES_IN_A_ROW: u32 = 8;
-
-/// How unlikely those must be, at the rate at which all other groups have failed.
-const MAX_CHANCE: f64 = 1e-6;
 
 /// How many of the failed ones must have been assigned after the first failure.
 const FRESH_FAILURES: u32 = 2;
@@ -52,22 +48,6 @@ const PASSES_ELSEWHERE: u32 = 3;
 const MANY_FAILURES: u32 = 20;
 const HIGH_RATE: f64 = 0.25;
 const RATE_FACTOR: f64 = 10.0;
-
-/// How long a suspect cluster is held back at most.
-const MAX_HOLD: Duration = Duration::from_secs(60);
-
-/// How many different groups in a row a worker must lose to be set aside.
-const LOST_GROUPS: usize = 3;
-
-/// A before-suite or an after-suite stalls if it takes this many times as long as any other has taken, and [`STALL_MARGIN`].
-const STALL_FACTOR: u32 = 3;
-const STALL_MARGIN: Duration = Duration::from_secs(15);
-
-/// When it stalls if none has ended yet.
-const FIRST_STALL: Duration = Duration::from_secs(60);
-
-/// How long a worker may hold back the end of a process for the probe that explains a failure.
-const PROBE_TIME: Duration = Duration::from_secs(120);
 
 impl Counts {
     fn mostly_pass(self) -> bool {
@@ -200,7 +180,7 @@ impl Health {
             f64::from(all - streak.length)
         };
         let usual = (others(|counts| counts.failed) + 1.0) / (others(Counts::total) + 2.0);
-        let fails = streak.length >= FAILURES_IN_A_ROW
+        let fails = streak.length >= MIN_FAILURES
             && streak.fresh >= FRESH_FAILURES
             && usual.powf(f64::from(streak.length)) < MAX_CHANCE;
         (fails && since.mostly_pass()).then(|| format!("{} specs in a row", streak.length))

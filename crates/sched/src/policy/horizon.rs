@@ -21,9 +21,7 @@ use crate::state::horizon::Horizon;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// A process that has not asked for a group for this long after its start is not waited for.
-const SLOW_START: Duration = Duration::from_secs(120);
+use crate::tuning::SLOW_START;
 
 /// The level to which `water` fills the ground above `heights`.
 pub(crate) fn water_level(mut heights: Vec<Duration>, water: Duration) -> Duration {

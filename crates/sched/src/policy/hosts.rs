@@ -14,17 +14,11 @@ use std::time::Duration;
 
 use multibeam_model::{ClusterId, Moment, TargetId};
 
-use super::concurrency::HEAVY;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// A host that is busy for less time than this is not worth planning for.
-const MIN_BUSY: Duration = Duration::from_secs(60);
-
-/// For how long a group, or a process that has not asked for one, is new.
-const NEW: Duration = Duration::from_secs(8);
+use crate::tuning::{HEAVY, MIN_BUSY, RAMP_UP_TIME};
 
 impl Run {
     /// The other clusters on the host of a cluster.
@@ -102,7 +96,7 @@ impl Run {
             None if process.queued().is_some() => self.now,
             None => (!process.has_asked()).then_some(process.since)?,
         };
-        Some(since + NEW).filter(|until| *until > self.now)
+        Some(since + RAMP_UP_TIME).filter(|until| *until > self.now)
     }
 
     /// The weight that the other clusters of a host leave to this one.

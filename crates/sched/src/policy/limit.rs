@@ -14,54 +14,15 @@ use multibeam_model::outcome::SpecState;
 
 use crate::state::pace::Record;
 use crate::state::process::Running;
-
-/// The ratio of actual to expected run time above which the limit falls.
-const LATE_RATIO: f64 = 2.0;
-
-/// The ratio of actual to expected run time below which the limit rises.
-const ON_TIME_RATIO: f64 = 1.25;
-
-/// The percentage of groups that have to time out for the limit to fall.
-const TIMED_OUT_PERCENT: u32 = 20;
-
-/// How many groups have to finish, per process and in all, before their run times change the limit.
-const MIN_GROUPS_PER_PROCESS: u32 = 2;
-const MIN_GROUPS: u32 = 4;
+use crate::tuning::{
+    LATE_RATIO, MAX_API_DELAY, MAX_HOST_SLOWDOWN, MAX_POD_WAIT, MIN_GROUPS, MIN_GROUPS_PER_PROCESS,
+    MIN_LIMIT, ON_TIME_RATIO, SETTLE_TIME, SPEC_MEMORY, SPEC_PODS, TIMED_OUT_PERCENT,
+    UNKNOWN_AT_ONCE, UNKNOWN_PER_CPU, USUAL_LIMIT, WARNING_DELAY,
+};
 
 /// What failures say when something took too long: those of Ginkgo and Gomega, of Go's contexts, and of
 /// the polls in Kubernetes' tests.
 const TIMEOUT_WORDS: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout"];
-
-/// The thresholds of overload. Twice a threshold is severe; with all readings below half, the cluster is calm.
-/// Kubernetes' own objectives are 1 s for nearly all requests and 5 s for the start of a pod. Specs give up after 30 s
-/// or more. No conformance spec failed on a host with about 14 runnable threads for each processor.
-const MAX_API_DELAY: Duration = Duration::from_millis(500);
-const MAX_POD_WAIT: Duration = Duration::from_secs(5);
-const MAX_HOST_SLOWDOWN: f64 = 16.0;
-
-/// By this factor the thresholds of overload are higher while specs of unknown length and load wait.
-/// A long one that begins late delays the whole run, and a lower limit would make it begin later.
-pub(crate) const UNKNOWN_TOLERANCE: f64 = 3.0;
-
-/// How long it takes until readings show the effect of a new limit.
-const SETTLE_TIME: Duration = Duration::from_secs(10);
-
-/// How long an overload has to last before users are warned. A burst of pods is over sooner.
-const WARNING_DELAY: Duration = Duration::from_secs(40);
-
-/// The limit for a cluster of unknown capacity. Only severe overload lowers a limit below it.
-const USUAL_LIMIT: u32 = 4;
-
-/// The limit under severe overload. Readings may be high for reasons that have nothing to do with the run.
-const MIN_LIMIT: u32 = 2;
-
-/// The most specs of unknown load that run at once at first. Kubernetes' own jobs run this many on small
-/// clusters. Most of them wait most of the time, and the long ones are only found by starting them.
-const UNKNOWN_AT_ONCE: u32 = 25;
-
-/// How many such specs keep a processor busy. More would only stretch each other. A first run begins with
-/// as many as later ones, because a larger crowd would stretch the durations that they plan with.
-const UNKNOWN_PER_PROCESSOR: f64 = 8.0;
 
 /// Where the limit of a cluster begins, and how far it may rise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,10 +94,7 @@ impl Bounds {
 
 /// For how many ordinary specs a cluster has the memory and the places for pods.
 fn fitting(room: Capacity) -> u32 {
-    /// What the pods of an ordinary spec may need.
-    const MEMORY: u64 = 256 << 20;
-    const PODS: u32 = 4;
-    u32::try_from(room.memory / MEMORY).unwrap_or(u32::MAX).min(room.pods / PODS)
+    u32::try_from(room.memory / SPEC_MEMORY).unwrap_or(u32::MAX).min(room.pods / SPEC_PODS)
 }
 
 /// How many processors specs can count on. That is two or more, because pods seldom use what they request.
@@ -149,7 +107,7 @@ pub(crate) fn processors(room: Capacity) -> f64 {
 pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, room: Option<Capacity>) -> f64 {
     let Some(room) = room else { return 1.0 };
     let fitting = fitting(room);
-    let at_first = ((processors(room) * UNKNOWN_PER_PROCESSOR) as u32).min(UNKNOWN_AT_ONCE);
+    let at_first = ((processors(room) * UNKNOWN_PER_CPU) as u32).min(UNKNOWN_AT_ONCE);
     let more = at_first.min(fitting).saturating_sub(bounds.first);
     let more = more * limit.min(bounds.first) / bounds.first;
     f64::from(limit) / f64::from((limit + more).min(fitting).max(limit))

@@ -16,16 +16,7 @@ use super::division::longest_share;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// How long a start-up is assumed to take where none was seen.
-const ASSUMED_START_UP: Duration = Duration::from_secs(60);
-
-/// How many start-ups must be saved: one that the new session costs, with the end of the old process, and one
-/// so that small gains are not pursued.
-const WORTH: u32 = 2;
-
-/// How long a process may take to notice that it is recalled.
-const NOTICE: Duration = Duration::from_secs(2);
+use crate::tuning::{ASSUMED_START_UP, RECALL_DELAY, RECALL_START_UPS};
 
 impl Run {
     /// The process 1 whose serial share should be divided again over the free clusters.
@@ -75,7 +66,7 @@ impl Run {
         let all: Duration = waiting.iter().map(|plan| plan.expected).sum();
         let saved = all.saturating_sub(longest_share(waiting.into_iter(), more + 1));
         let saved = saved.mul_f64(session.pace.of_serial(start_up));
-        (saved > start_up * WORTH + NOTICE).then_some(saved)
+        (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
     }
 
     /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.
@@ -85,7 +76,7 @@ impl Run {
             let overdue = running.filter(|running| self.is_overdue(running));
             let wait = overdue.map(|running| self.remaining(running)).max().unwrap_or_default();
             let saved = wait.min(self.serial_load(session)).mul_f64(self.pace(session.target));
-            saved > session.start_up.unwrap_or(ASSUMED_START_UP) * WORTH + NOTICE
+            saved > session.start_up.unwrap_or(ASSUMED_START_UP) * RECALL_START_UPS + RECALL_DELAY
                 || session.has_stalled && session.starting_since().is_some()
         }
     }

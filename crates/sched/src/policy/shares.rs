@@ -11,12 +11,7 @@ use crate::state::group::Group;
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Target;
-
-/// A shorter share is not worth keeping a cluster from the parallel groups.
-const MIN_FILLING: Duration = Duration::from_secs(20);
-
-/// How much longer than such a share the other clusters may take.
-const TOLERANCE: f64 = 1.01;
+use crate::tuning::{FILLING_TOLERANCE, MIN_FILLING};
 
 impl Run {
     /// The serial groups that a new session of a target on a cluster takes.
@@ -80,7 +75,7 @@ impl Run {
             return false;
         }
         let even = rest.div_f64(others.len() as f64) + target.pool_time.div_f64(processes as f64);
-        own >= MIN_FILLING && even.max(target.longest_waiting()) <= own.mul_f64(TOLERANCE)
+        own >= MIN_FILLING && even.max(target.longest_waiting()) <= own.mul_f64(FILLING_TOLERANCE)
     }
 
     /// How many processes of a target a cluster can have now.

@@ -13,17 +13,11 @@ use std::time::Duration;
 
 use multibeam_model::{AttemptId, ProcessId, TargetId};
 
-use super::RECONSIDER;
 use crate::state::horizon::Horizon;
 use crate::state::process::{Process, Running};
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// How much must be gained: more than the messages there and back and two commits take.
-const WORTH: Duration = Duration::from_millis(500);
-
-/// A group that takes at most this fraction of what is left of the run costs little where it is.
-const SHORT: u32 = 20;
+use crate::tuning::{MIN_TAKE_BACK_GAIN, RECONSIDER, SHORT_GROUP_DIVISOR};
 
 /// A group that is queued behind another one.
 struct Prefetched {
@@ -46,9 +40,9 @@ impl Run {
         };
         let (longest, pace) = (state.longest_waiting(), state.pace());
         let is_late = |running: &Running| {
-            self.is_overdue(running) && self.remaining(running).mul_f64(pace) > WORTH
+            self.is_overdue(running) && self.remaining(running).mul_f64(pace) > MIN_TAKE_BACK_GAIN
         };
-        let least = longest.max(horizon.level / SHORT);
+        let least = longest.max(horizon.level / SHORT_GROUP_DIVISOR);
         self.processes_of(target)
             .filter(|(_, holder)| holder.running().iter().any(is_late))
             .filter_map(|(_, holder)| Some((holder.id, can_ask_back(holder)?)))
@@ -103,7 +97,9 @@ impl Run {
         let (session, process) = (self.sessions.get(&taker.session)?, self.process(taker)?);
         let own = horizon.finish(session.id, Duration::ZERO);
         let pace = self.target(target)?.pace();
-        let is_worth = |entry: &Prefetched| entry.finish.saturating_sub(own).mul_f64(pace) > WORTH;
+        let is_worth = |entry: &Prefetched| {
+            entry.finish.saturating_sub(own).mul_f64(pace) > MIN_TAKE_BACK_GAIN
+        };
         if !queued.last().is_some_and(is_worth)
             || horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
         {

@@ -14,13 +14,11 @@ use multibeam_model::plan::GroupPlan;
 use multibeam_model::{AttemptId, LossCause, ProcessId, SessionId, TargetId};
 
 use super::recovered::RecoveredGroup;
+use crate::tuning::MAX_IDLE_RETURNS;
 
 /// What ends a process from outside, mostly because memory has run out. That says nothing about its spec, and the
 /// last attempt has its worker to itself.
 pub(crate) const SIGKILL: i32 = 9;
-
-/// How often a group may come back without anything having been done.
-const MAX_IDLE_RETURNS: u32 = 20;
 
 /// Where a group stands.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,8 +9,7 @@ use std::time::Duration;
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, Moment, TargetId, WorkerId};
 
-/// After this many failed groups in a row, a cluster is suspect.
-pub(crate) const SUSPECT_STREAK: u32 = 3;
+use crate::tuning::SUSPECT_STREAK;
 
 /// The health of the clusters and workers of one target.
 #[derive(Clone, Debug, Default)]

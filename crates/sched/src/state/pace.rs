@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The part of the expected time that is ignored at each end: the groups that were slowest and fastest
-/// compared with their estimates. So one spec that hangs says nothing about the others.
-const TRIMMED: f64 = 0.1;
+use crate::tuning::{NEAR_CLASSES, PACE_BY_CHANCE, TRIMMED, TRUSTED};
 
 /// What finished groups took and what was expected, summed up in classes of groups whose estimates were
 /// wrong by about the same factor, lowest factor first.
@@ -18,15 +16,6 @@ struct Sums {
     took: f64,
     expected: f64,
 }
-
-/// Groups up to this many classes of length apart, a factor of four to eight, say something about each other.
-const NEAR: u32 = 2;
-
-/// The most that an assumption counts against what groups of some length really took.
-const ASSUMED: Duration = Duration::from_secs(60);
-
-/// Down to this pace, the groups that have ended may just be the quicker ones.
-const BY_CHANCE: f64 = 2.0 / 3.0;
 
 /// A record for each class of expected length. Each class covers lengths up to twice its lowest one.
 #[derive(Clone, Debug, Default)]
@@ -105,14 +94,14 @@ impl Lengths {
 
     /// The pace of each class. While little is known of one, it is like the next longer one, which began earlier.
     pub(crate) fn paces(&self) -> Paces {
-        let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR);
+        let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR_CLASSES);
         let mut pace = 1.0;
         let paces = (0..=longest).rev().map(|class| {
             let mut near = Record::default();
-            let records = self.0.range(class.saturating_sub(NEAR)..=class + NEAR);
+            let records = self.0.range(class.saturating_sub(NEAR_CLASSES)..=class + NEAR_CLASSES);
             records.flat_map(|(_, record)| record.0.values()).for_each(|sums| near.add(*sums));
             let few = Duration::from_millis(2_u64.saturating_pow(class + 2));
-            pace = near.ratio(few.min(ASSUMED), pace).clamp(0.0001, 100.0);
+            pace = near.ratio(few.min(TRUSTED), pace).clamp(0.0001, 100.0);
             (class, pace)
         });
         Paces(paces.collect())
@@ -135,7 +124,7 @@ impl Paces {
     /// The same for a group that still runs, and so is not among the quicker ones.
     pub(crate) fn of_running(&self, expected: Duration) -> Duration {
         let paced = self.of(expected);
-        if paced < expected.mul_f64(BY_CHANCE) { paced } else { paced.max(expected) }
+        if paced < expected.mul_f64(PACE_BY_CHANCE) { paced } else { paced.max(expected) }
     }
 }
 

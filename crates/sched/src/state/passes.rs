@@ -4,21 +4,9 @@ use std::time::Duration;
 
 use multibeam_model::Moment;
 
-/// The number of processes up to which every pass is a full one.
-const FEW: usize = 256;
-
-/// How many processes there are for each piece of news that may come between full passes. A full pass costs about as
-/// much as quick passes over a sixteenth of all processes, so it makes each piece of news an eighth more expensive.
-const PROCESSES_PER_NEWS: usize = 2;
-
-/// How long a full pass is deferred per process, each of which makes it 1 µs longer.
-const DELAY_PER_PROCESS: Duration = Duration::from_micros(512);
-
-/// The longest time for which a full pass is deferred.
-const MAX_DELAY: Duration = Duration::from_secs(1);
-
-/// How long a full pass is deferred if a process has nothing to do, or a group came back for one.
-const SHORT_DELAY: Duration = Duration::from_millis(100);
+use crate::tuning::{
+    DELAY_PER_PROCESS, FEW_PROCESSES, MAX_DELAY, PROCESSES_PER_EVENT, SHORT_DELAY,
+};
 
 /// When the last full pass was, and what leads to the next one.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +68,7 @@ impl Passes {
 
 /// How much routine news may come between two full passes over this many processes, and how much time.
 fn deferral(processes: usize) -> (usize, Duration) {
-    let news = if processes > FEW { processes / PROCESSES_PER_NEWS } else { 0 };
+    let news = if processes > FEW_PROCESSES { processes / PROCESSES_PER_EVENT } else { 0 };
     let processes = u32::try_from(processes).unwrap_or(u32::MAX);
     (news, DELAY_PER_PROCESS.saturating_mul(processes).min(MAX_DELAY))
 }

@@ -19,9 +19,7 @@ use super::unfinished::Unfinished;
 use crate::TargetShape;
 use crate::hints::Hints;
 use crate::state::horizon::Horizon;
-
-/// The estimates count as much as finished groups with this much expected time that took exactly that.
-const TRUSTED: Duration = Duration::from_secs(60);
+use crate::tuning::TRUSTED;
 
 /// How a target is stopped; a later one replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,5 @@
 //! What follows when a process or a worker is gone.
 
-use std::time::Duration;
-
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Phase, What};
 use multibeam_model::link::StopHow;
@@ -15,15 +13,7 @@ use crate::state::group::SIGKILL;
 use crate::state::process::{Process, Stop, StopReason};
 use crate::state::run::Run;
 use crate::state::target::Halt;
-
-/// After this many useless ends no further process is started: processes in a row that ended by themselves
-/// without having done anything, and sessions in a row of a target on a cluster. Processes that die with the
-/// lease of their worker do not count.
-pub(super) const MAX_USELESS: u32 = 3;
-
-/// How long a clean-up is waited for before its groups are tried again all the same. Objects are named after
-/// their process, so what is left over can at worst be in the way.
-const CLEANUP_LIMIT: Duration = Duration::from_secs(300);
+use crate::tuning::{CLEANUP_LIMIT, MAX_USELESS};
 
 impl Run {
     pub(super) fn process_ended(

@@ -5,9 +5,10 @@ use multibeam_model::load::{HostId, Load};
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::messages::{Input, Output};
-use crate::policy::limit::{Bounds, State, UNKNOWN_TOLERANCE};
+use crate::policy::limit::{Bounds, State};
 use crate::state::run::Run;
 use crate::state::target::Target;
+use crate::tuning::UNKNOWN_TOLERANCE;
 
 impl Run {
     pub(crate) fn observe(

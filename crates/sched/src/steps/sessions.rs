@@ -8,12 +8,12 @@ use multibeam_model::event::{Phase, What};
 use multibeam_model::link::{ProcessOrder, StopHow};
 use multibeam_model::{ProcessId, ProcessNumber, SessionId};
 
-use super::ends::MAX_USELESS;
 use crate::messages::{Order, Output};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::{BeforeSuite, Session};
 use crate::state::target::{Exclusion, Target};
+use crate::tuning::MAX_USELESS;
 
 impl Run {
     /// Has a session do what is next.

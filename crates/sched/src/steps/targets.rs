@@ -1,17 +1,12 @@
 //! How targets end: because everything is done, or because nothing can run for them.
 
-use std::time::Duration;
-
 use multibeam_model::{Cause, ClusterId, TargetId};
 
 use crate::messages::Output;
 use crate::state::cluster::{Cluster, Worker};
 use crate::state::run::Run;
 use crate::state::target::{Exclusion, Halt, Target};
-
-/// How long a worker that has joined may take to prepare a target and still counts as one that can run it:
-/// twice what discovery may take.
-pub(crate) const PREPARE_LIMIT: Duration = Duration::from_secs(600);
+use crate::tuning::PREPARE_LIMIT;
 
 impl Run {
     /// Ends the targets that are done or stopped and have no session any more.

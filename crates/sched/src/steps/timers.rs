@@ -13,21 +13,14 @@
 //! | ramp | a group or process on a shared host is new | it weighs less (`policy::hosts`) |
 //! | clean-up | a worker cleans up | it is no longer waited for |
 
-use std::time::Duration;
-
 use multibeam_model::event::What;
 use multibeam_model::link::StopHow;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId};
 
-use super::targets::PREPARE_LIMIT;
-use crate::policy::RECONSIDER;
 use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
-
-/// How much time an interrupted process has before it is killed, besides one grace period for its spec and one
-/// for its after-suite.
-const STOP_MARGIN: Duration = Duration::from_secs(30);
+use crate::tuning::{PREPARE_LIMIT, RECONSIDER, STOP_MARGIN};
 
 impl Run {
     /// When the next thing is due by time, as things stand.
