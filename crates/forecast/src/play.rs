@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::command::Decision;
 use multibeam_model::plan::GroupPlan;
+use multibeam_model::remark::Finding;
 use multibeam_model::{ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId};
 use multibeam_sched::{Input, Order, Output, Scheduler};
 
@@ -138,7 +139,7 @@ impl<'a> Play<'a> {
             self.sched.set_hints(*target, hints.clone());
         }
         for (cluster, host) in &environment.hosts {
-            self.sched.set_host(*cluster, host.clone());
+            self.sched.note_finding(TargetId(0), *cluster, Finding::Host(host.clone()));
         }
         for (cluster, setup) in self.scene.clusters() {
             for (n, &slots) in setup.workers.iter().enumerate() {

@@ -55,7 +55,7 @@ mod view;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_model::load::{HostId, Load};
+use multibeam_model::load::Load;
 use multibeam_model::record::RunRecord;
 use multibeam_model::remark::Finding;
 use multibeam_model::run::Limits;
@@ -186,12 +186,6 @@ impl Scheduler {
     #[doc(hidden)]
     pub fn cut_teardown_short(&mut self) {
         self.run.cut_teardown_short();
-    }
-
-    /// Says that all nodes of a cluster are on a host. The next input acts on it.
-    #[doc(hidden)]
-    pub fn set_host(&mut self, cluster: ClusterId, host: HostId) {
-        self.run.set_host(cluster, host);
     }
 
     /// Whether a worker is removing what a process has left in a cluster.

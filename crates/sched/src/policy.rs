@@ -3,6 +3,7 @@
 
 pub(crate) mod alone;
 pub(crate) mod assignment;
+pub(crate) mod availability;
 pub(crate) mod capacity;
 pub(crate) mod concurrency;
 pub(crate) mod demand;

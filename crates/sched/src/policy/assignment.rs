@@ -22,9 +22,8 @@
 
 use std::time::Duration;
 
-use multibeam_model::{ClusterId, GroupId, ProcessId, TargetId, WorkerId};
+use multibeam_model::{GroupId, ProcessId, TargetId, WorkerId};
 
-use super::concurrency::Usage;
 use crate::state::horizon::Horizon;
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -52,7 +51,8 @@ impl Run {
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
             return None;
         }
-        let usage = self.usage_if_open_to(session, process)?;
+        let place = self.place(session, process);
+        let usage = place.open().ok()?;
         // Everything in the horizon counts from when it was found.
         let now = horizon.age(self.now).div_f64(target.pace());
         let load = now + self.load(process);
@@ -61,7 +61,7 @@ impl Run {
         } else {
             Duration::MAX
         };
-        let suits = |group: &GroupId| self.suits(session, process, &usage, *group);
+        let suits = |group: &GroupId| place.takes(&usage, *group).is_ok();
         let group = target.waiting_up_to(longest).find(suits)?;
         let expected = self.group(session.target, group)?.plan.expected;
         let group = target.guessed.instead_of(group, expected, suits).unwrap_or(group);
@@ -91,100 +91,6 @@ impl Run {
         (!is_busy || may_queue()).then_some(group)
     }
 
-    /// What runs on the cluster of a process, if the process may be assigned a group at all.
-    pub(crate) fn usage_if_open_to(
-        &self,
-        session: &Session,
-        process: &Process,
-    ) -> Option<Usage<'_>> {
-        let worker = self.workers.get(&process.worker)?;
-        // With `processes: auto`, nothing is queued.
-        let is_auto = self.clusters.get(&session.cluster)?.auto.is_some();
-        let is_open = process.wants_group()
-            && (process.is_empty() || !is_auto)
-            && process.serves()
-            && !session.is_lost()
-            && !session.left_pool
-            && !worker.is_exclusive()
-            && !self.is_too_many(session, process)
-            && !self.is_held(session)
-            && self.serves(session.target, session.cluster);
-        is_open.then(|| self.usage(session)).filter(|usage| usage.admits_to(process))
-    }
-
-    /// Whether a process that may be assigned groups may be assigned this one.
-    pub(crate) fn suits(
-        &self,
-        session: &Session,
-        process: &Process,
-        usage: &Usage<'_>,
-        group: GroupId,
-    ) -> bool {
-        let target = session.target;
-        let cluster = self.clusters.get(&session.cluster);
-        self.can_ever_run(session, process, group)
-            && cluster.is_some_and(|cluster| !cluster.blocks(target, group))
-            && self.group(target, group).is_some_and(|state| {
-                usage.admits(&state.plan, !process.running().is_empty())
-                    && (!state.plan.takes_cluster() || self.may_disrupt(session))
-                    && !state.runs_alone(self.limits.attempts)
-            })
-    }
-
-    /// Whether a process can run a group at all, clean-ups and reserved workers aside.
-    pub(crate) fn can_ever_run(
-        &self,
-        session: &Session,
-        process: &Process,
-        group: GroupId,
-    ) -> bool {
-        let Some(target) = self.target(session.target) else { return false };
-        let is_first = process.id.number.is_first();
-        target.groups.get(&group).is_some_and(|group| {
-            if is_first { !group.plan.avoid_first } else { !group.plan.takes_cluster() }
-        }) && target.health.admits(group, session.cluster)
-            && target.health.admits_worker(&process.worker)
-    }
-
-    /// Whether a process is to be told that there are no more groups as soon as none can come its way.
-    pub(crate) fn may_be_released(&self, session: &Session, process: &Process) -> bool {
-        // One whose before-suite failed may never ask for a group.
-        let asks = process.wants_group()
-            || process.is_skipping()
-            || self.is_excluded(session.target, session.cluster);
-        asks && process.is_empty()
-            && !process.is_released()
-            && process.stopping().is_none()
-            && !process.awaits_inventory()
-    }
-
-    /// Whether a process with nothing to do may still get a group.
-    pub(crate) fn may_get_group(&self, session: &Session, process: &Process) -> bool {
-        let target = session.target;
-        if process.is_skipping() || self.is_excluded(target, session.cluster) {
-            return false;
-        }
-        let reserved = self.workers.get(&process.worker).and_then(|worker| worker.reserved);
-        if reserved.is_none() && self.is_too_many(session, process) {
-            return false;
-        }
-        let may_come = |group: GroupId| {
-            let is_mine = reserved == Some((target, group));
-            self.can_ever_run(session, process, group)
-                && (is_mine || !self.is_reserved(target, group))
-        };
-        self.target(target).filter(|state| state.is_open()).is_some_and(|state| {
-            state.pool.iter().any(|(_, group)| may_come(*group))
-                || self.may_get_back(session, process)
-                || state.health.is_deciding()
-        })
-    }
-
-    /// Whether a cluster does not serve a target any more.
-    pub(crate) fn is_excluded(&self, target: TargetId, cluster: ClusterId) -> bool {
-        self.target(target).is_some_and(|target| target.excluded.contains_key(&cluster))
-    }
-
     // === groups that run alone ===
 
     /// The groups of a target that wait for an attempt that has to run alone.
@@ -207,7 +113,7 @@ impl Run {
         };
         let candidates = || {
             let could = |(session, process): &(&Session, &Process)| {
-                self.could_run_alone(session, process, group) && is_free(process)
+                self.place(session, process).takes_alone(group) && is_free(process)
             };
             self.processes_of(target).filter(could).map(|(_, process)| process)
         };
@@ -226,31 +132,14 @@ impl Run {
             let state = self.target(target);
             let waits = state.is_some_and(|state| state.is_open() && state.has_waiting(group));
             let mut here = self.processes_of(target).filter(|(_, process)| process.worker == *id);
-            !waits || !here.any(|(session, process)| self.could_run_alone(session, process, group))
+            !waits
+                || !here.any(|(session, process)| self.place(session, process).takes_alone(group))
         };
         let workers = self.workers.iter().filter_map(|(id, worker)| {
             let (_, group) = worker.reserved.filter(|(of, _)| *of == target)?;
             is_stale(id, group).then(|| id.clone())
         });
         workers.collect()
-    }
-
-    /// Whether a process could run a group once nothing else runs on its worker.
-    fn could_run_alone(&self, session: &Session, process: &Process, group: GroupId) -> bool {
-        let cluster = self.clusters.get(&session.cluster);
-        let admits = || {
-            let group = self.group(session.target, group);
-            group.is_some_and(|group| {
-                self.usage(session).admits(&group.plan, false)
-                    && (!group.plan.takes_cluster() || self.may_disrupt(session))
-            })
-        };
-        process.serves()
-            && !session.is_lost()
-            && self.serves(session.target, session.cluster)
-            && admits()
-            && self.can_ever_run(session, process, group)
-            && cluster.is_some_and(|cluster| !cluster.blocks(session.target, group))
     }
 
     /// Whether nothing runs on a worker, and nothing is about to.

@@ -47,8 +47,6 @@ struct Weights<'a> {
     limit: f64,
     all: f64,
     heavy: f64,
-    /// The part of `all` that is gone within seconds, because it is only that of new groups and processes.
-    ramp: f64,
 }
 
 // === impl Usage ===
@@ -59,7 +57,7 @@ impl Usage<'_> {
         if process.is_empty() {
             !self.is_full()
         } else {
-            self.weights.is_none() && self.busy <= self.most_busy && !self.is_taken
+            self.busy <= self.most_busy && !self.is_taken
         }
     }
 
@@ -130,7 +128,11 @@ impl Weights<'_> {
 impl Run {
     /// What runs in a session, and so on its cluster.
     pub(crate) fn usage(&self, session: &Session) -> Usage<'_> {
-        let mut usage = self.own_usage(session);
+        self.on_host(session, self.own_usage(session))
+    }
+
+    /// Limits the usage of a session to what the other clusters on its host leave.
+    fn on_host<'a>(&self, session: &Session, mut usage: Usage<'a>) -> Usage<'a> {
         if let Some(weights) = &mut usage.weights {
             weights.limit = weights.limit.min(self.allowance(session.cluster));
             weights.heavy += self.heavy_beside(session.cluster);
@@ -140,6 +142,11 @@ impl Run {
 
     /// [`Self::usage`], as if the cluster had a host of its own.
     pub(crate) fn own_usage(&self, session: &Session) -> Usage<'_> {
+        self.count_usage(session, self.shares_host(session.cluster))
+    }
+
+    /// If the load `ramps_up`, new groups and processes weigh at least 1.
+    fn count_usage(&self, session: &Session, ramps_up: bool) -> Usage<'_> {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
         let tagged = vec![0; rules.len()];
@@ -164,7 +171,6 @@ impl Run {
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,
-                ramp: 0.0,
             });
             usage.most_busy = bounds.specs;
         } else if concurrency.adaptive {
@@ -173,7 +179,6 @@ impl Run {
             // A disruptive group runs only in a process that is alone.
             return usage;
         }
-        let ramps_up = self.shares_host(session.cluster);
         for process in session.processes.values() {
             let before = usage.weight();
             let running = process.running().iter().map(|running| running.attempt);
@@ -185,9 +190,7 @@ impl Run {
                 && ramps_up
                 && self.new_until(process).is_some()
             {
-                let more = (before + 1.0 - weights.all).max(0.0);
-                weights.all += more;
-                weights.ramp += more;
+                weights.all = weights.all.max(before + 1.0);
             }
         }
         usage
@@ -195,10 +198,7 @@ impl Run {
 
     /// How many processes of a session get groups.
     pub(crate) fn process_limit(&self, session: &Session) -> u32 {
-        let mut usage = self.usage(session);
-        if let Some(weights) = &mut usage.weights {
-            weights.all -= weights.ramp;
-        }
+        let usage = self.on_host(session, self.count_usage(session, false));
         let is_one_by_one =
             |target: &Target| !target.pool.is_empty() && target.ordinary_waiting() == 0;
         match usage.weights {

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use super::horizon::keep_busiest;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -57,8 +58,10 @@ impl Run {
             if other.id != session.id {
                 // Processes that a low limit keeps idle are of no use.
                 let starting = other.starting().count();
-                here.sort_unstable_by(|a, b| b.cmp(a));
-                here.truncate((self.process_limit(other) as usize).saturating_add(starting));
+                keep_busiest(
+                    &mut here,
+                    (self.process_limit(other) as usize).saturating_add(starting),
+                );
             }
             loads.extend(here);
         }

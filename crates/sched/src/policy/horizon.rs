@@ -39,6 +39,16 @@ pub(crate) fn water_level(mut heights: Vec<Duration>, water: Duration) -> Durati
     }
 }
 
+/// Only so many processes get groups: those that have most to do. Returns how many were dropped.
+pub(super) fn keep_busiest<T: Ord>(loads: &mut Vec<T>, most: usize) -> usize {
+    let excess = loads.len().saturating_sub(most);
+    if excess > 0 {
+        loads.sort_unstable_by(|a, b| b.cmp(a));
+        loads.truncate(most);
+    }
+    excess
+}
+
 impl Run {
     /// What the clusters of a target have before them.
     pub(crate) fn horizon(&self, target: TargetId) -> Horizon {
@@ -67,13 +77,7 @@ impl Run {
                     && self.should_be_up(process);
                 here.push((finish, may_run_any));
             }
-            let excess = here.len().saturating_sub(self.process_limit(session) as usize);
-            if excess > 0 {
-                // Only some of them get groups: those that have most to do.
-                here.sort_unstable_by(|a, b| b.cmp(a));
-                here.truncate(here.len() - excess);
-                horizon.processes -= excess;
-            }
+            horizon.processes -= keep_busiest(&mut here, self.process_limit(session) as usize);
             heights.extend(here.iter().map(|(finish, _)| *finish));
             let free = here.iter().filter(|(_, any)| *any).map(|(finish, _)| *finish).min();
             horizon.free.extend(free.map(|free| (session.id, free)));

@@ -105,10 +105,11 @@ impl Run {
         {
             return None;
         }
-        let usage = self.usage_if_open_to(session, process)?;
+        let place = self.place(session, process);
+        let usage = place.open().ok()?;
         let candidates = queued.iter().enumerate().rev().take_while(|(_, entry)| is_worth(entry));
-        let mut suiting = candidates
-            .filter(|(_, entry)| self.suits(session, process, &usage, entry.attempt.group));
+        let mut suiting =
+            candidates.filter(|(_, entry)| place.takes(&usage, entry.attempt.group).is_ok());
         suiting.next().map(|(index, _)| index)
     }
 
@@ -123,7 +124,8 @@ impl Run {
         self.processes_of(session.target).any(|(of, holder)| {
             let is_near = of.id == session.id || self.is_coming(holder);
             let queued = holder.prefetched();
-            is_near && queued.is_some_and(|next| self.can_ever_run(session, process, next.group))
+            is_near
+                && queued.is_some_and(|next| self.place(session, process).fits(next.group).is_ok())
         })
     }
 

@@ -162,14 +162,6 @@ impl Run {
         session.share.iter().filter(is_open).copied().collect()
     }
 
-    /// Whether a cluster may be given work of a target now.
-    pub(crate) fn serves(&self, target: TargetId, cluster: ClusterId) -> bool {
-        self.clusters.get(&cluster).is_some_and(Cluster::is_usable)
-            && self
-                .target(target)
-                .is_some_and(|target| target.is_open() && !target.excluded.contains_key(&cluster))
-    }
-
     /// Whether the plan of a target with an open session has not come yet.
     pub(crate) fn lacks_plans(&self) -> bool {
         let lacks = |target: &Target| !target.prepared && target.goes_on();

@@ -125,11 +125,12 @@ impl Run {
         let Some((session, process)) = self.sessions.get(&id.session).zip(self.process(id)) else {
             return;
         };
-        if !self.may_be_released(session, process) {
+        let place = self.place(session, process);
+        if !place.is_waiting() {
             return;
         }
         let leaves_pool = self.leaves_pool(session, horizon);
-        if !leaves_pool && self.may_get_group(session, process) {
+        if !leaves_pool && place.may_get_group() {
             self.passes.somebody_waits = true;
             return;
         }

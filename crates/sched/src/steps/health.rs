@@ -34,7 +34,10 @@ impl Run {
 
     pub(crate) fn note_finding(&mut self, target: TargetId, id: ClusterId, finding: Finding) {
         let probe = match finding {
-            Finding::Host(host) => return self.set_host(id, host),
+            Finding::Host(host) => {
+                self.clusters.entry(id).and_modify(|cluster| cluster.host = Some(host));
+                return;
+            }
             Finding::Leaving(worker) => return self.note_leaving(id, &worker),
             Finding::Works => Probe::Works,
             Finding::Broken(fault) => Probe::Broken(fault),

@@ -1,7 +1,7 @@
 //! What the readings of workers with `processes: auto` change.
 
 use multibeam_model::event::What;
-use multibeam_model::load::{HostId, Load};
+use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::messages::{Input, Output};
@@ -24,10 +24,6 @@ impl Run {
         if !self.over && !self.fenced && self.follow_reading(&worker) {
             self.handle(now, Input::Tick, out);
         }
-    }
-
-    pub(crate) fn set_host(&mut self, id: ClusterId, host: HostId) {
-        self.clusters.entry(id).and_modify(|cluster| cluster.host = Some(host));
     }
 
     /// Follows the last reading of a worker that has joined. Returns whether that changes anything.

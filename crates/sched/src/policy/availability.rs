@@ -1,0 +1,163 @@
+//! Which process may take which group, and why not. Placement asks nothing else.
+
+use multibeam_model::{ClusterId, GroupId, TargetId};
+
+use super::concurrency::Usage;
+use crate::state::process::Process;
+use crate::state::run::Run;
+use crate::state::session::Session;
+
+/// Why a process does not get a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The target has stopped, or the cluster is unreachable or does not serve it.
+    ClusterOut,
+    /// Process 1 died in its before-suite.
+    SessionLost,
+    /// The process is released, stopped, or skips everything.
+    ProcessDone,
+    /// The session has left the pool to other clusters.
+    LeftPool,
+    /// The process has not asked for a group, or has one and gets none queued.
+    ProcessBusy,
+    /// Its worker is reserved for a last attempt, or is short of memory.
+    WorkerBusy,
+    /// The cluster is suspect, and waits for a result of another.
+    Throttled,
+    /// The cluster's concurrency limit, or that of a tag, is reached.
+    Limit,
+    /// Only process 1 can run the group, or only the others.
+    WrongProcess,
+    /// Another cluster is better for the group.
+    Outranked,
+    /// The leftovers of the group's last attempt are still in the cluster.
+    CleaningUp,
+    /// The group is disruptive, and others have to run first.
+    NotLast,
+    /// The attempt needs a worker to itself.
+    RunsAlone,
+}
+
+fn refuse_if(holds: bool, refusal: Refusal) -> Result<(), Refusal> {
+    if holds { Err(refusal) } else { Ok(()) }
+}
+
+/// A process as a place for groups.
+#[derive(Clone, Copy)]
+pub(crate) struct Place<'a> {
+    run: &'a Run,
+    session: &'a Session,
+    process: &'a Process,
+}
+
+impl<'a> Place<'a> {
+    /// Whether the process runs groups, now or later.
+    fn in_service(self) -> Result<(), Refusal> {
+        let Self { run, session, process } = self;
+        refuse_if(!process.serves(), Refusal::ProcessDone)?;
+        refuse_if(session.is_lost(), Refusal::SessionLost)?;
+        refuse_if(!run.serves(session.target, session.cluster), Refusal::ClusterOut)
+    }
+
+    /// What runs on the cluster, if the process may be assigned a group now.
+    pub(crate) fn open(self) -> Result<Usage<'a>, Refusal> {
+        let Self { run, session, process } = self;
+        let is_auto = run.clusters.get(&session.cluster).is_some_and(|of| of.auto.is_some());
+        refuse_if(!process.wants_group() || is_auto && !process.is_empty(), Refusal::ProcessBusy)?;
+        self.in_service()?;
+        refuse_if(session.left_pool, Refusal::LeftPool)?;
+        let is_reserved = run.workers.get(&process.worker).is_none_or(|of| of.is_exclusive());
+        refuse_if(is_reserved || run.is_too_many(session, process), Refusal::WorkerBusy)?;
+        refuse_if(run.is_held(session), Refusal::Throttled)?;
+        let usage = run.usage(session);
+        refuse_if(!usage.admits_to(process), Refusal::Limit)?;
+        Ok(usage)
+    }
+
+    /// Whether the process may get a group once nothing is in the way.
+    pub(crate) fn fits(self, id: GroupId) -> Result<(), Refusal> {
+        let target = self.run.target(self.session.target).ok_or(Refusal::ClusterOut)?;
+        let plan = &target.groups.get(&id).ok_or(Refusal::WrongProcess)?.plan;
+        let is_first = self.process.id.number.is_first();
+        let is_wrong = if is_first { plan.avoid_first } else { plan.takes_cluster() };
+        refuse_if(is_wrong, Refusal::WrongProcess)?;
+        let is_admitted = target.health.admits(id, self.session.cluster)
+            && target.health.admits_worker(&self.process.worker);
+        refuse_if(!is_admitted, Refusal::Outranked)
+    }
+
+    /// Whether an [open](Self::open) process may be assigned a group now.
+    pub(crate) fn takes(self, usage: &Usage<'_>, id: GroupId) -> Result<(), Refusal> {
+        self.takes_behind(usage, id, !self.process.running().is_empty())
+    }
+
+    /// Whether the process could run a group once nothing else runs on its worker.
+    pub(crate) fn takes_alone(self, id: GroupId) -> bool {
+        let takes = || self.takes_behind(&self.run.usage(self.session), id, false);
+        self.in_service().is_ok() && matches!(takes(), Ok(()) | Err(Refusal::RunsAlone))
+    }
+
+    fn takes_behind(self, usage: &Usage<'_>, id: GroupId, is_queued: bool) -> Result<(), Refusal> {
+        let Self { run, session, .. } = self;
+        self.fits(id)?;
+        let group = run.group(session.target, id).ok_or(Refusal::WrongProcess)?;
+        let cluster = run.clusters.get(&session.cluster).ok_or(Refusal::ClusterOut)?;
+        refuse_if(cluster.blocks(session.target, id), Refusal::CleaningUp)?;
+        refuse_if(!usage.admits(&group.plan, is_queued), Refusal::Limit)?;
+        refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Refusal::NotLast)?;
+        refuse_if(group.runs_alone(run.limits.attempts), Refusal::RunsAlone)
+    }
+
+    /// Whether the process has nothing to do, and is released as soon as no group can come its way.
+    pub(crate) fn is_waiting(self) -> bool {
+        let Self { run, session, process } = self;
+        // One whose before-suite failed may never ask for a group.
+        let asks = process.wants_group()
+            || process.is_skipping()
+            || run.is_excluded(session.target, session.cluster);
+        asks && process.is_empty()
+            && !process.is_released()
+            && process.stopping().is_none()
+            && !process.awaits_inventory()
+    }
+
+    /// Whether a waiting process may still get a group.
+    pub(crate) fn may_get_group(self) -> bool {
+        let Self { run, session, process } = self;
+        let target = session.target;
+        let reserved = run.workers.get(&process.worker).and_then(|worker| worker.reserved);
+        if process.is_skipping()
+            || run.is_excluded(target, session.cluster)
+            || reserved.is_none() && run.is_too_many(session, process)
+        {
+            return false;
+        }
+        let may_come = |group: GroupId| {
+            self.fits(group).is_ok()
+                && (reserved == Some((target, group)) || !run.is_reserved(target, group))
+        };
+        run.target(target).filter(|state| state.is_open()).is_some_and(|state| {
+            state.pool.iter().any(|(_, group)| may_come(*group))
+                || run.may_get_back(session, process)
+                || state.health.is_deciding()
+        })
+    }
+}
+
+impl Run {
+    pub(crate) fn place<'a>(&'a self, session: &'a Session, process: &'a Process) -> Place<'a> {
+        Place { run: self, session, process }
+    }
+
+    /// Whether a cluster may be given work of a target now.
+    pub(crate) fn serves(&self, target: TargetId, cluster: ClusterId) -> bool {
+        self.clusters.get(&cluster).is_some_and(|cluster| cluster.is_usable())
+            && self.target(target).is_some_and(|target| target.is_open())
+            && !self.is_excluded(target, cluster)
+    }
+
+    /// Whether a cluster does not serve a target any more.
+    pub(crate) fn is_excluded(&self, target: TargetId, cluster: ClusterId) -> bool {
+        self.target(target).is_some_and(|target| target.excluded.contains_key(&cluster))
+    }
+}
