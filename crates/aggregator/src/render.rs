@@ -10,6 +10,7 @@ mod processes;
 mod run_json;
 mod source;
 mod suite;
+mod unchecked;
 
 use std::io::Write;
 
@@ -39,6 +40,10 @@ pub use source::feed::{Feed, Piece};
 /// The name of the file with the catalog of a target. It is not among the results.
 #[doc(hidden)]
 pub const CATALOG: &str = "catalog.json";
+
+/// The name of the file with the skips that a cluster could not be asked about. It is not among the results.
+#[doc(hidden)]
+pub const UNCHECKED_SKIPS: &str = "unchecked-skips.json";
 
 /// The largest payload after decompression, in bytes: workers take no larger report from a suite.
 const PAYLOAD_BYTES: usize = 256 << 20;
@@ -143,6 +148,11 @@ pub fn render(
         let catalog =
             catalog(ledger, &record, target)?.ok_or(FileError::NotDiscovered { target })?;
         return Ok(out.write_all(&catalog.to_json()).map_err(RenderError::from)?);
+    }
+    if target.is_none() && file == UNCHECKED_SKIPS {
+        let skips = unchecked::unchecked_skips(&record, &run_spec(&record)?);
+        return serde_json::to_writer(out, &skips)
+            .map_err(|error| FileError::Summary(error.into()));
     }
     if file == ATTACHMENTS {
         for index in ledger.read(|ledger| ledger.attachments(run, target)) {

@@ -15,6 +15,17 @@ use multibeam_model::{Epoch, ProcessId, RunId, SessionId, TargetId, Timestamp};
 
 use crate::{Claim, Ledger, attempt, parts};
 
+/// What a change of a run depends on besides the run.
+#[derive(Clone, Copy)]
+pub(crate) struct Context {
+    /// The newest epoch.
+    pub(crate) epoch: Epoch,
+    /// The newest format that all members read.
+    pub(crate) format: u8,
+    /// The entry of the change.
+    pub(crate) here: PayloadRef,
+}
+
 impl Ledger {
     /// Applies the command at `index` in the log and returns the reply, which is the same on every replica.
     ///
@@ -34,12 +45,11 @@ impl Ledger {
             Command::Plan { run, target, planned } => self.plan(run, *target, *planned),
             Command::Note { run, incident } => self.record_incident(run, incident),
             Command::Run { run, change } => {
-                let epoch = self.epoch();
+                let here = PayloadRef { index };
+                let context = Context { epoch: self.epoch(), format: self.format, here };
                 self.digests.forget(run);
                 match self.runs.get_mut(run) {
-                    Some(run) => {
-                        apply_change(Arc::make_mut(run), epoch, PayloadRef { index }, change)
-                    }
+                    Some(run) => apply_change(Arc::make_mut(run), context, change),
                     None => Reply::Refused(Refusal::NoSuchRun),
                 }
             }
@@ -127,12 +137,13 @@ impl Ledger {
     }
 }
 
-fn apply_change(run: &mut RunRecord, newest: Epoch, here: PayloadRef, change: &Change) -> Reply {
+fn apply_change(run: &mut RunRecord, context: Context, change: &Change) -> Reply {
+    let Context { epoch: newest, here, .. } = context;
     match change {
         Change::Decide { epoch, .. } if *epoch != newest => {
             Reply::Refused(Refusal::OldEpoch { newest })
         }
-        Change::Decide { epoch, decision } => decide(run, *epoch, here, decision),
+        Change::Decide { decision, .. } => decide(run, context, decision),
         Change::Report(report) => {
             let of = PartOf::Report { attempt: report.attempt, ordinal: report.ordinal };
             let reply = attempt::report(run, here, report);
@@ -151,10 +162,10 @@ fn apply_change(run: &mut RunRecord, newest: Epoch, here: PayloadRef, change: &C
     }
 }
 
-fn decide(run: &mut RunRecord, epoch: Epoch, here: PayloadRef, decision: &Decision) -> Reply {
+fn decide(run: &mut RunRecord, context: Context, decision: &Decision) -> Reply {
     match decision {
         Decision::AdmitCatalog { target, digest, catalog: _, at } => {
-            let record = CatalogRecord { digest: digest.clone(), payload: here, at: *at };
+            let record = CatalogRecord { digest: digest.clone(), payload: context.here, at: *at };
             admit_catalog(run, *target, record)
         }
         Decision::OpenSession { session, target, cluster } => {
@@ -173,7 +184,7 @@ fn decide(run: &mut RunRecord, epoch: Epoch, here: PayloadRef, decision: &Decisi
             Some(session) => set_once(&mut session.closed, *lost),
         },
         Decision::HandOut { attempt, process, worker, reports } => {
-            attempt::hand_out(run, epoch, here, *attempt, *process, worker, *reports)
+            attempt::hand_out(run, context, *attempt, *process, worker, *reports)
         }
         Decision::Lose { attempt, cause } => attempt::lose(run, *attempt, cause),
         Decision::Return { attempt } => attempt::give_back(run, *attempt),

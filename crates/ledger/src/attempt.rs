@@ -1,26 +1,30 @@
 //! Attempts: assignments, reports, seals, and losses. The order in the log decides: after a seal, a loss has
-//! no effect, and after a loss, nothing makes the attempt count.
+//! no effect, and after a loss, nothing seals the attempt.
 
 use multibeam_model::command::{Refusal, Reply, Report};
 use multibeam_model::record::{
-    AttemptRecord, AttemptState, GroupRecord, PayloadRef, ReportRecord, RunRecord,
+    AttemptRecord, AttemptState, GroupRecord, OFFER_FORMAT, PayloadRef, ReportRecord, RunRecord,
 };
-use multibeam_model::{AttemptId, Epoch, GroupId, LossCause, ProcessId, TargetId, WorkerId};
+use multibeam_model::{AttemptId, GroupId, LossCause, ProcessId, TargetId, WorkerId};
 
+use crate::apply::Context;
 use crate::plant::{self, Plant};
 
 pub(crate) fn hand_out(
     run: &mut RunRecord,
-    epoch: Epoch,
-    here: PayloadRef,
+    Context { epoch, format, here }: Context,
     id: AttemptId,
     process: ProcessId,
     worker: &WorkerId,
     reports: u32,
 ) -> Reply {
+    let known = run.group(id.target, id.group);
+    let expected = known.map_or(1, GroupRecord::next_number);
+    let closed = known.and_then(|group| closed_to_attempts(run, format, group, process));
     if let Some(old) = run.attempt(id) {
         let same = (old.process, &old.worker, old.reports) == (process, worker, reports);
-        return if same { Reply::Duplicate } else { refusal_of_old(run, id) };
+        let refusal = closed.unwrap_or(Refusal::WrongNumber { expected });
+        return if same { Reply::Duplicate } else { Reply::Refused(refusal) };
     }
     if run.cancelled.is_some() || run.ended.is_some() {
         return Reply::Refused(Refusal::RunOver);
@@ -36,9 +40,7 @@ pub(crate) fn hand_out(
     if target.end.is_some() {
         return Reply::Refused(Refusal::RunOver);
     }
-    let known = target.groups.get(&id.group);
-    let expected = known.map_or(1, GroupRecord::next_number);
-    if let Some(refusal) = known.and_then(closed_to_attempts) {
+    if let Some(refusal) = closed {
         return Reply::Refused(refusal);
     }
     if id.number != expected || reports == 0 {
@@ -61,23 +63,26 @@ pub(crate) fn hand_out(
     Reply::Done
 }
 
-/// Why a group accepts no further attempt, if that is so.
-fn closed_to_attempts(group: &GroupRecord) -> Option<Refusal> {
-    if group.live().is_some() {
+/// Why a group accepts no attempt in a process, if that is so. A group with skips can run once on each cluster.
+fn closed_to_attempts(
+    run: &RunRecord,
+    format: u8,
+    group: &GroupRecord,
+    process: ProcessId,
+) -> Option<Refusal> {
+    let is_offer = format >= OFFER_FORMAT && group.has_skips();
+    let cluster = run.sessions.get(&process.session).map(|session| session.cluster);
+    let has = |state: AttemptState| {
+        let mut attempts = group.attempts.iter().filter(|attempt| attempt.state == state);
+        attempts.any(|attempt| !is_offer || run.cluster_of(attempt) == cluster)
+    };
+    if has(AttemptState::Live) {
         Some(Refusal::LiveAttempt)
-    } else if group.sealed().is_some() || group.given_up.is_some() {
+    } else if has(AttemptState::Sealed) || group.given_up.is_some() {
         Some(Refusal::GroupDone)
     } else {
         None
     }
-}
-
-/// The reply to an assignment whose number is already taken.
-fn refusal_of_old(run: &RunRecord, id: AttemptId) -> Reply {
-    let group = run.group(id.target, id.group);
-    let expected = group.map_or(1, GroupRecord::next_number);
-    let closed = group.and_then(closed_to_attempts);
-    Reply::Refused(closed.unwrap_or(Refusal::WrongNumber { expected }))
 }
 
 pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> Reply {
@@ -152,7 +157,7 @@ pub(crate) fn give_back(run: &mut RunRecord, id: AttemptId) -> Reply {
     end(run, id, AttemptState::Returned)
 }
 
-/// Withdraws a result in which specs skipped themselves and nothing failed.
+/// Lets a coordinator of version 0.6 offer a result in which specs skipped themselves and nothing failed.
 pub(crate) fn reopen(run: &mut RunRecord, id: AttemptId) -> Reply {
     if run.targets.get(&id.target).is_some_and(|target| target.end.is_some()) {
         return Reply::Refused(Refusal::RunOver);

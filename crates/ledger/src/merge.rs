@@ -1,7 +1,7 @@
 //! What goes into a target's report, and in which order: a pure function of the run's record and of the
 //! groups that discovery found.
 //!
-//! Every selected spec appears exactly once. Suite nodes come from every session that was not lost. The order
+//! Every selected spec appears exactly once, with the best report of any attempt. Suite nodes come from every session that was not lost. The order
 //! is the one of Ginkgo: the reports of process 1, then those of each other process in the order in which
 //! they ended, session after session. Specs without a report come last, in the order of the groups.
 //! Unselected specs are not in the ledger; they are in the catalog.
@@ -146,27 +146,39 @@ fn merge_with(
     };
     let mut missing = Vec::new();
     for group in plan {
-        let known = record.groups.get(&group.id);
-        let Some((attempt, ending)) =
-            known.and_then(|known| contribution(known, record, shows_provisional))
-        else {
+        let Some(known) = record.groups.get(&group.id) else {
             missing.extend(group.selected.iter().copied().map(not_run));
             continue;
         };
-        let (id, process) =
-            (AttemptId { target, group: group.id, number: attempt.number }, attempt.process);
+        let (best, unfinished) =
+            (known.best_reports(), unfinished(known, record, shows_provisional));
+        let unanswered = record.end.as_ref().and_then(|_| run.unanswered_loss(known));
+        let id =
+            |attempt: &AttemptRecord| AttemptId { target, group: group.id, number: attempt.number };
         for &spec in &group.selected {
-            let lost = |cause| Item::Interrupted { spec, attempt: id, process, cause };
-            match (find(attempt, spec, !matches!(ending, Ending::Sealed)), &ending) {
-                (Some(&ReportRecord { state, payload, .. }), _) => {
-                    reported.insert(
-                        payload,
-                        (process, Item::Spec { spec, attempt: id, process, state, payload }),
-                    );
+            let lost = |attempt: &AttemptRecord, cause: &LossCause| Item::Interrupted {
+                spec,
+                attempt: id(attempt),
+                process: attempt.process,
+                cause: cause.clone(),
+            };
+            let report = best.get(&spec).copied().or_else(|| {
+                let (attempt, _) = unfinished.as_ref()?;
+                Some((*attempt, find(attempt, spec)?))
+            });
+            match (report, unanswered, &unfinished) {
+                (Some((_, report)), Some((attempt, cause)), _)
+                    if report.is_own_skip() && best.contains_key(&spec) =>
+                {
+                    missing.push(lost(attempt, cause));
                 }
-                (None, Ending::Sealed) => missing.push(lost(LossCause::Killed)),
-                (None, Ending::Lost(cause)) => missing.push(lost(cause.clone())),
-                (None, Ending::Stopped) => missing.push(not_run(spec)),
+                (Some((attempt, &ReportRecord { state, payload, .. })), ..) => {
+                    let (attempt, process) = (id(attempt), attempt.process);
+                    let item = Item::Spec { spec, attempt, process, state, payload };
+                    reported.insert(payload, (process, item));
+                }
+                (None, _, Some((attempt, Some(cause)))) => missing.push(lost(attempt, cause)),
+                (None, ..) => missing.push(not_run(spec)),
             }
         }
     }
@@ -175,26 +187,18 @@ fn merge_with(
     sum_up(items)
 }
 
-/// How an attempt in the report has ended.
-enum Ending {
-    Sealed,
-    /// The loss has interrupted all specs without a report.
-    Lost(LossCause),
-    /// Its worker has shut down. Specs without a report have not begun.
-    Stopped,
-}
-
-/// The attempt of a group that goes into the report; `None` if the group never began, or is not over yet.
-fn contribution<'a>(
+/// The attempt that stands for the specs of a group that have no report that counts, and the loss that has interrupted
+/// them. There is no loss if the worker has shut down, and no attempt if the group never began or is not over yet.
+fn unfinished<'a>(
     group: &'a GroupRecord,
     target: &TargetRecord,
     shows_provisional: bool,
-) -> Option<(&'a AttemptRecord, Ending)> {
+) -> Option<(&'a AttemptRecord, Option<LossCause>)> {
     if let Some(sealed) = group.sealed() {
-        return Some((sealed, Ending::Sealed));
+        return Some((sealed, Some(LossCause::Killed)));
     }
     if let Some(stopped) = group.provisional().filter(|_| shows_provisional) {
-        return Some((stopped, Ending::Stopped));
+        return Some((stopped, None));
     }
     let last = group.last_begun()?;
     let cause = match (&group.given_up, &last.state) {
@@ -203,13 +207,12 @@ fn contribution<'a>(
         _ => LossCause::Killed,
     };
     // While the target is open, another attempt may still be made.
-    (group.given_up.is_some() || target.end.is_some()).then_some((last, Ending::Lost(cause)))
+    (group.given_up.is_some() || target.end.is_some()).then_some((last, Some(cause)))
 }
 
-/// The report of a spec in an attempt. In a lost attempt, a `skipped` without a message only means that the
-/// process did not get to the spec.
-fn find(attempt: &AttemptRecord, spec: SpecIndex, lost: bool) -> Option<&ReportRecord> {
-    let passed_over = |r: &ReportRecord| lost && r.state == SpecState::Skipped && !r.explained;
+/// The report of a spec in an unfinished attempt. Any other skip than its own means that the process did not get to it.
+fn find(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
+    let passed_over = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
     attempt.received.values().find(|report| report.spec == spec && !passed_over(report))
 }
 
@@ -232,8 +235,8 @@ fn suite_nodes(
     target: TargetId,
     reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
 ) {
-    for session in run.sessions.values().filter(|session| session.target == target) {
-        for (process, ordinal, node) in session.counting_nodes() {
+    for (&id, _) in run.sessions.iter().filter(|(_, session)| session.target == target) {
+        for (process, ordinal, node) in run.counting_nodes(id) {
             let (state, payload) = (node.state, node.payload);
             let item = match ordinal {
                 SuiteNode::END => Item::FailedProcess { process, payload },

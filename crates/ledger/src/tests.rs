@@ -5,6 +5,7 @@ mod attempts;
 mod expectations;
 mod incidents;
 mod merging;
+mod offers;
 mod parts;
 mod properties;
 mod replication;

@@ -192,8 +192,8 @@ pub enum Decision {
         /// Whether the session was lost. Then its suite-node reports do not count.
         lost: bool,
     },
-    /// A group is assigned to a process. Refused if the group has a live or sealed attempt, or if the number
-    /// is not the next one.
+    /// A group is assigned to a process. Refused if the number is not the next one, or if the group has a live or
+    /// sealed attempt. Once specs of the group have skipped themselves, only attempts on the same cluster are in the way.
     HandOut {
         /// The attempt.
         attempt: AttemptId,
@@ -286,8 +286,7 @@ pub struct Report {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// Whether a `skipped` report has a message, which means that the spec called `Skip()` itself. Without
-    /// one, a selected spec did not run.
+    /// Whether a `skipped` report is that of a spec that called `Skip()`. Otherwise a selected spec did not run.
     pub explained: bool,
     /// Set if the spec failed while the cluster's API server did not answer. Such a report is kept, but does
     /// not seal the attempt. Also set for a spec that a worker has interrupted to shut down.

@@ -18,6 +18,8 @@ pub mod idle_waits;
 pub mod ids;
 pub mod incident;
 pub mod inventory;
+#[doc(hidden)]
+pub mod known;
 pub mod link;
 pub mod load;
 pub mod markdown;

@@ -3,6 +3,7 @@
 
 mod provisional;
 mod reports;
+mod results;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,8 @@ use crate::outcome::{Cause, LossCause, SpecState, Verdict};
 use crate::time::Timestamp;
 
 pub use reports::Reports;
+#[doc(hidden)]
+pub use results::OFFER_FORMAT;
 pub use wire::{RECORD_FORMAT, RecordError};
 
 /// Refers to bytes that the ledger does not hold in memory: the command in its log that brought them.
@@ -159,8 +162,8 @@ pub enum AttemptState {
     Sealed,
     /// The attempt was lost.
     Lost(LossCause),
-    /// The attempt never started, its specs were reported as not run, or they skipped themselves and were offered to
-    /// another cluster. It does not count as one of the group's attempts.
+    /// The attempt never started, or its specs were reported as not run. It does not count as one of the group's
+    /// attempts. Version 0.6 also returned results with skips, to offer them to another cluster.
     Returned,
 }
 
@@ -171,7 +174,7 @@ pub struct ReportRecord {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// Whether a `skipped` report carries a message.
+    /// Whether a `skipped` report is that of a spec that skipped itself.
     pub explained: bool,
     /// Whether the spec failed while the cluster's API server did not answer.
     pub cluster_lost: bool,
@@ -318,8 +321,7 @@ impl AttemptRecord {
     #[doc(hidden)]
     #[must_use]
     pub fn own_skips(&self) -> usize {
-        let reports = self.received.values();
-        reports.filter(|report| report.state == SpecState::Skipped && report.explained).count()
+        self.received.values().filter(|report| report.is_own_skip()).count()
     }
 
     /// Whether it was sealed and then [reopened](crate::reopen). No other returned attempt has all its reports,
@@ -371,16 +373,16 @@ impl GroupRecord {
         u32::try_from(self.attempts.len()).unwrap_or(u32::MAX).saturating_add(1)
     }
 
-    /// The attempt that is in progress, if any.
+    /// The newest attempt that is in progress, if any.
     #[must_use]
     pub fn live(&self) -> Option<&AttemptRecord> {
-        self.attempts.last().filter(|attempt| attempt.state == AttemptState::Live)
+        self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Live)
     }
 
-    /// The attempt that counts, if any.
+    /// The newest sealed attempt, if any. There are several only if specs have skipped themselves.
     #[must_use]
     pub fn sealed(&self) -> Option<&AttemptRecord> {
-        self.attempts.last().filter(|attempt| attempt.state == AttemptState::Sealed)
+        self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Sealed)
     }
 
     /// Why earlier attempts were lost, oldest first.

@@ -1,7 +1,7 @@
-//! Withdraws the result of a group that skipped itself, so that another cluster can run it.
+//! The entry with which coordinators of version 0.6 offer a group that skipped itself to another cluster.
 //!
-//! Like an attachment, this is an entry of the log beside [`Command`](crate::command::Command), which cannot get
-//! another variant. It never withdraws a failure.
+//! Like an attachment, it is an entry of the log beside [`Command`](crate::command::Command). Later coordinators do not
+//! write it. The attempt that it returns still counts as a result.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use crate::ids::{AttemptId, Epoch, RunId};
 /// The first byte of such an entry. It is counted together with the formats of commands and attachments.
 pub const REOPEN_FORMAT: u8 = 5;
 
-/// A coordinator's decision that a sealed attempt does not count.
+/// A coordinator's decision that the group of a sealed attempt gets another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reopen {
     /// The run.

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::spec_text::squeeze;
+use multibeam_text::count;
 use serde::Serialize;
 
 use crate::compat;
 use crate::problem::{Kind, Problem};
 use crate::run_json::{RunJson, TargetJson};
-use crate::triage::{MAX_REASONS, NotedSpec, Row, Section, Tally, Triage};
+use crate::triage::{MAX_REASONS, NotedSpec, Row, Section, Tally, Triage, UncheckedSkips};
 
 /// The exit status for wrong input.
 const WRONG_INPUT: u8 = 3;
@@ -154,7 +155,8 @@ impl Conclusion {
         };
         let section =
             |title: &str, rows| Section { title: title.to_owned(), rows, remarks: Vec::new() };
-        let Triage { alone, repeated, notes, test_main_unchecked, .. } = &self.triage;
+        let Triage { alone, repeated, notes, test_main_unchecked, skips_unchecked, .. } =
+            &self.triage;
         let mut sections = vec![
             section("Failed specs, retried in isolation", alone.iter().map(counted).collect()),
             section("Failure rates", repeated.iter().map(counted).collect()),
@@ -165,6 +167,12 @@ impl Conclusion {
         let doubts = test_main_unchecked.iter().map(|target| {
             format!("Multibeam cannot tell whether a TestMain would fail {target}: a known failure, a stop, or a lost process hides its exit status.")
         });
+        let skips = skips_unchecked.iter().map(|UncheckedSkips { target, cluster, specs }| {
+            let specs = count(*specs, "skipped spec");
+            format!("In {target}, cluster {cluster} could not be asked to run {specs}.")
+        });
+        let doubts = Vec::from_iter(doubts.chain(skips));
+        let has_doubts = !doubts.is_empty();
         let remarks = fails.chain(passes.map(str::to_owned)).chain(doubts).collect();
         if let Some(notes) = notes {
             sections.extend([
@@ -178,8 +186,7 @@ impl Conclusion {
                     ..section("Known failures", notes.known.iter().map(noted).collect())
                 },
             ]);
-        } else if self.exit_status != self.verdict.exit_status() || !test_main_unchecked.is_empty()
-        {
+        } else if self.exit_status != self.verdict.exit_status() || has_doubts {
             sections.push(Section { remarks, ..section("Notes on the verdict", Vec::new()) });
         }
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());

@@ -211,7 +211,7 @@ pub struct LostAttemptJson {
     pub cluster: Option<String>,
     /// Why it was lost.
     pub cause: String,
-    /// What it had reported. This counts only when `final` is set.
+    /// What it had reported. Failures always count, and the rest only when `final` is set.
     pub reported: Vec<SpecStateJson>,
     /// Whether no further attempt was made.
     #[serde(rename = "final")]

@@ -37,6 +37,20 @@ pub struct Triage {
     /// The targets in which a known failure, a stop, or a lost process may hide a failure of `TestMain`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub test_main_unchecked: BTreeSet<String>,
+    /// The skips that count although a cluster could not be asked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skips_unchecked: Vec<UncheckedSkips>,
+}
+
+/// Specs that count as skipped, and that one cluster of their target has not tried.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UncheckedSkips {
+    /// The target's name, without a round.
+    pub target: String,
+    /// The cluster's name.
+    pub cluster: String,
+    /// How many specs.
+    pub specs: usize,
 }
 
 /// How often a spec has passed and failed in a target.

@@ -69,7 +69,7 @@ impl PeerConfig {
             node,
             group: group.into(),
             address: address.into(),
-            reads: multibeam_model::reopen::REOPEN_FORMAT,
+            reads: multibeam_model::record::OFFER_FORMAT,
             acquaintances: Arc::new(acquaintances),
             limits: PeerLimits::default(),
             timing: PeerTiming::default(),

@@ -1,11 +1,11 @@
-//! The log of a run as it grows: a block of lines for each spec, when its attempt is sealed or its group is
-//! given up. So nothing is shown that could still become void.
+//! The log of a run as it grows: a block of lines for each spec, as soon as its report counts. So nothing is shown
+//! that could still become void.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::report::{SpecReport, SpecSummary};
-use multibeam_model::record::{AttemptRecord, PayloadRef, RunRecord};
+use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::{ClusterId, RunId, TargetId};
@@ -100,22 +100,20 @@ impl Follower {
             let Some(known) = record.targets.get(target) else { continue };
             let is_shared =
                 spec.targets.get(target.0 as usize).is_some_and(|of| of.clusters.len() > 1);
-            // Until the end, another cluster may run what one has skipped.
-            let is_final = |attempt: &&AttemptRecord| {
-                !is_shared
-                    || known.end.is_some()
-                    || attempt.has_failed()
-                    || attempt.own_skips() == 0
-            };
             for group in known.groups.values() {
-                let counts: Option<&AttemptRecord> = group
-                    .sealed()
-                    .or_else(|| group.provisional())
-                    .or_else(|| group.last_begun().filter(|_| group.given_up.is_some()));
-                let Some(attempt) = counts.filter(is_final) else { continue };
-                let cluster = record.sessions.get(&attempt.process.session).map(|of| of.cluster);
-                for report in attempt.received.values() {
-                    let failed_on = cluster.filter(|_| is_shared && report.state.is_failure());
+                let mut reports = group.best_reports();
+                // Until the end, another cluster may run what one has skipped.
+                reports.retain(|_, (_, of)| !is_shared || known.end.is_some() || !of.is_own_skip());
+                let given_up = || group.last_begun().filter(|_| group.given_up.is_some());
+                let unfinished = group.provisional().or_else(given_up);
+                for attempt in unfinished.into_iter().filter(|_| group.sealed().is_none()) {
+                    for report in attempt.received.values() {
+                        reports.entry(report.spec).or_insert((attempt, report));
+                    }
+                }
+                for (attempt, report) in reports.into_values() {
+                    let is_named = is_shared && report.state.is_failure();
+                    let failed_on = record.cluster_of(attempt).filter(|_| is_named);
                     news.insert(report.payload, (*target, failed_on));
                 }
             }

@@ -18,10 +18,10 @@ pub(super) fn failed_processes(
     spec: &RunSpec,
     target: TargetId,
 ) -> Result<Vec<FailedProcessJson>, PayloadError> {
-    let sessions = record.sessions.values().filter(|session| session.target == target);
-    let nodes = sessions.flat_map(|session| {
-        session
-            .counting_nodes()
+    let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
+    let nodes = sessions.flat_map(|(id, session)| {
+        record
+            .counting_nodes(*id)
             .map(move |(process, ordinal, node)| (session, process, ordinal, node))
     });
     nodes

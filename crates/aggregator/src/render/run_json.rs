@@ -241,6 +241,13 @@ fn lost_attempts(
             let group = record.group(id, attempt.group)?;
             let planned = plan.iter().find(|planned| planned.id == attempt.group);
             let session = record.sessions.get(&found.process.session);
+            let has_skips_left = group.best_reports().values().any(|(_, of)| of.is_own_skip());
+            let last = match group.sealed() {
+                None => group.last_begun(),
+                Some(_) => {
+                    record.unanswered_loss(group).filter(|_| has_skips_left).map(|(of, _)| of)
+                }
+            };
             Some(LostAttemptJson {
                 attempt: attempt.to_string(),
                 specs: planned.map(|planned| texts(&planned.selected)).unwrap_or_default(),
@@ -254,8 +261,7 @@ fn lost_attempts(
                     .zip(texts(&found.received.values().map(|r| r.spec).collect::<Vec<_>>()))
                     .map(|(report, spec)| SpecStateJson { spec, state: report.state, cause: None })
                     .collect(),
-                last: group.sealed().is_none()
-                    && group.last_begun().is_some_and(|last| last.number == attempt.number),
+                last: last.is_some_and(|last| last.number == attempt.number),
             })
         })
         .collect()

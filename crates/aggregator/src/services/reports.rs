@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::report::cut::Cutter;
 use multibeam_model::plan::PlannedGroup;
-use multibeam_model::record::{AttemptRecord, GroupRecord, PayloadRef, RunRecord, SessionRecord};
+use multibeam_model::record::{AttemptRecord, PayloadRef, RunRecord, SessionRecord};
 use multibeam_model::{GroupId, ProcessId, RunId, SessionId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::reports::reports_server::{Reports, ReportsServer};
@@ -110,11 +110,6 @@ async fn send(
     sent.await.map_err(|error| Status::internal(error.to_string()))?
 }
 
-/// The result of a group so far.
-fn result(group: &GroupRecord) -> Option<&AttemptRecord> {
-    group.sealed().or_else(|| group.attempts.iter().rfind(|attempt| attempt.is_reopened()))
-}
-
 /// A session that asks, and its run at one moment.
 struct Asker {
     record: Arc<RunRecord>,
@@ -155,12 +150,12 @@ impl Asker {
         })
     }
 
-    /// Whether a group needs no other session. The last report of the own one may be on its way. A skip that is
-    /// offered to another cluster counts until then, because that may be the cluster of this session.
+    /// Whether a group needs no other session. The last report of the own one may be on its way. A skip that waits for
+    /// another cluster counts until it runs there, because that may be the cluster of this session.
     fn is_done(&self, group: GroupId) -> bool {
-        self.record.group(self.session().target, group).is_some_and(|group| {
-            let is_own = group.live().is_some_and(|live| live.process.session == self.id);
-            is_own || result(group).is_some() || group.given_up.is_some()
+        self.record.group(self.session().target, group).is_some_and(|group| match group.live() {
+            Some(live) => live.process.session == self.id,
+            None => group.attempts.iter().any(AttemptRecord::is_result) || group.given_up.is_some(),
         })
     }
 
@@ -195,14 +190,16 @@ impl Asker {
     fn reports(&self, known: &[String]) -> Vec<PayloadRef> {
         let target = self.record.targets.get(&self.session().target);
         let is_known = |process: ProcessId| known.contains(&process.to_string());
-        let sealed = target.iter().flat_map(|target| target.groups.values()).filter_map(|group| {
-            // The own report of a process has what it skipped. Another result is only added if it says more.
-            let own = group.attempts.iter().filter(|of| of.is_reopened() && is_known(of.process));
-            let skips = own.map(AttemptRecord::own_skips).min().unwrap_or(usize::MAX);
-            result(group).filter(|result| result.has_failed() || result.own_skips() < skips)
-        });
-        let specs = sealed.flat_map(|attempt| {
-            attempt.received.values().map(|report| (attempt.process, report.payload))
+        let specs = target.iter().flat_map(|target| target.groups.values()).flat_map(|group| {
+            // A known process has its own reports. Another one is only added if it says more.
+            let own = group.attempts.iter().filter(|attempt| is_known(attempt.process));
+            let own = Vec::from_iter(own.flat_map(|attempt| attempt.received.values()));
+            let best = group.best_reports().into_values();
+            best.filter(move |(_, best)| {
+                !own.iter()
+                    .any(|own| own.spec == best.spec && own.precedence() >= best.precedence())
+            })
+            .map(|(attempt, report)| (attempt.process, report.payload))
         });
         let nodes =
             self.session().counting_nodes().map(|(process, _, node)| (process, node.payload));

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use multibeam_model::command::{Command, DecodeError};
-use multibeam_model::reopen::REOPEN_FORMAT;
+use multibeam_model::record::OFFER_FORMAT;
 
 use super::disk::{Base, HardState, Membership, NodeId, Recovered, Start};
 use super::members::Member;
@@ -81,7 +81,7 @@ impl NodeConfig {
             trailing: TRAILING,
             trailing_most: MAX_TRAILING,
             witness_every: WITNESS_EVERY,
-            codec: Codec { reads: REOPEN_FORMAT, decode: Command::decode },
+            codec: Codec { reads: OFFER_FORMAT, decode: Command::decode },
             log: |_, _| {},
         }
     }

@@ -4,7 +4,7 @@ mod group;
 
 use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, Subject};
 use multibeam_model::command::{Change, Command, Decision, DecodeError, Refusal, Reply, SuiteNode};
-use multibeam_model::reopen::REOPEN_FORMAT;
+use multibeam_model::record::OFFER_FORMAT;
 use multibeam_model::{
     ClusterId, Epoch, ProcessId, ProcessNumber, RunId, SessionId, SpecState, TargetId, Timestamp,
 };
@@ -552,7 +552,7 @@ fn a_node_whose_state_differs_stops() {
     group.assert_equal();
 }
 
-const NEXT: u8 = REOPEN_FORMAT + 1;
+const NEXT: u8 = OFFER_FORMAT + 1;
 
 /// Commands of the next format: as the first one's, with another number in front.
 fn next_format(bytes: &[u8]) -> Result<Command, DecodeError> {
@@ -598,7 +598,7 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
         for (at, node, format) in [ONE, TWO, THREE]
             .into_iter()
             .flat_map(|at| [ONE, TWO, THREE].map(|n| (at, n, n)))
-            .map(|(at, node, n)| (at, node, if n <= id { NEXT } else { REOPEN_FORMAT }))
+            .map(|(at, node, n)| (at, node, if n <= id { NEXT } else { OFFER_FORMAT }))
         {
             group.handle(at, Input::Reads { node, format });
         }

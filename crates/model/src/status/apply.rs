@@ -40,7 +40,8 @@ impl TargetStatus {
         self.unsealed.clear();
     }
 
-    /// Removes the reports of a lost attempt, unless its group was given up: then they count.
+    /// Removes the reports of a lost attempt, unless its group was given up: then they count. Its failed specs stay
+    /// in the list of failures.
     fn lose(&mut self, attempt: AttemptId, given_up: bool) {
         let Some(place) = self.unsealed.iter().position(|u| u.attempt == attempt) else {
             return;
@@ -49,7 +50,9 @@ impl TargetStatus {
         if given_up {
             return;
         }
-        self.failures.retain(|failure| failure.attempt != Some(attempt));
+        self.failures.retain(|failure| {
+            failure.attempt != Some(attempt) || failure.state != SpecState::Interrupted
+        });
         self.left.parallel += unsealed.work.parallel;
         self.left.serial += unsealed.work.serial;
         for state in unsealed.states {
@@ -249,7 +252,13 @@ impl RunStatus {
                     target.ran_expected += *expected;
                     *target.states.entry(*state).or_default() += 1;
                     target.note(*attempt, *state, *expected, serial);
-                    if state.is_failure() {
+                    let is_listed = |failure: &Failure| {
+                        failure.spec == *spec
+                            && failure.attempt.is_some_and(|earlier| {
+                                earlier.group == attempt.group && earlier != *attempt
+                            })
+                    };
+                    if state.is_failure() && !target.failures.iter().any(is_listed) {
                         target.failures.push(Failure {
                             attempt: Some(*attempt),
                             spec: spec.clone(),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
+use multibeam_model::known::KnownFailures;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::SUMMARY;
 use multibeam_results::context::Skip;
@@ -80,15 +81,9 @@ impl Request {
         }
     }
 
-    /// The JSON of a run with this as a further key. Coordinators of all releases store it as it is.
+    /// The JSON of a run for a coordinator service, with this as a further key.
     pub(super) fn submission(&self, spec: &RunSpec) -> Result<Vec<u8>, Error> {
-        #[derive(Serialize)]
-        struct Submission<'a> {
-            #[serde(flatten)]
-            spec: &'a RunSpec,
-            request: &'a Request,
-        }
-        serde_json::to_vec(&Submission { spec, request: self }).or_fail(ErrorKind::Input)
+        submission(spec, &self.criteria, Some(self))
     }
 
     /// That of a run on a coordinator service; `None` if an earlier release has submitted it.
@@ -116,6 +111,25 @@ impl Request {
             }
         }
     }
+}
+
+/// The JSON of a run with further keys. Coordinators of all releases store it as it is.
+pub(crate) fn submission(
+    spec: &RunSpec,
+    criteria: &Criteria,
+    request: Option<&Request>,
+) -> Result<Vec<u8>, Error> {
+    #[derive(Serialize)]
+    struct Submission<'a> {
+        #[serde(flatten)]
+        spec: &'a RunSpec,
+        #[serde(flatten)]
+        known: KnownFailures,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        request: Option<&'a Request>,
+    }
+    let known = criteria.known_failures(spec)?;
+    serde_json::to_vec(&Submission { spec, known, request }).or_fail(ErrorKind::Input)
 }
 
 fn path(directory: &RunDirectory) -> PathBuf {

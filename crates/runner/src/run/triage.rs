@@ -6,8 +6,9 @@ use std::sync::Arc;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
-use multibeam_results::Conclusion;
 use multibeam_results::problem::Kind;
+use multibeam_results::triage::UncheckedSkips;
+use multibeam_results::{Conclusion, RunJson};
 use multibeam_state::{Owner, Step};
 
 use super::again::Again;
@@ -53,6 +54,9 @@ pub(super) async fn examine_results(
         return Err(notes_in_certified_run());
     }
     let mut triage = examine(&found, criteria, &run.notices)?;
+    if fetch::has_offers(&found.summary) {
+        triage.skips_unchecked = unchecked_skips(run, owner, &found.summary).await?;
+    }
     if !triage.test_main_unchecked.is_empty() && run.location.endpoint.is_none() {
         let (spec, record) = submitted(run, owner).await?;
         if spec.pods.is_none() {
@@ -72,6 +76,21 @@ pub(super) async fn examine_results(
         ended.status.verdict = None;
     }
     stored::write(owner, &found.summary, triage)
+}
+
+async fn unchecked_skips(
+    run: &Resolved,
+    owner: &Owner,
+    summary: &RunJson,
+) -> Result<Vec<UncheckedSkips>, Error> {
+    if let Some(urls) = &run.location.endpoint {
+        let served = Served::at(urls, &run.location.tls, Some(&summary.run), false, &run.notices);
+        return fetch::unchecked_skips(&served.await?.results, summary).await;
+    }
+    let ledger = Stored::of(owner).await?;
+    let skips = fetch::unchecked_skips(&ledger.results, summary).await;
+    ledger.close().await;
+    skips
 }
 
 /// Applies `--confirm-failures`. Nothing that goes wrong here changes the conclusion. A run on services has no `owner`

@@ -29,6 +29,7 @@ use super::secrets::{decrypted, encrypted};
 use super::served::Served;
 use super::server::{host_name, spawn_server};
 use crate::addons::shards::{Job, shared_durations};
+use crate::run::request::{Request, submission};
 use crate::setup::run_file::kubeconfigs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
@@ -256,8 +257,8 @@ async fn begin(
     });
 
     let mut served = Served::over(channel.clone().into(), directory.name());
-    let spec_json =
-        serde_json::to_vec(&encrypted(&spec, notices)).or_fail(ErrorKind::Environment)?;
+    let criteria = Request::load(directory)?.map(|request| request.criteria).unwrap_or_default();
+    let spec_json = submission(&encrypted(&spec, notices), &criteria, None)?;
     let (spec_json, run) = (spec_json.into(), directory.name());
     let request = SubmitRequest { spec_json, resume_run, force, run };
     let Some(settings) = &spec.pods else {

@@ -1,5 +1,6 @@
 //! Reports and facts: where they belong, and what happens once they are durable.
 
+use multibeam_ginkgo::compat::Fate;
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
 use multibeam_ginkgo::report::{FailedProcess, GoTime};
 use multibeam_ginkgo::spec::SpecHeader;
@@ -161,7 +162,7 @@ impl Driver {
             ordinal,
             spec: expected.spec,
             state,
-            explained: header.failure.is_some(),
+            explained: header.failure.is_some() && Fate::from_skip(message) != Fate::HeldBack,
             cluster_lost: false,
             payload: report.raw.to_vec(),
         };

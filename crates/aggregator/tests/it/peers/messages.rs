@@ -56,7 +56,7 @@ async fn messages_flow_both_ways_in_order() {
             }
         }
         let other = NodeId(3 - member.node.0);
-        assert_eq!(formats, [(other, multibeam_model::reopen::REOPEN_FORMAT)]);
+        assert_eq!(formats, [(other, multibeam_model::record::OFFER_FORMAT)]);
     }
     a.stop().await;
     b.stop().await;

@@ -130,7 +130,7 @@ impl Merge {
         write_summary(&owner, &summary)?;
         let merged = RunResults::in_directory(staged.clone())?;
         let mut triage = examine(&merged, &Criteria { notes, rerun: None }, notices)?;
-        triage.alone = of_jobs.alone;
+        (triage.alone, triage.skips_unchecked) = (of_jobs.alone, of_jobs.skips_unchecked);
         if triage.notes.is_some() || summary.verdict == Some(Verdict::Passed) {
             triage.test_main_unchecked =
                 own_suites(&merged, |target| of_jobs.test_main_unchecked.contains(&target.name))?;

@@ -104,7 +104,7 @@ pub(super) fn add_findings(
     directories: &[PathBuf],
 ) -> Result<(), Error> {
     let part = &target.parts[part];
-    let Triage { mut alone, mut problems, notes, test_main_unchecked, .. } =
+    let Triage { mut alone, mut problems, notes, test_main_unchecked, skips_unchecked, .. } =
         triage::read(&directories[part.job])?;
     let is_own = |name: &str| part.target().is_some_and(|own| own.name == name);
     // A job looks behind its failures only if it has the notes itself.
@@ -123,6 +123,10 @@ pub(super) fn add_findings(
         subject: format!("{} ({part})", problem.subject),
         ..problem
     }));
+    for mut skips in skips_unchecked.into_iter().filter(|skips| is_own(&skips.target)) {
+        skips.target.clone_from(&target.name);
+        merged.skips_unchecked.push(skips);
+    }
     alone.retain(|tally| is_own(&tally.target));
     for tally in &mut alone {
         tally.target.clone_from(&target.name);

@@ -6,8 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::compat::{Fate, is_own_reason};
 use multibeam_grid::{Note, Notes};
+use multibeam_model::compat::Round;
+use multibeam_model::known::KnownFailures;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::spec_id::Writer;
+use multibeam_model::run::{RunSpec, TargetSpec};
+use multibeam_model::spec_id::{SpecList, Writer};
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::records;
@@ -46,6 +49,18 @@ impl Criteria {
     /// Whether the verdict alone decides.
     pub(crate) fn is_empty(&self) -> bool {
         self.notes.is_none() && self.rerun.is_none()
+    }
+
+    /// The known failures of each target of a run.
+    pub(crate) fn known_failures(&self, spec: &RunSpec) -> Result<KnownFailures, Error> {
+        let Some(notes) = &self.notes else { return Ok(KnownFailures::default()) };
+        let notes = Notes::read(notes, i64::MAX).or_fail(ErrorKind::Input)?;
+        let names = |target: &TargetSpec| {
+            let name = Round::read(spec.mode.as_ref(), &target.name).target;
+            let own = notes.known(&SpecList::default(), name, &target.labels);
+            own.into_iter().map(|(note, _)| note.source().1.to_owned()).collect()
+        };
+        Ok(KnownFailures { by_target: spec.targets.iter().map(names).collect() })
     }
 }
 

@@ -7,7 +7,7 @@ use multibeam_reader::checksums::Checksums;
 use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::read_small;
 use multibeam_results::problem::{Kind, Problem};
-use multibeam_results::triage::{Noted, TRIAGE_FORMAT, TRIAGE_JSON, Tally, Triage};
+use multibeam_results::triage::{Noted, TRIAGE_FORMAT, TRIAGE_JSON, Tally, Triage, UncheckedSkips};
 use multibeam_results::{Conclusion, RunJson, compat};
 use multibeam_state::Owner;
 use serde::de::IgnoredAny;
@@ -35,6 +35,8 @@ struct Stored {
     problems: Option<Vec<Problem>>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     test_main_unchecked: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skips_unchecked: Vec<UncheckedSkips>,
 }
 
 /// The triage of the run in a directory; an empty one if the run has none.
@@ -79,11 +81,18 @@ pub(crate) fn reset(owner: &Owner, needs_examination: bool) -> Result<(), Error>
 }
 
 fn save(owner: &Owner, triage: Triage) -> Result<(), Error> {
-    let Triage { alone, repeated, notes, problems, test_main_unchecked } = triage;
+    let Triage { alone, repeated, notes, problems, test_main_unchecked, skips_unchecked } = triage;
     let is_needed = !problems.is_empty() || !compat::stated_problems(notes.as_ref()).is_empty();
     let problems = is_needed.then_some(problems);
-    let stored =
-        Stored { format: TRIAGE_FORMAT, alone, repeated, notes, problems, test_main_unchecked };
+    let stored = Stored {
+        format: TRIAGE_FORMAT,
+        alone,
+        repeated,
+        notes,
+        problems,
+        test_main_unchecked,
+        skips_unchecked,
+    };
     let json = serde_json::to_string_pretty(&stored).or_fail(ErrorKind::Environment)?;
     write_listed(owner, TRIAGE_JSON, (json + "\n").as_bytes())
 }

@@ -9,7 +9,7 @@ use multibeam_results::triage::Triage;
 use multibeam_state::{Owner, Phase, observe};
 
 use super::access::wait_while;
-use super::fetch::{fetch_all, summary};
+use super::fetch::{fetch_all, summary, unchecked_skips};
 use crate::addons::triage::examine::{examine, may_hide_test_main};
 use crate::addons::triage::{repeat, stored};
 use crate::run::request::Request;
@@ -38,6 +38,7 @@ pub fn conclude(found: &RunResults) -> Result<Conclusion, Error> {
 pub async fn of_service(served: &Served) -> Result<Conclusion, Error> {
     let request = Request::fetch(served).await?.unwrap_or_else(|| Request::new(Default::default()));
     let summary = summary(&served.results, &served.run).await?;
+    let skips_unchecked = unchecked_skips(&served.results, &summary).await?;
     let is_in_doubt =
         summary.targets.iter().any(|target| may_hide_test_main(&summary, target, false));
     if !is_in_doubt
@@ -45,7 +46,7 @@ pub async fn of_service(served: &Served) -> Result<Conclusion, Error> {
         && !request.options.confirm_failures
         && !summary.is_repeated()
     {
-        return Ok(Conclusion::new(&summary, Triage::default()));
+        return Ok(Conclusion::new(&summary, Triage { skips_unchecked, ..Triage::default() }));
     }
     let scratch = private_scratch(&std::env::temp_dir())?;
     let directory = scratch.path().to_owned();
@@ -55,7 +56,7 @@ pub async fn of_service(served: &Served) -> Result<Conclusion, Error> {
     };
     let mut triage = examine(&found, &request.criteria, &Notices::default())?;
     add_tries(&mut triage, served, &found, &request).await;
-    Ok(Conclusion::new(&found.summary, triage))
+    Ok(Conclusion::new(&found.summary, Triage { skips_unchecked, ..triage }))
 }
 
 /// Adds `triage.json` to files that were just made from a ledger: that of a `service`, or one on this machine.
@@ -79,6 +80,7 @@ pub async fn add_findings(
     };
     if let Some((served, request)) = service.zip(request.as_ref()) {
         super::expected::write(owner, request.expected())?;
+        triage.skips_unchecked = unchecked_skips(&served.results, &found.summary).await?;
         triage.alone.clone_from(&before.alone);
         add_tries(&mut triage, served, found, request).await;
     }

@@ -4,14 +4,16 @@ use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use multibeam_aggregator::render::CATALOG;
+use multibeam_aggregator::render::{CATALOG, UNCHECKED_SKIPS};
 use multibeam_files::{AtomicFile, read_at_most};
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::SpecState;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
 use multibeam_results::layout::{MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, SPEC_JSON, TARGET_FILES};
 use multibeam_results::run_json::{RunJson, RunJsonError};
+use multibeam_results::triage::UncheckedSkips;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_state::{Activity, Owner, Phase};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
@@ -142,6 +144,31 @@ pub(crate) async fn submitted(
     run: &str,
 ) -> Result<RunSpec, FetchError> {
     Ok(serde_json::from_slice(&read(results, run, SPEC_JSON).await?)?)
+}
+
+/// Whether a target with several clusters has skipped specs.
+pub(crate) fn has_offers(run: &RunJson) -> bool {
+    let shared = run.targets.iter().filter(|target| target.clusters.len() > 1);
+    shared
+        .flat_map(|target| &target.specs)
+        .any(|specs| specs.states.contains_key(&SpecState::Skipped))
+}
+
+/// The skips that a cluster could not be asked about. An aggregator of an earlier release offers no skips, and cannot
+/// say that.
+pub(crate) async fn unchecked_skips(
+    results: &ResultsClient<Endpoints>,
+    run: &RunJson,
+) -> Result<Vec<UncheckedSkips>, Error> {
+    if !has_offers(run) {
+        return Ok(Vec::new());
+    }
+    match read(results, &run.run, UNCHECKED_SKIPS).await {
+        Err(FetchError::Refused { status, .. }) if status.code() == Code::InvalidArgument => {
+            Ok(Vec::new())
+        }
+        json => serde_json::from_slice(&json?).or_fail(ErrorKind::Environment),
+    }
 }
 
 /// The specs of a target; `None` if it has none, or the aggregator is of an earlier release.

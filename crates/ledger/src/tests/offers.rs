@@ -1,0 +1,127 @@
+//! Groups with results from several clusters, and failures of attempts that were lost.
+
+use multibeam_model::outcome::{ProcessEnd, Verdict};
+use multibeam_model::record::OFFER_FORMAT;
+
+use super::*;
+use crate::merge::{Item, PlannedGroup, merge};
+use SpecState::{Failed, Interrupted, Passed, Skipped};
+
+/// Session `n` is on cluster `n`.
+fn three_clusters(format: u8) -> Bench {
+    let mut bench = Bench::new();
+    bench.apply(Command::Raise { format });
+    for n in 1..3 {
+        let (session, cluster) = (SessionId(n), ClusterId(n));
+        bench.decide(Decision::OpenSession { session, target: TARGET, cluster });
+    }
+    bench
+}
+
+impl Bench {
+    /// Assigns an attempt of group 0, which has two specs.
+    fn offer(&mut self, number: u32, session: u32) -> Reply {
+        let (attempt, process) = (attempt(0, number), process(session, 1));
+        self.decide(Decision::HandOut { attempt, process, worker: "w".into(), reports: 2 })
+    }
+
+    fn ends_as(&mut self, number: u32, states: &[SpecState]) {
+        for (ordinal, state) in (0..).zip(states) {
+            let report =
+                Report { explained: *state != Passed, ..report(0, number, ordinal, *state) };
+            self.change(Change::Report(report));
+        }
+    }
+
+    /// Ends the target, and gives the state of both specs with the number of its attempt.
+    fn merged(&mut self) -> Vec<(SpecState, u32)> {
+        let (verdict, at) = (Verdict::Failed, Timestamp(9));
+        self.decide(Decision::EndTarget { target: TARGET, verdict, cause: None, at });
+        let plan = [PlannedGroup { id: GroupId(0), selected: vec![spec(0, 0), spec(0, 1)] }];
+        let items = merge(self.record(), TARGET, &plan).items.into_iter();
+        let mut specs = Vec::from_iter(items.map(|item| match item {
+            Item::Spec { spec, attempt, state, .. } => (spec, (state, attempt.number)),
+            Item::Interrupted { spec, attempt, .. } => (spec, (Interrupted, attempt.number)),
+            other => panic!("{other:?}"),
+        }));
+        specs.sort();
+        specs.into_iter().map(|(_, result)| result).collect()
+    }
+}
+
+fn died() -> LossCause {
+    LossCause::ProcessDied { end: ProcessEnd::Signal(9), last_output: String::new() }
+}
+
+#[test]
+fn a_group_with_skips_runs_once_on_each_cluster() {
+    let mut bench = three_clusters(OFFER_FORMAT);
+    bench.offer(1, 0);
+    assert_eq!(bench.offer(2, 1), refused(Refusal::LiveAttempt), "nothing was skipped yet");
+    bench.ends_as(1, &[Skipped, Skipped]);
+    assert_eq!(bench.offer(2, 0), refused(Refusal::GroupDone));
+    assert_eq!([bench.offer(2, 1), bench.offer(3, 2)], [Reply::Done, Reply::Done]);
+    assert_eq!(bench.offer(4, 1), refused(Refusal::LiveAttempt));
+    bench.ends_as(3, &[Passed, Passed]);
+    bench.ends_as(2, &[Skipped, Failed]);
+    assert_eq!(bench.merged(), [(Passed, 3), (Failed, 2)]);
+}
+
+#[test]
+fn no_offer_is_accepted_without_skips_or_before_all_members_know_offers() {
+    for (format, second) in [(OFFER_FORMAT, Passed), (OFFER_FORMAT - 1, Skipped)] {
+        let mut bench = three_clusters(format);
+        bench.offer(1, 0);
+        bench.ends_as(1, &[Passed, second]);
+        assert_eq!(bench.offer(2, 1), refused(Refusal::GroupDone));
+    }
+}
+
+#[test]
+fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
+    for (cause, second) in [(died(), (Interrupted, 2)), (worker_lost(), (Skipped, 1))] {
+        let mut bench = three_clusters(OFFER_FORMAT);
+        bench.offer(1, 0);
+        bench.ends_as(1, &[Passed, Skipped]);
+        bench.offer(2, 1);
+        bench.decide(Decision::Lose { attempt: attempt(0, 2), cause });
+        assert_eq!(bench.merged(), [(Passed, 1), second]);
+    }
+}
+
+#[test]
+fn a_failed_step_of_a_lost_attempt_counts_unless_an_outage_or_a_stop_explains_it() {
+    let hung = LossCause::Hung { limit_ms: 1 };
+    for (state, is_unreachable, cause, first) in [
+        (Failed, false, died(), (Failed, 1)),
+        (Failed, false, worker_lost(), (Failed, 1)),
+        (Interrupted, false, hung, (Interrupted, 1)),
+        (Failed, true, cluster_lost(), (Passed, 2)),
+        (Interrupted, false, worker_lost(), (Passed, 2)),
+    ] {
+        let mut bench = three_clusters(OFFER_FORMAT);
+        bench.offer(1, 0);
+        bench.change(Change::Report(Report {
+            cluster_lost: is_unreachable,
+            ..report(0, 1, 0, state)
+        }));
+        bench.decide(Decision::Lose { attempt: attempt(0, 1), cause });
+        bench.offer(2, 1);
+        bench.ends_as(2, &[Passed, Passed]);
+        assert_eq!(bench.merged(), [first, (Passed, 2)]);
+    }
+}
+
+#[test]
+fn a_crash_in_set_up_counts_unless_the_suite_was_started_once_more() {
+    for has_ended in [false, true] {
+        let mut bench = Bench::new();
+        let (worker, share) = ("w".into(), Vec::new());
+        bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
+        bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
+        bench.decide(open(1));
+        bench.change(node(process(1, 1), SuiteNode::END, Failed));
+        bench.decide(Decision::CloseSession { session: SessionId(1), lost: true });
+        assert_eq!(merge(bench.record(), TARGET, &[]).succeeded(), has_ended);
+    }
+}

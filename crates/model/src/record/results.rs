@@ -1,0 +1,155 @@
+//! Which reports count. Attempts only add reports, and each spec has the one with the highest precedence.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{AttemptRecord, AttemptState, GroupRecord, NodeRecord, ReportRecord, RunRecord};
+use crate::command::SuiteNode;
+use crate::ids::{ClusterId, ProcessId, SessionId, SpecIndex};
+use crate::outcome::{LossCause, SpecState};
+
+/// The format of a ledger from which a group with skips can have attempts on several clusters, also at the same time.
+/// It is counted together with the formats of commands, but no entry starts with it.
+#[doc(hidden)]
+pub const OFFER_FORMAT: u8 = 6;
+
+impl LossCause {
+    /// Whether the spec or its cluster may have caused the loss, and not an outage or a stop.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_evidence(&self) -> bool {
+        matches!(self, Self::ProcessDied { .. } | Self::Hung { .. })
+    }
+}
+
+impl ReportRecord {
+    /// Whether the spec skipped itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_own_skip(&self) -> bool {
+        self.state == SpecState::Skipped && self.explained
+    }
+
+    /// A failure beats a pass, which beats a spec that was kept from running, which beats a skip.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn precedence(&self) -> impl Ord + use<> {
+        (self.state.is_failure(), self.state == SpecState::Passed, !self.is_own_skip())
+    }
+}
+
+impl AttemptRecord {
+    /// Whether all its reports count. That includes an attempt that version 0.6 has [reopened](crate::reopen).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_result(&self) -> bool {
+        self.state == AttemptState::Sealed || self.is_reopened()
+    }
+
+    /// All reports of a result. Of any other attempt, the failures that neither an outage nor a stop explains.
+    fn counting(&self) -> impl Iterator<Item = &ReportRecord> {
+        let is_result = self.is_result();
+        let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
+        self.received.values().filter(move |report| match report.state {
+            _ if is_result => true,
+            _ if report.cluster_lost => false,
+            SpecState::Failed | SpecState::Panicked | SpecState::TimedOut => true,
+            SpecState::Interrupted => is_hung,
+            _ => false,
+        })
+    }
+}
+
+impl GroupRecord {
+    /// The report that counts for each spec so far, with its attempt. The earliest of equal ones counts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn best_reports(&self) -> BTreeMap<SpecIndex, (&AttemptRecord, &ReportRecord)> {
+        let mut best = BTreeMap::new();
+        for attempt in &self.attempts {
+            for report in attempt.counting() {
+                let known = best.entry(report.spec).or_insert((attempt, report));
+                if report.precedence() > known.1.precedence() {
+                    *known = (attempt, report);
+                }
+            }
+        }
+        best
+    }
+
+    /// Whether specs have skipped themselves in one of its results.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_skips(&self) -> bool {
+        self.attempts.iter().any(|attempt| attempt.is_result() && attempt.own_skips() > 0)
+    }
+}
+
+impl RunRecord {
+    /// The cluster of an attempt.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cluster_of(&self, attempt: &AttemptRecord) -> Option<ClusterId> {
+        self.sessions.get(&attempt.process.session).map(|session| session.cluster)
+    }
+
+    /// The clusters on which a group has a result.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clusters_with_result(&self, group: &GroupRecord) -> BTreeSet<ClusterId> {
+        let results = group.attempts.iter().filter(|attempt| attempt.is_result());
+        results.filter_map(|attempt| self.cluster_of(attempt)).collect()
+    }
+
+    /// The last attempt that hung or died on a cluster without a result. That cluster has not skipped the group.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unanswered_loss<'a>(
+        &self,
+        group: &'a GroupRecord,
+    ) -> Option<(&'a AttemptRecord, &'a LossCause)> {
+        let answered = self.clusters_with_result(group);
+        group.attempts.iter().rev().find_map(|attempt| {
+            let AttemptState::Lost(cause) = &attempt.state else { return None };
+            let is_open = cause.is_evidence() && !answered.contains(&self.cluster_of(attempt)?);
+            is_open.then_some((attempt, cause))
+        })
+    }
+
+    /// Whether the suite had come to its end on a session's cluster before that session.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn repeats_suite(&self, id: SessionId) -> bool {
+        let Some(session) = self.sessions.get(&id) else { return false };
+        self.sessions.range(..id).any(|(_, earlier)| {
+            (earlier.target, earlier.cluster) == (session.target, session.cluster)
+                && earlier.has_come_to_end()
+        })
+    }
+
+    /// The suite-node reports of a session that count. A process that only failed to start the suite once more has
+    /// none: the plain suite would have started once.
+    #[doc(hidden)]
+    pub fn counting_nodes(
+        &self,
+        id: SessionId,
+    ) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
+        self.sessions.get(&id).into_iter().flat_map(move |session| {
+            session.counting_nodes().filter(move |(process, ordinal, _)| {
+                *ordinal != SuiteNode::END
+                    || session.closed != Some(true)
+                    || !self.repeats_suite(id)
+                    || self.attempts().any(|(_, attempt)| attempt.process == *process)
+            })
+        })
+    }
+}
+
+impl super::SessionRecord {
+    /// Whether its last process 1 has completed the suite.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_come_to_end(&self) -> bool {
+        let first = self.processes.iter().rfind(|(id, _)| id.number.is_first());
+        first.is_some_and(|(_, process)| process.ended == Some(true))
+    }
+}
