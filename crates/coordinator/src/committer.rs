@@ -4,15 +4,14 @@
 use std::sync::Arc;
 
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
-use multibeam_model::record::{AttemptRecord, RunRecord};
-use multibeam_model::reopen::Reopen;
-use multibeam_model::{AttemptId, Epoch, RunId};
+use multibeam_model::record::RunRecord;
+use multibeam_model::{Epoch, RunId};
 use multibeam_rt::backoff::{Backoff, random, retry};
 use tokio::sync::mpsc;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
 
-use crate::effects::{Effect, Performed, Reopened};
+use crate::effects::{Effect, Performed};
 use crate::ledger::Ledger;
 use crate::messages::ToHub;
 use crate::reconcile::{self, LedgerReplies};
@@ -54,7 +53,7 @@ async fn next_batch(
         None => effects.recv().await?,
     };
     let mut verdicts_only = reconcile::is_verdict(&first);
-    let mut decisions = first.decisions.len() + first.reopens.len();
+    let mut decisions = first.decisions.len();
     let mut batch = vec![first];
     while decisions < BATCH
         && let Ok(effect) = effects.try_recv()
@@ -65,7 +64,7 @@ async fn next_batch(
             break;
         }
         verdicts_only &= verdict;
-        decisions += effect.decisions.len() + effect.reopens.len();
+        decisions += effect.decisions.len();
         batch.push(effect);
     }
     Some(batch)
@@ -111,44 +110,15 @@ impl Committer {
                 self.ledger.propose(&commands).instrument(span).await?
             }
         };
-        let reopens = Vec::from_iter(batch.iter().flat_map(|effect| &effect.reopens).copied());
         let (mut performed, answers) = perform(batch, replies);
         if performed.newest.is_none() {
             if answers.show_seals() {
                 record = Some(self.record().await?);
             }
             performed.answers = answers.inputs(record.as_ref());
-            self.reopen(reopens, &mut performed).await?;
         }
         performed.record = record.map(Arc::new);
         Ok(performed)
-    }
-
-    /// Has the ledger withdraw results with skips. This comes last, so that all other replies are about the state
-    /// before it.
-    async fn reopen(&self, attempts: Vec<AttemptId>, into: &mut Performed) -> Result<(), Status> {
-        if attempts.is_empty() {
-            return Ok(());
-        }
-        let entry = |&attempt| Reopen { run: self.run.clone(), epoch: self.epoch, attempt };
-        let entries = attempts.iter().map(|attempt| entry(attempt).encode().into()).collect();
-        let Ok(replies) = self.ledger.propose_encoded(entries).await else {
-            // The scheduler must not count a result that the ledger has withdrawn after all.
-            let record = self.record().await?;
-            into.reopened.extend(attempts.into_iter().map(|id| {
-                let is_reopened = record.attempt(id).is_some_and(AttemptRecord::is_reopened);
-                (id, if is_reopened { Reopened::Yes } else { Reopened::NotSupported })
-            }));
-            return Ok(());
-        };
-        for (attempt, reply) in attempts.into_iter().zip(replies) {
-            match reply {
-                Reply::Refused(Refusal::OldEpoch { newest }) => into.newest = Some(newest),
-                Reply::Refused(_) => into.reopened.push((attempt, Reopened::No)),
-                _ => into.reopened.push((attempt, Reopened::Yes)),
-            }
-        }
-        Ok(())
     }
 
     /// Sends records, one by one because they are large. Ledgers of earlier versions do not accept them.

@@ -7,7 +7,7 @@ use multibeam_model::command::Decision;
 use multibeam_model::event::What;
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::record::RunRecord;
-use multibeam_model::{AttemptId, Epoch, WorkerId};
+use multibeam_model::{Epoch, WorkerId};
 use multibeam_sched::Input;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -25,8 +25,6 @@ pub(crate) struct Effect {
     pub(crate) attachments: Vec<Content>,
     /// Decisions that have to be durable before anything else.
     pub(crate) decisions: Vec<Decision>,
-    /// Sealed attempts to reopen, after the decisions of their batch.
-    pub(crate) reopens: Vec<AttemptId>,
     /// Messages to send once all of them have taken effect.
     pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
     /// Events to show after that.
@@ -70,8 +68,6 @@ pub(crate) struct Performed {
     /// Inputs for the scheduler, in order: losses and returns that had no effect, those that took effect, and
     /// assignments that were refused, whose orders are not sent.
     pub(crate) answers: Vec<Input>,
-    /// What became of the attempts to reopen. The scheduler hears of it after the answers.
-    pub(crate) reopened: Vec<(AttemptId, Reopened)>,
     /// The ledger's record of the run, if it was read.
     pub(crate) record: Option<Arc<RunRecord>>,
     /// Losses and returns that took effect.
@@ -82,13 +78,4 @@ pub(crate) struct Performed {
     pub(crate) newest: Option<Epoch>,
     /// Why the aggregator permanently refuses this coordinator, if it does.
     pub(crate) refused_for_good: Option<String>,
-}
-
-/// Whether the ledger has reopened an attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reopened {
-    Yes,
-    No,
-    /// An aggregator is of an earlier version.
-    NotSupported,
 }

@@ -8,7 +8,6 @@ use multibeam_model::RunId;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Command, Reply};
 use multibeam_model::record::RunRecord;
-use multibeam_model::reopen::Reopen;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_server::{Ledger as Service, LedgerServer};
 use multibeam_rt::endpoints::Endpoints;
@@ -110,10 +109,6 @@ impl Service for FakeLedger {
             if Attachment::is_in(entry) {
                 self.inner().attachments += 1;
                 return Reply::Done;
-            }
-            if let Ok(reopen) = Reopen::decode(entry) {
-                let state = &mut self.inner().state;
-                return state.reopen(state.applied() + 1, &reopen);
             }
             self.apply(&Command::decode(entry).unwrap())
         };

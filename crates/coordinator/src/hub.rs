@@ -292,7 +292,7 @@ impl Task {
             let contexts = self.runs.get(run).map(|run| run.contexts(&message));
             self.workers.send(&worker, message, contexts.unwrap_or_default());
         }
-        let Performed { events, answers, reopened, ended, record, .. } = performed;
+        let Performed { events, answers, ended, record, .. } = performed;
         if events.iter().any(|event| matches!(event, What::RunEnded { .. })) {
             // Nobody may listen.
             let _ = self.ends.send(run.clone());
@@ -300,7 +300,6 @@ impl Task {
         self.with_run(run, |run| {
             run.trace_ended(&ended);
             run.performed(events, answers, record.as_deref(), now);
-            run.reopened(reopened, now);
         });
         if self.runs.get(run).is_some_and(ActiveRun::has_shown_end) {
             self.forget(run);

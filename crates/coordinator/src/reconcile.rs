@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use multibeam_model::command::{Decision, Refusal};
 use multibeam_model::event::What;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::record::{AttemptRecord, GroupRecord, RunRecord, SessionRecord, TargetEnd};
+use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord, TargetEnd};
 use multibeam_model::{AttemptId, TargetId};
 use multibeam_sched::Input;
 
@@ -52,9 +52,11 @@ impl LedgerReplies {
     /// failed.
     fn sealed(&self, record: &RunRecord) -> BTreeMap<AttemptId, bool> {
         let done = self.refused.iter().filter(|(_, why)| *why == Refusal::GroupDone);
-        let earlier = done.filter_map(|(refused, _)| {
-            let sealed = record.group(refused.target, refused.group)?.sealed()?;
-            Some(AttemptId { number: sealed.number, ..*refused })
+        let earlier = done.flat_map(|(refused, _)| {
+            let attempts =
+                record.group(refused.target, refused.group).into_iter().flat_map(|of| &of.attempts);
+            let sealed = attempts.filter(|attempt| attempt.state == AttemptState::Sealed);
+            sealed.map(|sealed| AttemptId { number: sealed.number, ..*refused })
         });
         let failed = |id: AttemptId| record.attempt(id).is_some_and(AttemptRecord::has_failed);
         self.voided.iter().copied().chain(earlier).map(|id| (id, failed(id))).collect()
@@ -104,7 +106,9 @@ pub(crate) fn add_ends(effect: &Effect, record: &mut RunRecord) {
 /// Whether a spec or a suite node that counts has failed.
 fn has_failed(record: &RunRecord, target: TargetId) -> bool {
     let groups = record.targets.get(&target).into_iter().flat_map(|target| target.groups.values());
-    let sealed = groups.filter_map(GroupRecord::sealed).any(AttemptRecord::has_failed);
-    let mut sessions = record.sessions.values().filter(|session| session.target == target);
-    sealed || sessions.any(SessionRecord::has_failed_node)
+    let mut reports = groups.flat_map(|group| group.best_reports().into_values());
+    let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
+    let mut nodes = sessions.flat_map(|(id, _)| record.counting_nodes(*id));
+    reports.any(|(_, report)| report.state.is_failure())
+        || nodes.any(|(.., node)| node.state.is_failure())
 }

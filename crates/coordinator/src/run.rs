@@ -13,6 +13,7 @@ mod queue;
 mod refuse;
 mod restore;
 mod silent;
+mod skips;
 mod spans;
 mod suite;
 mod timeline;
@@ -26,12 +27,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use forecast::Forecasts;
-use health::Skips;
 use measurements::Measurements;
 use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, What};
+use multibeam_model::known::KnownFailures;
 use multibeam_model::link::{CoordinatorMessage, ProcessNews};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
@@ -42,6 +43,7 @@ use multibeam_model::{
 };
 use multibeam_sched::{Input, Recovered, RunShape, Scheduler, TargetShape};
 use silent::SilentWorkers;
+use skips::Skips;
 use spans::Spans;
 use suite::Found;
 use tokio::sync::broadcast;
@@ -68,6 +70,7 @@ pub(crate) struct Begin {
     pub(crate) run: RunId,
     pub(crate) spec: RunSpec,
     pub(crate) expected: Expected,
+    pub(crate) known_failures: KnownFailures,
     pub(crate) seed: i64,
     /// When the run was made.
     pub(crate) created: Timestamp,
@@ -99,6 +102,7 @@ pub(crate) struct ActiveRun {
     id: RunId,
     spec: RunSpec,
     expected: Expected,
+    known_failures: KnownFailures,
     measurements: Measurements,
     forecasts: Forecasts,
     seed: i64,
@@ -151,8 +155,8 @@ struct Target {
     mismatched: BTreeSet<WorkerId>,
     /// Workers that cannot prepare the target, and why.
     unable: BTreeMap<WorkerId, String>,
-    /// The clusters, or single workers of them, that were set aside.
-    set_aside: BTreeSet<(ClusterId, Option<WorkerId>)>,
+    /// The clusters that were set aside.
+    set_aside: BTreeSet<ClusterId>,
     /// Clusters that cannot serve the target.
     out: BTreeSet<ClusterId>,
     /// The catalog that was in the ledger before a resume or a takeover.
@@ -181,6 +185,7 @@ impl ActiveRun {
             run,
             spec,
             expected,
+            known_failures,
             seed,
             created,
             resumed,
@@ -231,6 +236,7 @@ impl ActiveRun {
             id: run,
             spec,
             expected,
+            known_failures,
             measurements: Measurements::default(),
             forecasts,
             seed,
@@ -362,18 +368,14 @@ impl ActiveRun {
 
     /// Handles a worker's news about one of its processes.
     pub(crate) fn news(&mut self, process: ProcessId, news: ProcessNews, now: Moment) {
-        self.show_news(process, &news);
         self.trace(&news);
-        // If the attempt was lost before, the ledger is about to say whether the seal or the loss counts.
-        let sealed = match news {
-            ProcessNews::Sealed { attempt, .. } if !self.unconfirmed.has(attempt) => Some(attempt),
-            _ => None,
-        };
-        let mut out = Vec::new();
-        self.scheduler.handle(now, Input::Process { process, news }, &mut out);
-        self.act_on_notices();
-        sealed.into_iter().for_each(|attempt| self.show_seal(attempt));
-        self.perform_all(out);
+        // Only the scheduler can tell whether the failure of a suite node counts.
+        let node = matches!(news, ProcessNews::SuiteNodeDone { .. }).then(|| news.clone());
+        if node.is_none() {
+            self.show_news(process, &news);
+        }
+        self.schedule(Input::Process { process, news }, now);
+        node.iter().for_each(|news| self.show_news(process, news));
     }
 
     fn schedule(&mut self, input: Input, now: Moment) {

@@ -35,7 +35,7 @@ use crate::election::Hub;
 use crate::expected::Expected;
 use crate::messages::{PACKED_CATALOG_BYTES, ToHub};
 use crate::run::Begin;
-use crate::spec::read_spec;
+use crate::spec::{read_known_failures, read_spec};
 use crate::workers::STREAM_QUEUE;
 
 /// How many measurements of at most 128 KiB are proposed together. One at a time, a large import would wait for
@@ -83,6 +83,7 @@ impl CoordinatorService {
     async fn create(&self, run: String, spec_json: Vec<u8>) -> Result<RunId, Status> {
         let _ = self.hub.active()?;
         let spec = self.with_secrets(read_spec(&spec_json)?);
+        let known_failures = read_known_failures(&spec_json);
         let run = RunId(if run.is_empty() { new_run_id() } else { run });
         let seed = spec.seed.unwrap_or_else(random_seed);
         let created = wall();
@@ -104,6 +105,7 @@ impl CoordinatorService {
             run: run.clone(),
             spec,
             expected,
+            known_failures,
             seed,
             created,
             resumed: None,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use multibeam_model::known::KnownFailures;
 use multibeam_model::run::RunSpec;
 use tonic::Status;
 
@@ -41,6 +42,11 @@ pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
         }
         None => Ok(spec),
     }
+}
+
+/// The known failures that were submitted with a run. They only affect where specs run, so none are as good as damaged ones.
+pub(crate) fn read_known_failures(bytes: &[u8]) -> KnownFailures {
+    serde_json::from_slice(bytes).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::compat;
 use crate::expected::Expected;
 use crate::ledger::Ledger;
 use crate::run::Begin;
-use crate::spec::read_spec;
+use crate::spec::{read_known_failures, read_spec};
 
 /// Reads all runs that have not ended. `margin` is how long an earlier coordinator may have granted leases after
 /// this one became active.
@@ -62,6 +62,7 @@ async fn open_run(
     tracing::info!(%run, sessions, live, "taking over a run");
     Ok(Some(Begin {
         run: run.clone(),
+        known_failures: read_known_failures(&record.spec),
         seed: record.seed,
         created: record.created,
         resumed: record.resumed.last().copied(),

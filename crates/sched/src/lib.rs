@@ -14,11 +14,12 @@
 //! session   starting ──▶ parallel ──▶ draining ──▶ serial ──▶ closed        (one per cluster)
 //! process   parallel ──▶ released ──▶ serial (process 1 only) ──▶ ended
 //! group     waiting ──▶ live ──▶ sealed │ given up;    live ──▶ waiting (lost, returned)
-//!           sealed ──▶ waiting (it skipped itself, and another cluster may run it)
+//!           live ──▶ offered ──▶ sealed │ given up    (it skipped itself, and other clusters may run it)
 //! ```
 //!
 //! # Where is which rule?
-//! `state` has the data and how single things change, `policy` decides, and `steps` does what was decided.
+//! `state` has the data and how single things change, `policy` decides, and `steps` does what was decided. All
+//! thresholds are in `tuning`.
 //!
 //! | rule | where |
 //! |---|---|
@@ -35,7 +36,10 @@
 //! | With `processes: auto`, processes start when they are needed, and end when they are not. | `policy::demand` |
 //! | Serial groups are divided when a process 1 starts: evenly, unless long parallel groups need the time. | `policy::division` |
 //! | If clusters run out of work while one has much of its serial share left, that is divided again. | `policy::recall` |
-//! | A cluster that skips, fails, loses, or hangs does not decide the verdict. | `policy::health` |
+//! | Which process may take which group, and why not. | `policy::availability` |
+//! | A group that skips itself is offered to the other clusters. | `state::offers` |
+//! | A cluster that keeps failing or losing groups gets them last. | `state::health` |
+//! | A before-suite that stalls is interrupted once nothing else is left. | `policy::suite_nodes` |
 //! | Targets that share a cluster take turns, so that serial groups have the whole cluster to themselves. | `steps::openings` |
 //! | Process 1 begins its serial share when all others of its session have ended. | `steps::sessions` |
 //! | A process is released when nothing in the pool is for it. | `steps::assign` |
@@ -52,24 +56,28 @@ mod steps;
 mod tuning;
 mod view;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::load::Load;
-use multibeam_model::record::RunRecord;
+use multibeam_model::record::{AttemptRecord, RunRecord};
 use multibeam_model::remark::Finding;
 use multibeam_model::run::Limits;
-use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, TargetId, WorkerId};
+use multibeam_model::{
+    AttemptId, ClusterId, GroupId, Moment, ProcessId, SpecIndex, TargetId, WorkerId,
+};
 
 pub use hints::Hints;
 #[doc(hidden)]
 pub use messages::Notice;
 pub use messages::{Input, Order, Output};
+use policy::availability::table::Table;
 pub use policy::limit::Bounds;
 pub use state::pace::Paces;
 pub use state::recovered::{
     Recovered, RecoveredGroup, RecoveredSession, RecoveredTarget, Takeover,
 };
+use state::tallies::Tallies;
 pub use view::ProcessView;
 
 /// What does not change during a run.
@@ -137,42 +145,73 @@ impl Scheduler {
         }
     }
 
-    /// Watches the health of the clusters of each target that has several, going on from the record of a recovered
-    /// run. The caller must then call [`Scheduler::note_skip`], and act on [`Scheduler::take_notices`] after each input.
+    /// Offers skipped groups to the other clusters of a target and watches their health, if it has several. Call it before
+    /// [`Input::TargetPrepared`]. Then call [`Scheduler::note_skip`] and [`Scheduler::note_record`], and take the notices.
     #[doc(hidden)]
-    pub fn watch_health(&mut self, past: Option<&RunRecord>, now: Moment) {
-        for (id, target) in &mut self.run.targets {
-            target.health = state::health::Health::watch(*id, &target.clusters, past, now);
+    pub fn watch(
+        &mut self,
+        id: TargetId,
+        known_failures: BTreeSet<SpecIndex>,
+        past: Option<&RunRecord>,
+    ) {
+        let target = self.run.targets.get_mut(&id);
+        if let Some(target) = target.filter(|target| !target.prepared && target.clusters.len() > 1)
+        {
+            target.tallies = Some(Tallies::new(id, known_failures, past));
+            target.table = Table::new(&target.clusters);
         }
     }
 
-    /// Says that a selected spec of an attempt was reported as skipped. Returns whether the attempt may be reopened
-    /// because of that.
+    /// Says that a spec has skipped itself. Returns whether another cluster may still run it.
     #[doc(hidden)]
-    pub fn note_skip(&mut self, attempt: AttemptId) -> bool {
-        self.run.targets.get_mut(&attempt.target).is_some_and(|target| {
-            target.health.note_skip(attempt);
-            target.health.is_watched
-        })
+    pub fn note_skip(&mut self, attempt: AttemptId, spec: SpecIndex) -> bool {
+        self.run.tallies(attempt.target).map(|tallies| tallies.note_skip(attempt, spec)).is_some()
+    }
+
+    /// Gives the reports of an attempt, before its [`Input::LossVoided`].
+    #[doc(hidden)]
+    pub fn note_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
+        if let Some(tallies) = self.run.tallies(attempt.target) {
+            tallies.note_record(attempt, record);
+        }
+    }
+
+    /// Whether reports of an attempt were missed, so that only the ledger can confirm its seal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lacks_reports(&self, attempt: AttemptId) -> bool {
+        self.run.lacks_reports(attempt)
+    }
+
+    /// Whether the group of an attempt has a result with skips.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_offer(&self, attempt: AttemptId) -> bool {
+        self.run.group(attempt.target, attempt.group).is_some_and(|group| group.offer.is_some())
+    }
+
+    /// Whether the failed suite nodes of a process do not count, because we interrupted it or started it once more.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn excuses(&self, process: ProcessId) -> bool {
+        self.run.excuses(process)
     }
 
     /// What was found out since the last call.
     #[doc(hidden)]
     pub fn take_notices(&mut self) -> Vec<Notice> {
+        for (&target, state) in &mut self.run.targets {
+            let ended = state.ended_offers.drain(..);
+            self.run.notices.extend(ended.map(|group| Notice::OfferEnded { target, group }));
+        }
         std::mem::take(&mut self.run.notices)
-    }
-
-    /// Takes the ledger's answer to [`Notice::Reopen`]. The next input acts on it.
-    #[doc(hidden)]
-    pub fn reopened(&mut self, attempt: AttemptId, is_reopened: bool) {
-        self.run.reopened(attempt, is_reopened);
     }
 
     /// Says that a worker cannot prepare a target, so that skipped groups do not wait for that.
     #[doc(hidden)]
-    pub fn note_refusal(&mut self, target: TargetId, worker: WorkerId) {
-        if let Some(target) = self.run.targets.get_mut(&target) {
-            target.health.refused.insert(worker);
+    pub fn note_refusal(&mut self, target: TargetId, worker: &WorkerId) {
+        if let Some(worker) = self.run.workers.get_mut(worker) {
+            worker.refused.insert(target);
         }
     }
 

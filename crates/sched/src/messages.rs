@@ -7,7 +7,7 @@ use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{
-    AttemptId, Cause, ClusterId, LossCause, ProcessId, SessionId, TargetId, WorkerId,
+    AttemptId, Cause, ClusterId, GroupId, LossCause, ProcessId, SessionId, TargetId, WorkerId,
 };
 
 /// Something that the scheduler has to know.
@@ -192,42 +192,10 @@ pub struct Order {
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Have the ledger withdraw a result with skips, after all outputs so far.
-    /// [`Scheduler::reopened`](crate::Scheduler::reopened) takes its answer.
-    Reopen {
-        /// The sealed attempt.
-        attempt: AttemptId,
-    },
-    /// Another cluster has run specs that a reopened attempt had skipped.
-    RanElsewhere {
-        /// The reopened attempt.
-        attempt: AttemptId,
-        /// Its cluster.
-        cluster: ClusterId,
-    },
-    /// A skip counts although a cluster could not try the spec.
-    NotOffered {
-        /// The target.
-        target: TargetId,
-        /// That cluster.
-        cluster: ClusterId,
-    },
+    /// A group with skips gets no further attempt.
+    OfferEnded { target: TargetId, group: GroupId },
+    /// A cluster gets only the work that no other can do. The reason is for people.
+    SetAside { target: TargetId, cluster: ClusterId, reason: String },
     /// A cluster is no longer set aside.
-    Restored {
-        /// The target.
-        target: TargetId,
-        /// The cluster.
-        cluster: ClusterId,
-    },
-    /// A cluster or a worker gets no further work that others can do.
-    SetAside {
-        /// The target.
-        target: TargetId,
-        /// The cluster.
-        cluster: ClusterId,
-        /// The worker; `None` for the whole cluster.
-        worker: Option<WorkerId>,
-        /// Why, for people.
-        reason: String,
-    },
+    Restored { target: TargetId, cluster: ClusterId },
 }

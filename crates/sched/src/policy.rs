@@ -1,5 +1,4 @@
-//! Decisions without consequences: everything here reads the state and changes nothing. What is done
-//! about a decision is in `steps`.
+//! Decisions without outputs. What is done about a decision is in `steps`.
 
 pub(crate) mod alone;
 pub(crate) mod assignment;
@@ -9,10 +8,10 @@ pub(crate) mod concurrency;
 pub(crate) mod demand;
 pub(crate) mod division;
 pub(crate) mod estimates;
-pub(crate) mod health;
 pub(crate) mod horizon;
 pub(crate) mod hosts;
 pub(crate) mod limit;
 pub(crate) mod recall;
 pub(crate) mod shares;
+pub(crate) mod suite_nodes;
 pub(crate) mod take_back;

@@ -5,7 +5,8 @@
 //!
 //! 1. the next serial attempt begins where one has ended (`sessions`);
 //! 2. time: limits and deadlines that have passed (`timers`), and clean-ups that nobody does (`ends`);
-//! 3. what is sick is set aside (`health`), and processes of targets and clusters that are over are stopped (`stops`);
+//! 3. each target gets its table of clusters (`health`), stalled suite nodes are found (`suite_nodes`), and
+//!    processes of targets and clusters that are over are stopped (`stops`);
 //! 4. sessions go on: process 1 goes serial or starts again, empty sessions close (`sessions`);
 //! 5. free clusters get a session, and open sessions get more processes (`openings`);
 //! 6. a serial share is recalled for free clusters (`policy::recall`);
@@ -23,8 +24,9 @@ mod openings;
 pub(crate) mod passes;
 mod sessions;
 mod stops;
+mod suite_nodes;
 mod takeover;
-pub(crate) mod targets;
+mod targets;
 mod teardown;
 mod timers;
 
@@ -46,6 +48,7 @@ impl Run {
             self.expire();
             self.order_clean_ups();
             self.judge_health();
+            self.give_up_targets();
             self.stop_what_is_over();
             for id in self.session_ids() {
                 self.advance_teardown(id);

@@ -11,7 +11,12 @@ pub(crate) const MAX_HOLD: Duration = Duration::from_secs(60);
 /// The fewest failures that set a cluster aside. The specs of a container tend to fail together.
 pub(crate) const MIN_FAILURES: u32 = 8;
 /// How unlikely they must be at another cluster's rate. A run makes thousands of such comparisons.
-pub(crate) const MAX_CHANCE: f64 = 1e-6;
+pub(crate) const MAX_CHANCE: f64 = 1e-7;
+/// How much less likely still for each pass among them. The other's rate is only an estimate, and without this,
+/// 1 in 200 runs in which a third of the specs fail everywhere would set a cluster aside.
+pub(crate) const PASS_CREDIT: f64 = 3.3;
+/// How many results of a target are compared. At any rate that matters, they hold enough failures.
+pub(crate) const RECENT_RESULTS: usize = 256;
 /// How many different groups in a row a cluster must lose. Each may cost a whole `specTimeout`.
 pub(crate) const LOST_GROUPS: usize = 3;
 

@@ -177,9 +177,10 @@ impl Scheduler {
         self.run.fixed_concurrency = true;
     }
 
-    /// Assumes that the ledger confirms everything that it has not answered yet, and that all results are final.
+    /// Assumes that the ledger confirms everything that it has not answered yet, and that all further specs pass.
     pub fn assume_confirmed(&mut self) {
         self.run.unconfirmed.confirm_all();
-        self.run.targets.values_mut().for_each(|target| target.health.freeze());
+        let tallies = self.run.targets.values_mut().flat_map(|target| &mut target.tallies);
+        tallies.for_each(|tallies| tallies.assumes_passes = true);
     }
 }

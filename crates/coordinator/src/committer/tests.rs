@@ -121,6 +121,20 @@ impl Bench {
 }
 
 #[tokio::test]
+async fn a_failed_step_of_a_lost_attempt_fails_its_target() {
+    let mut bench = Bench::new();
+    let Decision::HandOut { attempt, process, worker, .. } = hand_out(attempt(0, 1)) else {
+        unreachable!()
+    };
+    bench.decide(Decision::HandOut { attempt, process, worker, reports: 2 });
+    bench.change(report(attempt, SpecState::Failed));
+    bench.decide(lose(attempt));
+    bench.effects.send(end_target(Verdict::Passed));
+    let events = bench.performed().await.events;
+    assert!(matches!(events[..], [What::TargetEnded { verdict: Verdict::Failed, .. }]));
+}
+
+#[tokio::test]
 async fn an_unreported_failure_counts_if_its_loss_is_void() {
     let mut bench = Bench::new();
     for (group, state) in [(0, SpecState::Failed), (1, SpecState::Passed)] {
@@ -226,24 +240,4 @@ async fn a_timeline_is_stored_after_an_outage_of_minutes() {
     bench.effects.send(Effect { attachments: vec![plan], ..Effect::default() });
     bench.performed().await;
     assert_eq!(bench.ledger.attachments(), 1);
-}
-
-#[tokio::test]
-async fn a_skip_counts_if_the_ledger_is_too_old_to_reopen_it() {
-    let mut bench = Bench::new();
-    let attempts = [0, 1, 2].map(|group| attempt(group, 1));
-    for (attempt, explained) in attempts.into_iter().zip([true, false, true]) {
-        bench.decide(hand_out(attempt));
-        let Change::Report(skip) = report(attempt, SpecState::Skipped) else { unreachable!() };
-        assert_eq!(bench.change(Change::Report(Report { explained, ..skip })), Reply::Sealed);
-    }
-    let [first, second, third] = attempts;
-    bench.effects.send(Effect { reopens: vec![first, second], ..Effect::default() });
-    assert_eq!(bench.performed().await.reopened, [(first, Reopened::Yes), (second, Reopened::No)]);
-
-    bench.ledger.be_old();
-    bench.effects.send(Effect { reopens: vec![third], ..Effect::default() });
-    let performed = bench.performed().await;
-    assert_eq!(performed.reopened, [(third, Reopened::NotSupported)]);
-    assert!(performed.refused_for_good.is_none(), "the run goes on");
 }

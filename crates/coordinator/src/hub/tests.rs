@@ -204,6 +204,7 @@ fn a_run(run: &str, clusters: &[&str]) -> Begin {
         pods: None,
     };
     Begin {
+        known_failures: Default::default(),
         expected: Default::default(),
         run: RunId(run.into()),
         spec,

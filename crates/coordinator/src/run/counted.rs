@@ -7,11 +7,12 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_ledger::merge::{Item, merge};
 use multibeam_model::counted::Counted;
 use multibeam_model::event::What;
-use multibeam_model::record::{AttemptState, RunRecord};
+use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord};
 use multibeam_model::status::Failure;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, SpecState, TargetId};
 
 use super::ActiveRun;
+use super::skips::Done;
 use crate::plan::specs_of;
 
 impl ActiveRun {
@@ -25,22 +26,22 @@ impl ActiveRun {
     }
 
     /// Shows the specs of an attempt whose seal was never reported, except for those that were shown before.
-    pub(super) fn show_sealed(&mut self, attempt: AttemptId, record: &RunRecord) {
-        let Some(found) = record.attempt(attempt) else { return };
+    pub(super) fn show_sealed(&mut self, attempt: AttemptId, found: &AttemptRecord) {
         let process = found.process;
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
+        let held = self.take_held(attempt);
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let status = self.status.targets.get(attempt.target.0 as usize);
         let in_status =
             status.and_then(|target| target.unsealed.iter().find(|open| open.attempt == attempt));
-        let in_status = in_status.map_or(0, |unsealed| unsealed.states.len());
+        let known = held.len() + in_status.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected.in_target(attempt.target);
         let specs = specs_of(catalog, attempt.group).iter();
         let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
-        let done = selected.skip(in_status).filter_map(|spec| {
+        let rest = Vec::from_iter(selected.skip(known).filter_map(|spec| {
             let report = found.received.values().find(|report| report.spec.0 == spec.0)?;
             let text = catalog.full_text(*spec);
-            Some(What::SpecDone {
+            let event = What::SpecDone {
                 attempt,
                 process,
                 cluster,
@@ -51,12 +52,11 @@ impl ActiveRun {
                 run_time: Duration::ZERO,
                 message: String::new(),
                 selected: true,
-            })
-        });
-        for what in done.collect::<Vec<_>>() {
-            self.show(what);
-        }
-        self.show(What::AttemptSealed { attempt });
+            };
+            Some(Done { attempt, spec: report.spec, is_own_skip: report.is_own_skip(), event })
+        }));
+        held.into_iter().chain(rest).for_each(|done| self.show_done(done));
+        self.show_seal(attempt);
     }
 }
 

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::SpecIndex;
+use multibeam_ginkgo::compat::Fate;
 use multibeam_history::is_worth_learning;
 use multibeam_model::event::What;
 use multibeam_model::link::ProcessNews;
 use multibeam_model::{AttemptId, ClusterId, ProcessId, SpecState};
 
 use super::ActiveRun;
+use super::skips::Done;
 use crate::plan::specs_of;
 
 impl ActiveRun {
@@ -40,7 +42,10 @@ impl ActiveRun {
                 if selected && is_worth_learning(&text, *state, took) {
                     self.measurements.add(*attempt, spec, took);
                 }
-                let done = What::SpecDone {
+                let is_own_skip = selected
+                    && *state == SpecState::Skipped
+                    && Fate::from_skip(message) != Fate::HeldBack;
+                let event = What::SpecDone {
                     attempt: *attempt,
                     process,
                     cluster,
@@ -51,15 +56,28 @@ impl ActiveRun {
                     message: message.clone(),
                     selected,
                 };
-                if selected && *state == SpecState::Skipped && self.scheduler.note_skip(*attempt) {
-                    self.skips.hold(*attempt, done);
-                } else {
-                    self.show(done);
-                }
+                let spec = multibeam_model::SpecIndex(spec.0);
+                self.show_done(Done { attempt: *attempt, spec, is_own_skip, event });
                 // After an unselected spec of an Ordered container, the next one has already been shown.
                 if selected {
                     self.spec_started(process, cluster, *attempt, next);
                 }
+            }
+            // Otherwise the ledger is about to say whether the seal counts, and what it has of the attempt.
+            ProcessNews::Sealed { attempt, .. }
+                if !self.unconfirmed.has(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
+            {
+                self.show_seal(*attempt);
+            }
+            ProcessNews::SuiteNodeDone { node, state, message }
+                if state.is_failure() && self.scheduler.excuses(process) =>
+            {
+                self.warn_once(format!(
+                    "a {node} of target {} on cluster {} does not count, because Multibeam interrupted the suite or started it again: {}",
+                    self.target_name(target),
+                    self.cluster_name(cluster),
+                    message.lines().next().unwrap_or_default()
+                ));
             }
             ProcessNews::SuiteNodeDone { node, state, message } => {
                 self.show(What::SuiteNodeDone {

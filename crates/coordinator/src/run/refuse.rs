@@ -132,7 +132,7 @@ impl ActiveRun {
         cluster: ClusterId,
         reason: String,
     ) {
-        self.scheduler.note_refusal(target, worker.clone());
+        self.scheduler.note_refusal(target, worker);
         let (who, why) = (worker.0.clone(), reason.clone());
         self.show(What::WorkerRefused { worker: who, cluster, target, reason: why });
         let (worker, reason) = (worker.clone(), Some(reason));
@@ -152,10 +152,7 @@ impl ActiveRun {
         };
         if let Some(state) = self.target_mut(target) {
             state.mismatched.remove(worker);
-            if [None, Some(worker.clone())]
-                .into_iter()
-                .any(|who| state.set_aside.contains(&(cluster, who)))
-            {
+            if state.set_aside.contains(&cluster) {
                 return;
             }
         }

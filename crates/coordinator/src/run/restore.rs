@@ -22,7 +22,6 @@ impl ActiveRun {
         if let Some(past) = &past {
             self.scheduler.recall_unfinished(past);
         }
-        self.scheduler.watch_health(past.as_deref(), now);
         let targets = past.iter().flat_map(|record| &record.targets);
         for (&target, end) in targets.filter_map(|(id, target)| Some((id, target.end.as_ref()?))) {
             if let Some(Ok(catalog)) = self.admitted.remove(&target).map(|sent| sent.catalog) {
@@ -47,6 +46,7 @@ impl ActiveRun {
 
     /// Prepares a target whose catalog is in the ledger.
     pub(super) fn admit(&mut self, target: TargetId, catalog: Catalog, now: Moment) {
+        self.watch_clusters(target, &catalog);
         let plan = self.learn_target(target, catalog);
         self.schedule(Input::TargetPrepared(plan), now);
     }
@@ -90,8 +90,11 @@ impl ActiveRun {
     /// Shows earlier news of a process. Only what the ledger did not have at the takeover is new to watchers.
     fn replay(&mut self, process: ProcessId, news: &ProcessNews) {
         match news {
-            ProcessNews::Sealed { attempt, failed } if !self.was_sealed(*attempt) => {
-                self.show_done(process, *attempt, *failed);
+            // Where reports matter to the scheduler, it asks the ledger for them.
+            ProcessNews::Sealed { attempt, failed }
+                if !self.was_sealed(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
+            {
+                self.show_unheard(process, *attempt, *failed);
             }
             ProcessNews::SuiteNodeDone { .. } | ProcessNews::OutputCut(_) => {
                 self.show_news(process, news);
@@ -102,17 +105,12 @@ impl ActiveRun {
 
     fn was_sealed(&self, attempt: AttemptId) -> bool {
         let past = self.past.as_ref().and_then(|record| record.attempt(attempt));
-        if past.is_some_and(AttemptRecord::is_reopened) {
-            return true;
-        }
-        let target = self.recovered.as_ref().and_then(|past| past.targets.get(&attempt.target));
-        let group = target.and_then(|target| target.groups.get(&attempt.group));
-        group.is_some_and(|group| group.sealed.is_some())
+        past.is_some_and(AttemptRecord::is_result)
     }
 
     /// Shows the specs of an attempt that was sealed while no coordinator was active. The report says which
     /// of them failed, and how.
-    fn show_done(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
+    fn show_unheard(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let state = if failed { SpecState::Failed } else { SpecState::Passed };

@@ -69,11 +69,12 @@ impl ActiveRun {
                 Input::EndsTaken { attempts } => attempts.iter().for_each(|id| self.confirmed(*id)),
                 Input::LossVoided { attempt, failed } => {
                     self.spans.sealed(*attempt, *failed);
-                    if self.unconfirmed.0.remove(attempt).is_some()
-                        && let Some(record) = record
-                    {
-                        self.drop_skips(*attempt);
-                        self.show_sealed(*attempt, record);
+                    let is_new = self.unconfirmed.0.remove(attempt).is_some();
+                    if let Some(found) = record.and_then(|record| record.attempt(*attempt)) {
+                        self.scheduler.note_record(*attempt, found);
+                        if is_new {
+                            self.show_sealed(*attempt, found);
+                        }
                     }
                     self.measurements.sealed(*attempt);
                 }
@@ -88,7 +89,7 @@ impl ActiveRun {
 
     /// Shows a loss that the ledger has confirmed.
     fn confirmed(&mut self, attempt: AttemptId) {
-        self.drop_skips(attempt);
+        self.show_failures(attempt);
         let Some(Loss { cause, given_up }) = self.unconfirmed.0.remove(&attempt).flatten() else {
             return;
         };

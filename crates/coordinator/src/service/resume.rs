@@ -15,7 +15,7 @@ use crate::compat;
 use crate::expected::Expected;
 use crate::messages::ToHub;
 use crate::run::Begin;
-use crate::spec::read_spec;
+use crate::spec::{read_known_failures, read_spec};
 use crate::survivors::Survivors;
 use crate::takeover::admitted;
 
@@ -70,6 +70,7 @@ impl CoordinatorService {
             run: run.clone(),
             spec,
             expected,
+            known_failures: read_known_failures(&record.spec),
             seed: record.seed,
             created: record.created,
             resumed: record.resumed.last().copied(),

@@ -33,7 +33,7 @@ impl Run {
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
         let Some(target) = self.target(session.target) else { return false };
         let waiting =
-            target.pool.iter().filter(|(_, id)| target.health.admits(*id, session.cluster));
+            target.pool.iter().filter(|(_, id)| target.admits(*id, session.cluster).is_ok());
         let mut waiting = waiting.filter_map(|(_, id)| target.groups.get(id));
         // Groups that process 1 cannot run may be waiting for its slot.
         session.only_first()

@@ -1,8 +1,14 @@
 //! Which process may take which group, and why not. Placement asks nothing else.
+//!
+//! What depends on whole clusters is in a [`table`] for each full pass. What each assignment changes is read from the
+//! [`Place`] of a process.
+
+pub(crate) mod table;
 
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
 use super::concurrency::Usage;
+use crate::state::cluster::Worker;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -28,6 +34,10 @@ pub(crate) enum Refusal {
     Limit,
     /// Only process 1 can run the group, or only the others.
     WrongProcess,
+    /// The group has skipped itself, and the cluster has had its turn or is not needed.
+    NotOffered,
+    /// Another cluster runs the offer right now, and there is work that nobody runs.
+    RunsElsewhere,
     /// Another cluster is better for the group.
     Outranked,
     /// The leftovers of the group's last attempt are still in the cluster.
@@ -68,7 +78,6 @@ impl<'a> Place<'a> {
         refuse_if(session.left_pool, Refusal::LeftPool)?;
         let is_reserved = run.workers.get(&process.worker).is_none_or(|of| of.is_exclusive());
         refuse_if(is_reserved || run.is_too_many(session, process), Refusal::WorkerBusy)?;
-        refuse_if(run.is_held(session), Refusal::Throttled)?;
         let usage = run.usage(session);
         refuse_if(!usage.admits_to(process), Refusal::Limit)?;
         Ok(usage)
@@ -81,9 +90,7 @@ impl<'a> Place<'a> {
         let is_first = self.process.id.number.is_first();
         let is_wrong = if is_first { plan.avoid_first } else { plan.takes_cluster() };
         refuse_if(is_wrong, Refusal::WrongProcess)?;
-        let is_admitted = target.health.admits(id, self.session.cluster)
-            && target.health.admits_worker(&self.process.worker);
-        refuse_if(!is_admitted, Refusal::Outranked)
+        target.admits(id, self.session.cluster)
     }
 
     /// Whether an [open](Self::open) process may be assigned a group now.
@@ -102,10 +109,28 @@ impl<'a> Place<'a> {
         self.fits(id)?;
         let group = run.group(session.target, id).ok_or(Refusal::WrongProcess)?;
         let cluster = run.clusters.get(&session.cluster).ok_or(Refusal::ClusterOut)?;
+        let target = &run.targets[&session.target];
+        // What was tried elsewhere may have nowhere else to go.
+        let is_throttled = target.table.throttle(session.cluster).is_some_and(|next_trial| {
+            run.now < next_trial || !session.processes.values().all(Process::is_empty)
+        });
+        refuse_if(is_throttled && !group.was_tried(), Refusal::Throttled)?;
+        let is_unstarted =
+            |id: &GroupId| target.groups[id].live.is_empty() && self.fits(*id).is_ok();
+        let is_second = group.offer.is_some() && !group.live.is_empty();
+        let has_other = || is_queued || target.pool.iter().any(|(_, id)| is_unstarted(id));
+        refuse_if(is_second && has_other(), Refusal::RunsElsewhere)?;
         refuse_if(cluster.blocks(session.target, id), Refusal::CleaningUp)?;
         refuse_if(!usage.admits(&group.plan, is_queued), Refusal::Limit)?;
         refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Refusal::NotLast)?;
         refuse_if(group.runs_alone(run.limits.attempts), Refusal::RunsAlone)
+    }
+
+    /// Whether the others can leave any group of the pool to the process.
+    pub(crate) fn takes_any(self) -> bool {
+        let Self { run, session, process } = self;
+        run.target(session.target).is_some_and(|target| target.table.takes_any(session.cluster))
+            && (!session.has_stalled || process.has_asked())
     }
 
     /// Whether the process has nothing to do, and is released as soon as no group can come its way.
@@ -139,7 +164,6 @@ impl<'a> Place<'a> {
         run.target(target).filter(|state| state.is_open()).is_some_and(|state| {
             state.pool.iter().any(|(_, group)| may_come(*group))
                 || run.may_get_back(session, process)
-                || state.health.is_deciding()
         })
     }
 }
@@ -154,6 +178,18 @@ impl Run {
         self.clusters.get(&cluster).is_some_and(|cluster| cluster.is_usable())
             && self.target(target).is_some_and(|target| target.is_open())
             && !self.is_excluded(target, cluster)
+    }
+
+    /// The workers of a cluster that can run a target's suite.
+    pub(crate) fn prepared_workers(
+        &self,
+        id: TargetId,
+        on: ClusterId,
+    ) -> impl Iterator<Item = &Worker> {
+        let workers = self.clusters.get(&on).into_iter().flat_map(|cluster| &cluster.workers);
+        workers
+            .filter_map(|name| self.workers.get(name))
+            .filter(move |of| of.prepared.contains(&id))
     }
 
     /// Whether a cluster does not serve a target any more.

@@ -97,11 +97,7 @@ impl Run {
         let free = |(id, worker): (&WorkerId, &Worker)| {
             let taken = taken.get(id).copied().unwrap_or_default();
             let free = worker.slots.saturating_sub(taken).min(most);
-            // One that is set aside may still run the end of the suite.
-            let is_fit =
-                self.target(target).is_some_and(|of| of.is_done() || of.health.admits_worker(id));
-            let can =
-                worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0 && is_fit;
+            let can = worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0;
             (can && !worker.is_leaving).then(|| (free, id.clone()))
         };
         workers().filter_map(free).collect()
@@ -161,11 +157,12 @@ impl Run {
                 && process.is_empty()
                 && !session.is_lost()
                 && self.serves(target, session.cluster)
-                && (self.takes_any(session, process)
-                    || session.cluster == id && state.health.admits_worker(&process.worker))
+                && (session.cluster == id || self.place(session, process).takes_any())
         };
         let claims =
-            self.processes_of(target).filter(|(session, process)| claims(session, process)).count();
+            self.processes_of(target).filter(|(session, process)| claims(session, process));
+        let (own, others): (Vec<_>, Vec<_>) =
+            claims.partition(|(session, _)| session.cluster == id);
         let reserved: BTreeSet<GroupId> = self
             .workers
             .values()
@@ -174,15 +171,16 @@ impl Run {
             .collect();
         // More processes than there are slots are of no use, so no more groups need to be counted.
         let slots = self.workers.values().map(|worker| worker.slots as usize).sum::<usize>() + 1;
-        let free = state
+        let (offers, ordinary): (Vec<_>, Vec<_>) = state
             .pool
             .iter()
             .filter(|(_, group)| !cluster.blocks(target, *group) && !reserved.contains(group))
-            .filter(|(_, group)| state.health.admits(*group, id))
-            .filter(|(_, group)| state.groups.get(group).is_some_and(|group| counts(&group.plan)))
-            .take(claims + slots)
-            .count();
-        free.saturating_sub(claims)
+            .filter(|(_, group)| state.admits(*group, id).is_ok())
+            .filter_map(|(_, group)| state.groups.get(group).filter(|group| counts(&group.plan)))
+            .take(own.len() + others.len() + slots)
+            .partition(|group| group.offer.is_some());
+        // An offer still waits for this cluster when another one has taken it.
+        (ordinary.len().saturating_sub(others.len()) + offers.len()).saturating_sub(own.len())
     }
 
     /// Whether a worker is reserved for a group.

@@ -31,7 +31,7 @@ impl Run {
         }
         let (mut usage, mut admitted) = (self.usage(session), 0);
         for (_, group) in
-            target.pool.iter().filter(|(_, id)| target.health.admits(*id, session.cluster))
+            target.pool.iter().filter(|(_, id)| target.admits(*id, session.cluster).is_ok())
         {
             if usage.is_full() || admitted == free + most {
                 break;

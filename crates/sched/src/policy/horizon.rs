@@ -73,7 +73,7 @@ impl Run {
                 let may_run_any = is_clean
                     && !exclusive
                     && !(process.id.number.is_first() && state.avoids_first)
-                    && self.takes_any(session, process)
+                    && self.place(session, process).takes_any()
                     && self.should_be_up(process);
                 here.push((finish, may_run_any));
             }

@@ -39,7 +39,7 @@ impl Run {
     fn is_working(&self, session: &Session) -> bool {
         self.works_on_pool(session)
             && session.processes.values().any(Process::serves)
-            && self.target(session.target).is_some_and(|t| !t.health.is_set_aside(session.cluster))
+            && self.target(session.target).is_some_and(|t| !t.table.is_set_aside(session.cluster))
     }
 
     /// The weight that may run on the host of a cluster.
@@ -69,13 +69,6 @@ impl Run {
         let weights =
             attempts.filter_map(|id| Some(self.target(id.target)?.hints.weight(id.group)));
         weights.filter(|weight| *weight >= HEAVY).sum()
-    }
-
-    /// Whether a cluster runs a serial group on the host of another one.
-    pub(crate) fn runs_serial_beside(&self, id: ClusterId, other: ClusterId) -> bool {
-        let session = self.neighbor_sessions(other).find(|session| session.cluster == id);
-        let first = session.and_then(Session::first);
-        first.is_some_and(|first| first.is_told_alone() && !first.running().is_empty())
     }
 
     pub(crate) fn shares_host(&self, id: ClusterId) -> bool {

@@ -45,7 +45,7 @@ impl Run {
         let is_free = |id: &&ClusterId| {
             self.clusters.get(id).is_some_and(|cluster| cluster.session.is_none())
                 && self.serves(target, **id)
-                && !state.health.is_set_aside(**id)
+                && !state.table.is_set_aside(**id)
                 && self.worker_with_room(target, **id).is_some()
         };
         u32::try_from(state.clusters.iter().filter(is_free).count()).unwrap_or(u32::MAX)
@@ -58,7 +58,7 @@ impl Run {
         let target = self.target(session.target)?;
         let waiting: Vec<&GroupPlan> = first
             .waiting_serial()
-            .filter(|attempt| !target.health.groups.contains_key(&attempt.group))
+            .filter(|attempt| !target.tried.contains(&attempt.group))
             .filter_map(|attempt| self.group(attempt.target, attempt.group))
             .map(|group| &group.plan)
             .collect();
@@ -67,6 +67,15 @@ impl Run {
         let saved = all.saturating_sub(longest_share(waiting.into_iter(), more + 1));
         let saved = saved.mul_f64(session.pace.of_serial(start_up));
         (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
+    }
+
+    /// Whether a cluster is idle while a session has not begun its serial share.
+    pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
+        self.target(session.target).is_some_and(|target| target.is_watched())
+            && session.first().is_some_and(|first| !first.is_told_alone())
+            && !session.share.is_empty()
+            && self.free_clusters(session.target) > 0
+            && !self.serial_groups_left(session).is_empty()
     }
 
     /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.
@@ -83,7 +92,7 @@ impl Run {
 }
 
 /// Whether the process 1 of a session runs its serial groups, and nobody stops it.
-fn can_be_recalled(session: &Session, first: &Process) -> bool {
+pub(crate) fn can_be_recalled(session: &Session, first: &Process) -> bool {
     session.phase == Phase::Serial
         && first.is_told_alone()
         && first.stopping().is_none()

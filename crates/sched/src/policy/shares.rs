@@ -20,19 +20,22 @@ impl Run {
             return BTreeSet::new();
         };
         let state = self.clusters.get(&cluster);
-        let is_free = |group: &&Group| {
-            group.session.is_none() && !state.is_some_and(|state| state.blocks(id, group.plan.id))
+        let is_held = |group: &&Group| {
+            group.offer.is_none() && !group.shares.is_empty()
+                || state.is_some_and(|state| state.blocks(id, group.plan.id))
         };
         let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
-        let (free, held): (Vec<_>, Vec<_>) =
-            serial.filter(|group| !group.is_done()).partition(is_free);
+        let (held, free): (Vec<_>, Vec<_>) =
+            serial.filter(|group| !group.is_done()).partition(is_held);
         // Twins run together, so one that is not free holds the others back.
         let held = BTreeSet::from_iter(held.iter().filter_map(|group| group.plan.twin));
-        let plans = free.into_iter().map(|group| &group.plan);
-        let plans = plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin)));
-        let plans: Vec<_> = plans.filter(|plan| target.admits_serial(plan.id, cluster)).collect();
+        let wanted =
+            free.into_iter().filter(|of| of.waits_for(cluster) && target.prefers(of, cluster));
+        let plans = wanted.map(|group| &group.plan);
+        let plans =
+            Vec::from_iter(plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin))));
         // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
-        let was_tried = |plan: &GroupPlan| target.health.groups.contains_key(&plan.id);
+        let was_tried = |plan: &GroupPlan| target.tried.contains(&plan.id);
         let tried =
             BTreeSet::from_iter(plans.iter().filter(|p| was_tried(p)).filter_map(|p| p.twin));
         let (own, waiting): (Vec<_>, Vec<_>) = plans.into_iter().partition(|plan| {
@@ -80,8 +83,7 @@ impl Run {
 
     /// How many processes of a target a cluster can have now.
     pub(crate) fn slots_for(&self, id: TargetId, cluster: ClusterId) -> u32 {
-        let workers = self.prepared_workers(id, cluster).filter_map(|id| self.workers.get(id));
-        let slots: u32 = workers.map(|worker| worker.slots).sum();
+        let slots: u32 = self.prepared_workers(id, cluster).map(|worker| worker.slots).sum();
         slots.min(self.limits.concurrency.per_cluster.unwrap_or(u32::MAX))
     }
 
@@ -100,7 +102,7 @@ impl Run {
         };
         let mut loads = vec![idle(cluster)];
         let others = target.clusters.iter().filter(|other| **other != cluster);
-        for other in others.filter(|other| !target.health.is_set_aside(**other)) {
+        for other in others.filter(|other| !target.table.is_set_aside(**other)) {
             let session = self.session_on(*other).filter(|session| session.target == id);
             if let Some(session) = session.filter(|_| self.serves(id, *other)) {
                 loads.push(self.session_load(session));

@@ -59,6 +59,8 @@ pub(crate) struct Worker {
     pub(crate) since: Moment,
     /// The targets whose suite the worker can run.
     pub(crate) prepared: BTreeSet<TargetId>,
+    /// The targets that it cannot prepare.
+    pub(crate) refused: BTreeSet<TargetId>,
     /// A group that must run alone on a worker, and for which this one is becoming free.
     pub(crate) reserved: Option<(TargetId, GroupId)>,
     /// An attempt that must run alone, and runs here.
@@ -100,8 +102,17 @@ impl Cluster {
 
 impl Worker {
     pub(crate) fn new(cluster: ClusterId, slots: u32, since: Moment) -> Self {
-        let prepared = BTreeSet::new();
-        Self { cluster, slots, since, prepared, reserved: None, alone: None, is_leaving: false }
+        let (prepared, refused) = Default::default();
+        Self {
+            cluster,
+            slots,
+            since,
+            prepared,
+            refused,
+            reserved: None,
+            alone: None,
+            is_leaving: false,
+        }
     }
 
     /// Whether an attempt runs alone on it, or is about to.

@@ -8,11 +8,13 @@
 //! - An attempt that never began costs nothing. But one that comes back although its session got nothing
 //!   done meanwhile is counted, so that a group cannot go back and forth for ever.
 
-use multibeam_model::command::Decision;
+use std::collections::BTreeSet;
+
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::GroupPlan;
-use multibeam_model::{AttemptId, LossCause, ProcessId, SessionId, TargetId};
+use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId};
 
+use super::offers::Offer;
 use super::recovered::RecoveredGroup;
 use crate::tuning::MAX_IDLE_RETURNS;
 
@@ -20,27 +22,23 @@ use crate::tuning::MAX_IDLE_RETURNS;
 /// last attempt has its worker to itself.
 pub(crate) const SIGKILL: i32 = 9;
 
-/// Where a group stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum GroupState {
-    /// No attempt is in progress.
-    Waiting,
-    /// An attempt was assigned to a process.
-    Live {
-        /// The attempt's number.
-        number: u32,
-        process: ProcessId,
-        /// How much its session had done when the attempt was assigned.
-        progress: u32,
-    },
-    /// The group has its result.
-    Sealed {
-        /// Whether one of the group's specs failed.
-        failed: bool,
-    },
-    /// The group has no result and gets no further attempt.
+/// An attempt that was assigned to a process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Live {
+    pub(crate) number: u32,
+    pub(crate) process: ProcessId,
+    /// Not known after a takeover, unless the target has several clusters.
+    pub(crate) cluster: Option<ClusterId>,
+    /// How much its session had done when the attempt was assigned.
+    pub(crate) progress: u32,
+}
+
+/// Why a group gets no further attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum End {
+    Sealed,
+    /// A spec has no result. `failed` says whether that counts as a failure.
     GivenUp {
-        /// Whether that counts as a failure of the group.
         failed: bool,
     },
 }
@@ -49,11 +47,19 @@ pub(crate) enum GroupState {
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) plan: GroupPlan,
-    pub(crate) state: GroupState,
+    /// Only an offer has more than one.
+    pub(crate) live: Vec<Live>,
+    /// Set through [`Target::set_end`](super::target::Target::set_end).
+    pub(crate) end: Option<End>,
+    /// Whether a spec failed in a sealed attempt.
+    pub(crate) has_failed: bool,
+    pub(crate) offer: Option<Offer>,
+    /// The clusters on which it hung or died, and has no result.
+    pub(crate) lost_on: BTreeSet<ClusterId>,
     /// The number of the next attempt.
     pub(crate) next: u32,
-    /// For a serial group: the session whose process 1 has it in its share.
-    pub(crate) session: Option<SessionId>,
+    /// For a serial group: the sessions whose process 1 is to run it. Only an offer has more than one.
+    pub(crate) shares: BTreeSet<SessionId>,
     losses: Vec<LossCause>,
     idle_returns: u32,
     has_other_cluster: bool,
@@ -66,19 +72,22 @@ impl Group {
         has_other_cluster: bool,
     ) -> Self {
         let past = past.cloned().unwrap_or_default();
-        let state = match (past.sealed, &past.given_up) {
-            (Some(failed), _) => GroupState::Sealed { failed },
-            (None, Some(cause)) => GroupState::GivenUp { failed: is_failure(cause) },
-            (None, None) => match past.live {
-                Some(process) => GroupState::Live { number: past.attempts, process, progress: 0 },
-                None => GroupState::Waiting,
-            },
-        };
+        let end = past.sealed.map(|_| End::Sealed).or(past.given_up.as_ref().map(End::after));
+        let live = past.live.filter(|_| end.is_none()).map(|process| Live {
+            number: past.attempts,
+            process,
+            cluster: None,
+            progress: 0,
+        });
         Self {
             plan,
-            state,
+            live: Vec::from_iter(live),
+            end,
+            has_failed: past.sealed == Some(true),
+            offer: None,
+            lost_on: BTreeSet::new(),
             next: past.attempts + 1,
-            session: None,
+            shares: BTreeSet::new(),
             losses: past.losses,
             idle_returns: 0,
             has_other_cluster,
@@ -87,30 +96,36 @@ impl Group {
 
     /// Whether the group is sealed or given up.
     pub(crate) fn is_done(&self) -> bool {
-        matches!(self.state, GroupState::Sealed { .. } | GroupState::GivenUp { .. })
+        self.end.is_some()
     }
 
-    /// The attempt that is in progress, and its process.
-    pub(crate) fn live(&self, target: TargetId) -> Option<(AttemptId, ProcessId)> {
-        match self.state {
-            GroupState::Live { number, process, .. } => {
-                Some((AttemptId { target, group: self.plan.id, number }, process))
-            }
-            _ => None,
-        }
+    /// Whether the group has no result, and no attempt in progress.
+    pub(crate) fn is_waiting(&self) -> bool {
+        !self.is_done() && self.offer.is_none() && self.live.is_empty()
     }
 
-    /// Assigns the next attempt to a process.
-    pub(crate) fn assign(
-        &mut self,
-        target: TargetId,
-        process: ProcessId,
-        progress: u32,
-    ) -> AttemptId {
-        let number = self.next;
-        self.next += 1;
-        self.state = GroupState::Live { number, process, progress };
-        AttemptId { target, group: self.plan.id, number }
+    /// Whether an attempt on a cluster could add a result.
+    pub(crate) fn waits_for(&self, cluster: ClusterId) -> bool {
+        self.offer.as_ref().map_or(self.is_waiting(), |offer| {
+            let runs_there = self.live.iter().any(|live| live.cluster == Some(cluster));
+            let is_open = !self.is_done() && !offer.skipped.is_empty() && !offer.is_used_up;
+            is_open && !offer.asked.contains(&cluster) && !runs_there && self.has_next_number()
+        })
+    }
+
+    /// Not while the ledger has refused an attempt, and has still to answer for later ones.
+    pub(crate) fn has_next_number(&self) -> bool {
+        self.live.iter().all(|live| live.number < self.next)
+    }
+
+    /// Whether it was skipped or lost on some cluster of several.
+    pub(crate) fn was_tried(&self) -> bool {
+        self.offer.is_some() || !self.lost_on.is_empty()
+    }
+
+    /// Ends an attempt, and returns it if it was live.
+    pub(crate) fn end_attempt(&mut self, number: u32) -> Option<Live> {
+        Some(self.live.remove(self.live.iter().position(|live| live.number == number)?))
     }
 
     /// Whether an attempt of the group was lost.
@@ -124,15 +139,15 @@ impl Group {
     }
 
     /// Records the loss of an attempt. Returns whether it was the last one.
-    pub(crate) fn lose(&mut self, cause: LossCause, attempts: u32) -> bool {
+    pub(crate) fn lose(&mut self, number: u32, cause: LossCause, attempts: u32) -> bool {
+        self.end_attempt(number);
         self.losses.push(cause);
-        self.state = GroupState::Waiting;
         self.is_used_up(attempts)
     }
 
     /// The last loss of a group that waits although it has had all its attempts.
     pub(crate) fn overdue(&self, attempts: u32) -> Option<&LossCause> {
-        let waits = self.state == GroupState::Waiting;
+        let waits = !self.is_done() && (self.live.is_empty() || self.offer.is_some());
         self.losses.last().filter(|_| waits && self.is_used_up(attempts))
     }
 
@@ -155,28 +170,25 @@ impl Group {
     /// An attempt comes back without having begun. `progress_now` is how much its session has done by now;
     /// `None` if it was asked back, which says nothing about the group. Returns why to give the group up, if it
     /// came back too often.
-    pub(crate) fn take_back(&mut self, progress_now: Option<u32>) -> Option<LossCause> {
-        if let GroupState::Live { progress, .. } = self.state
-            && Some(progress) == progress_now
-        {
+    pub(crate) fn take_back(
+        &mut self,
+        number: u32,
+        progress_now: Option<u32>,
+    ) -> Option<LossCause> {
+        if self.end_attempt(number).is_some_and(|live| Some(live.progress) == progress_now) {
             self.idle_returns += 1;
         }
-        self.state = GroupState::Waiting;
         (self.idle_returns >= MAX_IDLE_RETURNS).then(|| LossCause::ProcessDied {
             end: ProcessEnd::NotStarted,
             last_output: format!("it was handed out {MAX_IDLE_RETURNS} times and never begun"),
         })
     }
-
-    /// Gives the group up, and returns the decision to commit.
-    pub(crate) fn give_up(&mut self, target: TargetId, cause: LossCause) -> Decision {
-        self.state = GroupState::GivenUp { failed: is_failure(&cause) };
-        Decision::GiveUp { target, group: self.plan.id, cause }
-    }
 }
 
-/// Whether giving a group up for this cause counts as its failure. A second loss to an unreachable API
-/// server does; everything else leaves the target incomplete.
-fn is_failure(cause: &LossCause) -> bool {
-    matches!(cause, LossCause::ClusterLost { .. })
+impl End {
+    /// The end of a group that is given up. A second loss to an unreachable API server counts as a failure; everything
+    /// else leaves the target incomplete.
+    pub(crate) fn after(cause: &LossCause) -> Self {
+        Self::GivenUp { failed: matches!(cause, LossCause::ClusterLost { .. }) }
+    }
 }

@@ -146,7 +146,8 @@ fn uncleaned(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<Attempt
         // The coordinator may have died between the loss and the end of the process.
         let has_died = matches!(attempt.state, AttemptState::Lost(LossCause::ProcessDied { .. }));
         let is_dead = has_died || session.processes.get(&attempt.process)?.ended == Some(false);
-        let is_open = record.group(id.target, id.group)?.sealed().is_none();
+        let group = record.group(id.target, id.group)?;
+        let is_open = group.sealed().is_none() || group.has_skips();
         // One that was returned may have begun, if the news of that was lost with its worker.
         let is_over = attempt.state != AttemptState::Live;
         (is_dead && is_open && is_over).then_some((session.cluster, attempt.process))
@@ -174,12 +175,12 @@ impl RecoveredSession {
 
 impl From<&GroupRecord> for RecoveredGroup {
     fn from(record: &GroupRecord) -> Self {
-        let sealed = record.attempts.iter().find(|attempt| attempt.state == AttemptState::Sealed);
+        let sealed = record.attempts.iter().filter(|attempt| attempt.state == AttemptState::Sealed);
         Self {
             attempts: record.next_number() - 1,
             losses: record.losses().cloned().collect(),
             live: record.live().map(|attempt| attempt.process),
-            sealed: sealed.map(AttemptRecord::has_failed),
+            sealed: sealed.map(AttemptRecord::has_failed).max(),
             given_up: record.given_up.clone(),
         }
     }

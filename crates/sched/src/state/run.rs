@@ -16,6 +16,7 @@ use super::group::Group;
 use super::process::Process;
 use super::recovered::{Recovered, Takeover};
 use super::session::Session;
+use super::tallies::Tallies;
 use super::target::{Halt, Target};
 use super::unconfirmed::Unconfirmed;
 use crate::RunShape;
@@ -107,6 +108,10 @@ impl Run {
         self.targets.get_mut(&target)?.groups.get_mut(&group)
     }
 
+    pub(crate) fn tallies(&mut self, target: TargetId) -> Option<&mut Tallies> {
+        self.targets.get_mut(&target)?.tallies.as_mut()
+    }
+
     pub(crate) fn process(&self, id: ProcessId) -> Option<&Process> {
         let process = self.sessions.get(&id.session)?.processes.get(&id.number)?;
         (process.id == id).then_some(process)
@@ -141,10 +146,10 @@ impl Run {
         self.session_on(cluster).into_iter().flat_map(|session| session.processes.values())
     }
 
-    /// The process of an attempt, if it is the live one of its group.
+    /// The process of an attempt, if it is live.
     pub(crate) fn live_on(&self, attempt: AttemptId) -> Option<ProcessId> {
-        let (live, process) = self.group(attempt.target, attempt.group)?.live(attempt.target)?;
-        (live == attempt).then_some(process)
+        let mut live = self.group(attempt.target, attempt.group)?.live.iter();
+        live.find(|live| live.number == attempt.number).map(|live| live.process)
     }
 
     /// The process that still has an attempt, whatever has become of its group.
@@ -157,7 +162,7 @@ impl Run {
     pub(crate) fn serial_groups_left(&self, session: &Session) -> BTreeSet<GroupId> {
         let is_open = |id: &&GroupId| {
             let group = self.group(session.target, **id);
-            group.is_some_and(|group| !group.is_done() && group.session == Some(session.id))
+            group.is_some_and(|group| !group.is_done() && group.shares.contains(&session.id))
         };
         session.share.iter().filter(is_open).copied().collect()
     }

@@ -45,6 +45,12 @@ pub(crate) struct Session {
     pub(crate) closing: bool,
     /// How the before-suite of one of its processes failed, if it did.
     pub(crate) failure: Option<String>,
+    /// Whether the suite had come to its end on this cluster before.
+    pub(crate) is_repeat: bool,
+    /// Whether its stalled before-suite was interrupted.
+    pub(crate) is_abandoned: bool,
+    /// Whether a later suite node has failed, and has no excuse.
+    pub(crate) has_failed_node: bool,
     /// The message of `Skip()`, if a before-suite called it.
     pub(crate) skipped: Option<String>,
     /// The session has left the rest of the pool to other clusters.
@@ -116,6 +122,9 @@ impl Session {
             last_output: String::new(),
             closing: false,
             failure: None,
+            is_repeat: false,
+            is_abandoned: false,
+            has_failed_node: false,
             skipped: None,
             left_pool: false,
             teardown: None,
@@ -146,6 +155,18 @@ impl Session {
 
     pub(crate) fn is_lost(&self) -> bool {
         self.before_suite == BeforeSuite::Lost
+    }
+
+    /// Whether its suite nodes do not count. The plain suite would not have been interrupted or started again.
+    pub(crate) fn is_void(&self) -> bool {
+        let is_our_doing = if self.failure.is_some() { self.is_repeat } else { self.is_abandoned };
+        (self.is_lost() || is_our_doing) && !self.has_failed_node
+    }
+
+    /// Whether a failed suite node of a process only follows from what made the session void.
+    pub(crate) fn excuses(&self, process: &Process) -> bool {
+        let is_cause = !self.is_repeat && process.stopping().is_none();
+        self.is_void() && !process.is_productive() && !is_cause
     }
 
     pub(crate) fn first(&self) -> Option<&Process> {

@@ -5,19 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_model::command::Decision;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::{BuiltInLimit, TargetPlan};
-use multibeam_model::{Cause, ClusterId, GroupId, Moment, SessionId};
+use multibeam_model::{Cause, ClusterId, GroupId, LossCause, Moment, SessionId, TargetId};
 
-use super::group::{Group, GroupState};
+use super::group::{End, Group};
 use super::guesses::Guesses;
 use super::health::Health;
 use super::pace::{Lengths, Record};
 use super::recovered::RecoveredTarget;
+use super::tallies::Tallies;
 use super::turns::Turns;
 use super::unfinished::Unfinished;
 use crate::TargetShape;
 use crate::hints::Hints;
+use crate::policy::availability::table::Table;
+use crate::policy::suite_nodes::NodeTimes;
 use crate::state::horizon::Horizon;
 use crate::tuning::TRUSTED;
 
@@ -44,7 +48,7 @@ pub(crate) enum Exclusion {
 }
 
 /// One target.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) clusters: Vec<ClusterId>,
@@ -83,7 +87,7 @@ pub(crate) struct Target {
     /// How and why the target stops, if it does.
     halt: Option<(Halt, Cause)>,
     /// The target's verdict is at least this bad, whatever its groups say.
-    pub(crate) least_verdict: Verdict,
+    least_verdict: Option<Verdict>,
     /// The clusters that do not serve it any more.
     pub(crate) excluded: BTreeMap<ClusterId, Exclusion>,
     /// How many sessions in a row got nothing done.
@@ -95,71 +99,80 @@ pub(crate) struct Target {
     /// Since when no worker could run it, if none can.
     pub(crate) no_worker_since: Option<Moment>,
     pub(crate) unfinished: Unfinished,
+    /// Set if the target has several clusters, and its coordinator watches them.
+    pub(crate) tallies: Option<Tallies>,
     pub(crate) health: Health,
+    pub(crate) table: Table,
+    pub(crate) node_times: NodeTimes,
+    /// The open groups that were skipped or lost on one of these clusters.
+    pub(crate) tried: BTreeSet<GroupId>,
+    /// The offers that have ended since the coordinator last took its notices.
+    pub(crate) ended_offers: Vec<GroupId>,
     pub(crate) ended: Option<Verdict>,
     past: RecoveredTarget,
 }
 
 impl Target {
-    pub(crate) fn new(shape: TargetShape, past: RecoveredTarget) -> Self {
-        Self {
-            name: shape.name,
-            clusters: shape.clusters,
-            prepared: false,
-            groups: BTreeMap::new(),
-            serial: Vec::new(),
-            pool: BTreeSet::new(),
-            turns: Turns::default(),
-            hints: Hints::default(),
-            guessed: Guesses::default(),
-            retries: BTreeSet::new(),
-            disruptive: 0,
-            pool_time: Duration::ZERO,
-            pool_work: Duration::ZERO,
-            horizon: Arc::default(),
-            awaits_return: false,
-            record: Record::default(),
-            lengths: Lengths::default(),
-            pace: 1.0,
-            open_groups: 0,
-            halt: None,
-            least_verdict: Verdict::Passed,
-            excluded: BTreeMap::new(),
-            fruitless: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            avoids_first: false,
-            no_worker_since: None,
-            unfinished: Unfinished::default(),
-            health: Health::default(),
-            ended: past.ended,
-            past,
-        }
+    pub(crate) fn new(TargetShape { name, clusters }: TargetShape, past: RecoveredTarget) -> Self {
+        Self { name, clusters, pace: 1.0, ended: past.ended, past, ..Self::default() }
     }
 
     /// Takes the target's plan.
-    pub(crate) fn prepare(&mut self, plan: TargetPlan) {
+    pub(crate) fn prepare(&mut self, plan: TargetPlan, now: Moment) {
         self.prepared = true;
         for plan in plan.groups {
             let id = plan.id;
             let past = self.past.groups.get(&id);
             self.avoids_first |= plan.avoid_first;
             self.serial.extend(plan.serial.then_some(id));
-            let group = Group::new(plan, past, self.health.is_watched);
+            let group = Group::new(plan, past, self.is_watched());
             if !group.is_done() {
                 self.open_groups += 1;
             }
             self.groups.insert(id, group);
-            self.enqueue(id);
+        }
+        self.replay(now);
+        Vec::from_iter(self.groups.keys().copied()).into_iter().for_each(|id| self.review(id));
+    }
+
+    pub(crate) fn is_watched(&self) -> bool {
+        self.tallies.is_some()
+    }
+
+    /// Ends a group, or opens it again.
+    pub(crate) fn set_end(&mut self, id: GroupId, end: Option<End>) {
+        if let Some(group) = self.groups.get_mut(&id) {
+            self.open_groups += usize::from(end.is_none());
+            self.open_groups -= usize::from(std::mem::replace(&mut group.end, end).is_none());
         }
     }
 
+    /// Gives a group no further attempt. The ledger has to know that unless it is an offer, which has a result.
+    pub(crate) fn give_up(
+        &mut self,
+        target: TargetId,
+        id: GroupId,
+        cause: LossCause,
+    ) -> Option<Decision> {
+        if let Some(offer) = &mut self.groups.get_mut(&id)?.offer {
+            offer.is_used_up = true;
+            return None;
+        }
+        self.set_end(id, Some(End::after(&cause)));
+        Some(Decision::GiveUp { target, group: id, cause })
+    }
+
+    /// Takes a serial group from a session.
+    pub(crate) fn unshare(&mut self, id: GroupId, session: SessionId) {
+        self.groups.entry(id).and_modify(|group| _ = group.shares.remove(&session));
+        self.review(id);
+    }
+
     /// Puts a waiting parallel group into the pool.
-    pub(crate) fn enqueue(&mut self, id: GroupId) {
-        if let Some(group) = self.groups.get(&id)
-            && !group.plan.serial
-            && group.state == GroupState::Waiting
-            && self.pool.insert((Reverse(group.plan.expected), id))
-        {
+    pub(super) fn enqueue(&mut self, id: GroupId) {
+        let Some(group) = self.groups.get(&id).filter(|group| !group.plan.serial) else { return };
+        self.retries.extend(group.was_lost().then_some(id));
+        if self.pool.insert((Reverse(group.plan.expected), id)) {
             self.turns.enqueue(id, group.plan.expected);
             self.disruptive += usize::from(group.plan.takes_cluster());
             self.pool_time += group.plan.expected;
@@ -167,14 +180,11 @@ impl Target {
             if self.hints.guessed.contains(&id) {
                 self.guessed.enqueue(id, group.plan.expected);
             }
-            if group.was_lost() {
-                self.retries.insert(id);
-            }
         }
     }
 
     /// Takes a group out of the pool.
-    pub(crate) fn dequeue(&mut self, id: GroupId) {
+    pub(super) fn dequeue(&mut self, id: GroupId) {
         self.retries.remove(&id);
         if let Some(group) = self.groups.get(&id)
             && self.pool.remove(&(Reverse(group.plan.expected), id))
@@ -236,6 +246,11 @@ impl Target {
         });
     }
 
+    /// Makes the verdict at least this bad.
+    pub(crate) fn worsen(&mut self, verdict: Verdict) {
+        self.least_verdict = self.least_verdict.max(Some(verdict));
+    }
+
     /// How the target stops, if it does.
     pub(crate) fn halt(&self) -> Option<Halt> {
         self.halt.as_ref().map(|(how, _)| *how)
@@ -251,9 +266,9 @@ impl Target {
         self.prepared && self.goes_on()
     }
 
-    /// Whether all the target's groups are sealed or given up, and stay so.
+    /// Whether all the target's groups are sealed or given up.
     pub(crate) fn is_done(&self) -> bool {
-        self.prepared && self.open_groups == 0 && !self.health.is_deciding()
+        self.prepared && self.open_groups == 0
     }
 
     /// Whether the target is done, and its suite has come to its end. That says nothing new if a group was given up.
@@ -267,13 +282,13 @@ impl Target {
     }
 
     fn has_given_up(&self) -> bool {
-        self.groups.values().any(|group| matches!(group.state, GroupState::GivenUp { .. }))
+        self.groups.values().any(|group| matches!(group.end, Some(End::GivenUp { .. })))
     }
 
     /// How the target ended, and why it was cut short, if it was. In a certified run every group has to run.
     pub(crate) fn conclude(&self, certified: bool) -> (Verdict, Option<Cause>) {
         let undone = !self.is_finished();
-        let cut_short = undone || self.least_verdict == Verdict::Incomplete;
+        let cut_short = undone || self.least_verdict == Some(Verdict::Incomplete);
         let cause = self.halt.as_ref().filter(|_| cut_short).map(|(_, cause)| cause.clone());
         let verdict = match cause {
             Some(Cause::NoCluster(_)) => Verdict::Environment,
@@ -281,23 +296,21 @@ impl Target {
             _ if undone => Verdict::Incomplete,
             _ => Verdict::Passed,
         };
-        let groups = self.groups.values().map(|group| match group.state {
-            GroupState::Sealed { failed: true } | GroupState::GivenUp { failed: true } => {
-                Verdict::Failed
-            }
-            GroupState::GivenUp { failed: false } => Verdict::Incomplete,
+        let groups = self.groups.values().map(|group| match group.end {
+            Some(End::GivenUp { failed: false }) => Verdict::Incomplete,
+            Some(End::GivenUp { failed: true }) => Verdict::Failed,
+            _ if group.has_failed => Verdict::Failed,
             _ => Verdict::Passed,
         });
         let verdict = verdict.max(groups.max().unwrap_or(Verdict::Passed));
-        (verdict.max(self.least_verdict), cause)
+        (verdict.max(self.least_verdict.unwrap_or(Verdict::Passed)), cause)
     }
 
     /// Whether nothing ran because the suite skipped itself on every cluster.
     fn has_skipped_itself(&self) -> bool {
         let skipped = |id: &ClusterId| matches!(self.excluded.get(id), Some(Exclusion::Skipped(_)));
-        let untouched = |group: &Group| group.state == GroupState::Waiting;
         self.halt() == Some(Halt::Drain)
             && self.clusters.iter().all(skipped)
-            && self.groups.values().all(untouched)
+            && self.groups.values().all(Group::is_waiting)
     }
 }

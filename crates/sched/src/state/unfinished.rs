@@ -14,23 +14,25 @@ pub(crate) struct Unfinished {
     /// Whether the suite has not come to its end anywhere since the last loss. Otherwise, a cluster that is gone is
     /// not waited for.
     pub(crate) is_needed: bool,
+    /// The clusters on which a closed session has come to its end.
+    pub(crate) completed: BTreeSet<ClusterId>,
 }
 
 impl Unfinished {
     pub(crate) fn from_record(record: &RunRecord, target: TargetId) -> Self {
         let begun: BTreeSet<_> =
             record.attempts().map(|(_, attempt)| attempt.process.session).collect();
-        let mut clusters = BTreeSet::new();
+        let (mut clusters, mut completed) = (BTreeSet::new(), BTreeSet::new());
         for (id, session) in record.sessions.iter().filter(|(_, session)| session.target == target)
         {
-            let first = session.processes.iter().rfind(|(id, _)| id.number.is_first());
-            if first.is_some_and(|(_, process)| process.ended == Some(true)) {
+            if session.has_come_to_end() {
+                completed.extend(session.closed.map(|_| session.cluster));
                 clusters.remove(&session.cluster);
             } else if begun.contains(id) {
                 clusters.insert(session.cluster);
             }
         }
-        Self { is_needed: !clusters.is_empty(), clusters }
+        Self { is_needed: !clusters.is_empty(), clusters, completed }
     }
 
     /// A process 1 is gone, and nobody knows how it would have ended.

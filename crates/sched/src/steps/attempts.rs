@@ -12,7 +12,7 @@ use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId
 
 use crate::messages::Output;
 use crate::policy::limit::State;
-use crate::state::group::{Group, GroupState};
+use crate::state::group::{End, Group, Live};
 use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -29,11 +29,13 @@ impl Run {
         let worker = self.process(id)?.worker.clone();
         let Session { progress, cluster, .. } = *self.sessions.get(&id.session)?;
         let state = self.targets.get_mut(&target)?;
-        state.dequeue(group);
         let group = state.groups.get_mut(&group)?;
-        let attempt = group.assign(target, id, progress);
-        let reports = group.plan.reports;
-        state.health.assign(attempt, cluster, worker.clone());
+        let (number, reports) = (group.next, group.plan.reports);
+        let attempt = AttemptId { target, group: group.plan.id, number };
+        group.next += 1;
+        group.live.push(Live { number, process: id, cluster: Some(cluster), progress });
+        state.tallies.iter_mut().for_each(|tallies| tallies.open(attempt, cluster, id.session));
+        state.review(attempt.group);
         Some((attempt, Decision::HandOut { attempt, process: id, worker, reports }))
     }
 
@@ -51,44 +53,50 @@ impl Run {
         }
     }
 
+    /// Takes a worker's word that an attempt is sealed. If its reports were not all seen, the ledger is asked.
+    pub(super) fn hear_of_seal(&mut self, attempt: AttemptId, failed: bool) {
+        if !self.lacks_reports(attempt) {
+            self.seal(attempt, failed);
+        } else if self.live_on(attempt).is_some() {
+            self.return_attempt(attempt);
+            self.unconfirmed.insert(attempt);
+        }
+    }
+
+    pub(crate) fn lacks_reports(&self, attempt: AttemptId) -> bool {
+        let tallies = self.target(attempt.target).and_then(|target| target.tallies.as_ref());
+        let known = tallies.zip(self.group(attempt.target, attempt.group));
+        known.is_some_and(|(tallies, group)| tallies.lacks_reports(attempt, group.plan.reports))
+    }
+
     /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
     pub(super) fn seal(&mut self, attempt: AttemptId, failed: bool) {
         self.passes.needs_full |= self.unconfirmed.confirm(attempt);
-        if self.target(attempt.target).is_some_and(|t| t.health.reopened.contains(&attempt)) {
-            return;
-        }
         let process = self.live_on(attempt);
         let took = process.and_then(|process| self.detach(attempt, process, true));
-        let fail_fast = self.fail_fast;
-        let Some(target) = self.targets.get_mut(&attempt.target) else {
-            return;
-        };
+        let Some(target) = self.targets.get_mut(&attempt.target) else { return };
+        let Some(group) = target.groups.get_mut(&attempt.group) else { return };
+        group.end_attempt(attempt.number);
+        group.has_failed |= failed;
+        self.passes.needs_full |= target.add_result(attempt, self.now);
+        let Some(group) = target.groups.get_mut(&attempt.group) else { return };
+        let is_offer = group.offer.is_some();
+        // The ledger refuses any other attempt of a group without skips.
+        group.live.retain(|_| is_offer);
         if let Some(took) = took {
             target.guessed.learn(attempt.group, took);
         }
-        target.dequeue(attempt.group);
-        let Some(group) = target.groups.get_mut(&attempt.group) else {
-            return;
-        };
-        if !group.is_done() {
-            target.open_groups -= 1;
-        }
-        self.passes.needs_full |= target.open_groups == 0;
-        // A failure that becomes known later counts as well.
-        let has_failed = group.state == GroupState::Sealed { failed: true };
-        group.state = GroupState::Sealed { failed: failed || has_failed };
+        target.set_end(attempt.group, (!is_offer).then_some(End::Sealed));
+        target.review(attempt.group);
+        self.passes.needs_full |= is_offer || target.open_groups == 0;
         if failed && target.halt() >= Some(Halt::Interrupt) {
             // It was probably interrupted, so its result says nothing about the spec.
-            target.least_verdict = target.least_verdict.max(Verdict::Incomplete);
+            target.worsen(Verdict::Incomplete);
         }
-        if failed && fail_fast {
+        if failed && self.fail_fast {
             target.stop(Halt::Drain, Cause::FailFast);
             self.passes.needs_full = true;
         }
-        let was_alert = target.health.is_alert();
-        let wrong_skips = target.health.seal(attempt, failed, self.now);
-        self.passes.needs_full |= was_alert || target.health.is_alert();
-        self.note_wrong_skips(wrong_skips);
     }
 
     /// Marks an attempt as lost, if it is live.
@@ -106,15 +114,17 @@ impl Run {
         let Some(group) = target.groups.get_mut(&attempt.group) else {
             return;
         };
-        target.health.lose(attempt, &cause);
         let mut decisions = vec![Decision::Lose { attempt, cause: cause.clone() }];
         // A target that stops leaves the group as it is, so that a resumed run can try it again.
-        let given_up = group.lose(cause.clone(), attempts) && !stops;
-        if given_up {
-            decisions.push(group.give_up(attempt.target, cause.clone()));
-            target.open_groups -= 1;
+        let given_up = group.lose(attempt.number, cause.clone(), attempts) && !stops;
+        if let Some(session) = self.sessions.get(&process.session) {
+            target.add_loss(attempt.group, session.cluster, &cause, self.now);
         }
-        target.enqueue(attempt.group);
+        if given_up {
+            decisions.extend(target.give_up(attempt.target, attempt.group, cause.clone()));
+            target.unshare(attempt.group, process.session);
+        }
+        target.review(attempt.group);
         self.await_confirmation(attempt);
         self.commit(decisions);
         self.out.push(Output::AttemptLost { attempt, cause, given_up });
@@ -147,17 +157,19 @@ impl Run {
             return;
         };
         let stops = target.halt().is_some();
-        target.health.lose_sight_of(attempt);
         // An earlier attempt may have sealed it after all.
         let group = target.groups.get_mut(&attempt.group).filter(|group| !group.is_done());
         let Some(group) = group else {
             return;
         };
-        let hopeless = group.take_back(progress).filter(|_| !stops);
-        let decision = hopeless.map(|cause| group.give_up(attempt.target, cause));
-        target.enqueue(attempt.group);
+        let hopeless = group.take_back(attempt.number, progress).filter(|_| !stops);
+        let decision = hopeless.and_then(|cause| {
+            let decision = target.give_up(attempt.target, attempt.group, cause);
+            target.unshare(attempt.group, process.session);
+            decision
+        });
+        target.review(attempt.group);
         if let Some(decision) = decision {
-            target.open_groups -= 1;
             self.commit(vec![decision]);
         }
     }
@@ -202,28 +214,28 @@ impl Run {
                 _ => {}
             }
             // A voided loss may have sealed the group meanwhile, and the process still has this attempt.
-            let holder = self.live_on(attempt).or_else(|| self.holder(attempt));
-            match (&refusal, holder) {
-                (Refusal::GroupDone, _) => {
-                    if let Some(target) = self.targets.get_mut(&attempt.target) {
-                        target.health.forget(attempt);
-                    }
-                    self.seal(attempt, false);
-                    if let Some(process) = holder {
-                        self.detach(attempt, process, false);
-                    }
-                }
-                (_, Some(process)) => self.requeue(attempt, process),
-                (_, None) => {}
-            }
+            let live = self.live_on(attempt);
+            let holder = live.or_else(|| self.holder(attempt));
+            let target = self.targets.get_mut(&attempt.target);
+            let tally = target.and_then(|target| target.tallies.as_mut()?.close(attempt));
+            let Some(group) = self.group_mut(attempt.target, attempt.group) else { continue };
             // The number was not used after all, or another one is next.
-            if let Some(group) = self.group_mut(attempt.target, attempt.group)
-                && group.state == GroupState::Waiting
-            {
+            if live.is_some() || group.live.is_empty() {
                 group.next = match refusal {
                     Refusal::WrongNumber { expected } => expected,
                     _ => attempt.number.min(group.next),
                 };
+            }
+            if refusal == Refusal::GroupDone {
+                // For an offer, the cluster has a result already, or the ledger is too old for offers.
+                if let Some((offer, (tally, _))) = group.offer.as_mut().zip(tally) {
+                    offer.asked.insert(tally.cluster);
+                    group.shares.remove(&tally.session);
+                }
+                self.seal(attempt, false);
+                holder.and_then(|process| self.detach(attempt, process, false));
+            } else if let Some(process) = holder {
+                self.requeue(attempt, process);
             }
             let Some(holder) = holder else { continue };
             let group = self.group(attempt.target, attempt.group);
@@ -238,7 +250,10 @@ impl Run {
             for attempt in self.process(process).map(Process::attempts).unwrap_or_default() {
                 self.return_attempt(attempt);
             }
-            self.stop(process, StopHow::Kill, StopReason::Useless);
+            // It still waits to be told that it is alone.
+            let now = self.now;
+            self.process_mut(process).into_iter().for_each(|process| process.release(now));
+            self.stop(process, StopHow::Interrupt, StopReason::Useless);
         }
     }
 
@@ -307,9 +322,9 @@ impl Run {
     }
 
     /// The ledger is about to hear that an attempt has ended without a seal. Its answer matters if the group
-    /// is serial or gets no further attempt.
+    /// is serial, is an offer, or gets no further attempt.
     fn await_confirmation(&mut self, attempt: AttemptId) {
-        let matters = |group: &Group| group.plan.serial || group.is_done();
+        let matters = |group: &Group| group.plan.serial || group.offer.is_some() || group.is_done();
         if self.group(attempt.target, attempt.group).is_some_and(matters) {
             self.unconfirmed.insert(attempt);
         }

@@ -42,8 +42,9 @@ impl Run {
                 target.and_then(|id| self.targets.get_mut(&id)).zip(cluster)
         {
             target.unfinished.finish(cluster);
-            let took = process.ending_since().map(|since| self.now.since(since));
-            target.health.wind_down = target.health.wind_down.max(took);
+            let times = &mut target.node_times;
+            let took = times.ending_since(&process).map(|since| self.now.since(since));
+            times.wind_down = times.wind_down.max(took);
         }
         // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
         let has_crashed = !complete

@@ -68,7 +68,7 @@ impl Run {
                     && !target.prepared
                     && target.ended.is_none()
                 {
-                    target.prepare(plan);
+                    target.prepare(plan, self.now);
                     self.find_live(id);
                     self.give_up_used_up(id);
                 }
@@ -76,7 +76,7 @@ impl Run {
             Input::TargetRefused { target, cause, verdict } => {
                 if let Some(target) = self.targets.get_mut(&target) {
                     target.stop(Halt::Interrupt, cause);
-                    target.least_verdict = target.least_verdict.max(verdict);
+                    target.worsen(verdict);
                 }
             }
             Input::ClusterReady { cluster, ready } => {

@@ -20,7 +20,7 @@ impl Run {
         else {
             // The process has ended, or its worker's inventory will say all this again. Only a seal counts.
             if let ProcessNews::Sealed { attempt, failed } = news {
-                self.seal(attempt, failed);
+                self.hear_of_seal(attempt, failed);
             }
             return;
         };
@@ -31,6 +31,8 @@ impl Run {
                     self.before_suite_ended(id, &node, state, message);
                 } else if node == SUITE_PROCESS && !process.has_asked() {
                     self.crashed_in_set_up(id.session);
+                } else if state.is_failure() && !self.excuses(id) {
+                    self.sessions.entry(id.session).and_modify(|of| of.has_failed_node = true);
                 }
             }
             ProcessNews::Fact(fact) => self.learn(id.session, fact),
@@ -41,7 +43,7 @@ impl Run {
                     && let Some(session) = self.sessions.get(&id.session)
                     && let Some(target) = self.targets.get_mut(&session.target)
                 {
-                    target.health.start_up = target.health.start_up.max(start_up);
+                    target.node_times.start_up = target.node_times.start_up.max(start_up);
                 }
                 if id.number.is_first() {
                     self.before_suite_done(id.session);
@@ -51,8 +53,11 @@ impl Run {
                 process.has_failed_last = false;
                 self.begin(id, attempt);
             }
-            ProcessNews::SpecDone { attempt, state, message, .. } => {
+            ProcessNews::SpecDone { attempt, spec, state, message, .. } => {
                 self.begin(id, attempt);
+                if let Some(tallies) = self.tallies(attempt.target) {
+                    tallies.note(attempt, spec, state);
+                }
                 let process = self.process_mut(id);
                 if let Some(running) = process.and_then(|process| process.running_mut(attempt)) {
                     running.last_report = now;
@@ -61,7 +66,7 @@ impl Run {
             }
             ProcessNews::Sealed { attempt, failed } => {
                 process.has_failed_last = failed;
-                self.seal(attempt, failed);
+                self.hear_of_seal(attempt, failed);
             }
             ProcessNews::Lost { attempt, cause } => self.lose(attempt, cause),
             ProcessNews::NotRun { attempt } => self.not_run(id, attempt),
@@ -81,7 +86,8 @@ impl Run {
     /// everything but the after-suite.
     fn before_suite_ended(&mut self, id: ProcessId, node: &str, state: SpecState, message: String) {
         let skips = state == SpecState::Skipped;
-        if !skips && !state.is_failure() {
+        let is_stopped = self.process(id).is_some_and(|process| process.stopping().is_some());
+        if is_stopped || !skips && !state.is_failure() {
             return;
         }
         if let Some(process) = self.process_mut(id).filter(|process| !process.has_asked()) {
@@ -102,6 +108,12 @@ impl Run {
         }
     }
 
+    /// Whether the failed suite nodes of a process do not count.
+    pub(crate) fn excuses(&self, id: ProcessId) -> bool {
+        let known = self.sessions.get(&id.session).zip(self.process(id));
+        known.is_some_and(|(session, process)| session.excuses(process))
+    }
+
     /// Records that a process has crashed before its first group. That counts as a failed before-suite, so it is not
     /// tried again.
     fn crashed_in_set_up(&mut self, id: SessionId) {
@@ -115,7 +127,7 @@ impl Run {
         let target = self.sessions.get(&session).map(|session| session.target);
         if let Some(target) = target.and_then(|id| self.targets.get_mut(&id)) {
             target.stop(Halt::Interrupt, cause);
-            target.least_verdict = target.least_verdict.max(at_least);
+            target.worsen(at_least);
         }
     }
 

@@ -69,7 +69,7 @@ impl Run {
             state.sessions.insert(cluster, id);
             for group in &share {
                 if let Some(group) = state.groups.get_mut(group) {
-                    group.session = Some(id);
+                    group.shares.insert(id);
                 }
             }
         }
@@ -84,7 +84,8 @@ impl Run {
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number. So those that come later are included.
         let announced = self.most_processes(target, cluster).max(processes);
-        self.sessions.insert(id, Session { announced, left_pool, ..session });
+        let is_repeat = self.targets[&target].unfinished.completed.contains(&cluster);
+        self.sessions.insert(id, Session { announced, is_repeat, left_pool, ..session });
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
         let mut then = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {

@@ -79,7 +79,9 @@ impl Run {
                 return;
             };
             let is_blocked = share.iter().any(|group| state.blocks(target, *group));
-            if !share.is_empty() && (!state.is_usable() || is_blocked) {
+            let has_numbers =
+                share.iter().all(|group| self.targets[&target].groups[group].has_next_number());
+            if !share.is_empty() && (!state.is_usable() || is_blocked || !has_numbers) {
                 return;
             }
             for group in share {
@@ -160,16 +162,15 @@ impl Run {
         let Some(session) = self.sessions.remove(&id) else {
             return;
         };
-        let lost = session.is_lost();
+        let lost = session.is_void();
         self.passes.needs_full = true;
         if let Some(cluster) = self.clusters.get_mut(&session.cluster) {
             cluster.session.take_if(|open| *open == id);
         }
         if let Some(target) = self.targets.get_mut(&session.target) {
-            for group in &session.share {
-                if let Some(group) = target.groups.get_mut(group) {
-                    group.session.take_if(|owner| *owner == id);
-                }
+            session.share.iter().for_each(|group| target.unshare(*group, id));
+            if session.numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
+                target.unfinished.completed.insert(session.cluster);
             }
             // Count the sessions in a row whose processes ended without getting anything done.
             let fruitless = target.fruitless.entry(session.cluster).or_default();

@@ -58,11 +58,11 @@ impl Run {
         if cluster.given_up {
             return Some((StopHow::Kill, StopReason::ClusterGivenUp));
         }
-        if session.is_lost() {
-            // After a failure nothing waits for the next session, so the others have time to clean up.
-            let may_clean_up = session.failure.is_some() && target.halt() < Some(Halt::Kill);
-            let how = if may_clean_up { StopHow::Interrupt } else { StopHow::Kill };
-            return Some((how, StopReason::Useless));
+        // An interrupt would cut the after-suite short, or fail a spec that has nothing to do with the loss.
+        let is_ending = process.ending_since().is_some();
+        if session.is_lost() && target.halt() < Some(Halt::Interrupt) {
+            return (process.is_empty() && !is_ending)
+                .then_some((StopHow::Interrupt, StopReason::Useless));
         }
         match target.excluded.get(&session.cluster) {
             // After a failed before-suite the suite skips everything by itself, and its clean-up is not to be
@@ -73,7 +73,8 @@ impl Run {
                 return None;
             }
             Some(Exclusion::Refused(_)) if target.halt() <= Some(Halt::Interrupt) => {
-                return Some((StopHow::Interrupt, StopReason::Useless));
+                let stops = !is_ending || target.halt() == Some(Halt::Interrupt);
+                return stops.then_some((StopHow::Interrupt, StopReason::Useless));
             }
             _ => {}
         }

@@ -19,7 +19,7 @@ use multibeam_model::{
 };
 
 use crate::messages::{Input, Output};
-use crate::state::group::GroupState;
+use crate::state::group::End;
 use crate::state::process::{Process, Running};
 use crate::state::recovered::{RecoveredSession, Takeover};
 use crate::state::run::{Adoption, Run};
@@ -60,6 +60,8 @@ impl Run {
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);
         session.announced = past.processes.values().map(|p| p.total).min().unwrap_or_default();
+        session.is_repeat =
+            self.targets.get(&target).is_some_and(|of| of.unfinished.completed.contains(&cluster));
         if past.before_suite_done {
             session.before_suite = BeforeSuite::Done;
         }
@@ -114,22 +116,21 @@ impl Run {
         };
         for session in self.sessions.values().filter(|session| session.target == id) {
             for group in &session.share {
+                let Some(group) = target.groups.get_mut(group) else { continue };
                 // The share still has what the session has skipped, and what a later one has taken from it.
-                let has_skipped = target
-                    .health
-                    .skips_of(*group)
-                    .iter()
-                    .any(|skip| skip.cluster == session.cluster);
-                if let Some(group) = target.groups.get_mut(group)
-                    && group.live(id).map_or(!has_skipped, |(_, on)| on.session == session.id)
-                {
-                    group.session = Some(session.id);
+                let runs_here = group.live.iter().any(|live| live.process.session == session.id);
+                if runs_here || group.waits_for(session.cluster) {
+                    group.shares.retain(|_| group.offer.is_some());
+                    group.shares.insert(session.id);
                 }
             }
         }
-        let failed = GroupState::Sealed { failed: true };
-        let has_failed = target.groups.values().any(|group| group.state == failed);
-        let live: Vec<_> = target.groups.values().filter_map(|group| group.live(id)).collect();
+        let has_failed = target.groups.values().any(|group| group.has_failed);
+        let live = Vec::from_iter(target.groups.iter().flat_map(|(&group, state)| {
+            state.live.iter().map(move |live| {
+                (AttemptId { target: id, group, number: live.number }, live.process)
+            })
+        }));
         // A run that is merely resumed goes on after a failure, because somebody asked for that.
         if has_failed && self.fail_fast && self.adoption.is_some() {
             target.stop(Halt::Drain, Cause::FailFast);
@@ -157,11 +158,8 @@ impl Run {
         });
         let mut decisions = Vec::new();
         for (group, cause) in used_up.collect::<Vec<_>>() {
-            target.dequeue(group);
-            if let Some(group) = target.groups.get_mut(&group) {
-                decisions.push(group.give_up(id, cause));
-                target.open_groups -= 1;
-            }
+            decisions.extend(target.give_up(id, group, cause));
+            target.review(group);
         }
         if !decisions.is_empty() {
             self.commit(decisions);
@@ -246,7 +244,7 @@ impl Run {
     fn replay(&mut self, id: ProcessId, news: ProcessNews) {
         if let ProcessNews::Sealed { attempt, .. } = news {
             let group = self.group(attempt.target, attempt.group);
-            if group.is_some_and(|group| matches!(group.state, GroupState::Sealed { .. })) {
+            if group.is_some_and(|group| group.end == Some(End::Sealed)) {
                 return;
             }
         }

@@ -20,7 +20,6 @@ impl Run {
                 && is_over
                 && !busy.contains(&id)
                 && !self.unconfirmed.concerns(id)
-                && !(target.prepared && target.health.is_deciding())
             {
                 let (verdict, cause) = target.conclude(self.certified);
                 target.ended = Some(verdict);

@@ -9,7 +9,7 @@
 //! | preparation | a worker has not prepared a target | it does not count as one of its workers |
 //! | takeover | a worker that should have processes has not come back | its processes are lost |
 //! | waiting for another cluster | a process waits although there are groups | that is reconsidered |
-//! | health | a cluster is held back or has no worker, or a suite node runs | see `policy::health` |
+//! | health | a cluster is held back or has no worker, or a suite node runs | see `policy::availability`, `policy::suite_nodes` |
 //! | ramp | a group or process on a shared host is new | it weighs less (`policy::hosts`) |
 //! | clean-up | a worker cleans up | it is no longer waited for |
 
@@ -67,7 +67,6 @@ impl Run {
         for cluster in self.clusters.values_mut() {
             cluster.cleaning.retain(|_, job| job.by.as_ref().is_none_or(|(_, until)| *until > now));
         }
-        self.give_up_targets();
     }
 
     fn stop_overdue(&mut self) {
@@ -109,7 +108,7 @@ impl Run {
             // The others may have ended just now.
             since = since.max(session.alone_since.unwrap_or(self.now));
         }
-        Some(since + self.limits.grace * 2 + STOP_MARGIN)
+        Some(since + self.limits.teardown().max(self.limits.grace * 2 + STOP_MARGIN))
     }
 
     /// Takes the time until now off each outage whose disruptive attempt still runs.

@@ -100,27 +100,29 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
         for (&target, groups) in &world.setting.groups {
             for (&group, sim) in groups {
                 let states = &world.ledger.groups[&(target, group)];
-                let last = AttemptId { target, group, number: states.len() as u32 };
-                let result = match states.last().unwrap() {
-                    _ if world.ledger.given_up.contains_key(&(target, group)) => None,
-                    State::Sealed { failed: true } => Some(Nature::Fail),
-                    State::Sealed { .. } if world.ledger.skipped.contains(&last) => {
-                        Some(Nature::Skip)
-                    }
-                    State::Sealed { .. } => Some(Nature::Pass),
-                    other => panic!("seed {seed}: {last} ends as {other:?}"),
+                let attempts = (1..).map(|number| AttemptId { target, group, number }).zip(states);
+                let sealed = attempts.filter(|(_, state)| matches!(state, State::Sealed { .. }));
+                let (skips, ran): (Vec<_>, Vec<_>) =
+                    sealed.partition(|(id, _)| world.ledger.skipped.contains(id));
+                let has_all_skips = skips.len() == world.setting.shape.clusters.len();
+                let result = match world.ledger.is_sealed(target, group) {
+                    Some(true) => Some(Nature::Fail),
+                    Some(false) if !ran.is_empty() => Some(Nature::Pass),
+                    _ => has_all_skips.then_some(Nature::Skip),
                 };
+                let is_unanswered = sim.nature == Nature::Skip && result.is_none();
                 let is_excused = match symptom {
                     Symptom::Fails => result == Some(Nature::Fail),
-                    // Nobody can tell whether the cluster that skipped it is the sick one.
+                    // Nobody can tell whether the clusters that skipped it are the sick ones.
                     Symptom::Loses | Symptom::Hangs => {
-                        sim.nature == Nature::Skip && result.is_none()
+                        is_unanswered && world.ended[&target].0 == Verdict::Incomplete
                     }
+                    Symptom::Stalls => is_unanswered,
                     _ => false,
                 };
                 assert!(
                     result == Some(sim.nature) || is_excused,
-                    "seed {seed}: {last} is {result:?} instead of {:?}, with {:?}\n{}",
+                    "seed {seed}: {target}{group} is {result:?} instead of {:?}, with {:?}\n{}",
                     sim.nature,
                     world.sickness,
                     world.trace.join("\n")
@@ -132,7 +134,7 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
             symptom != Symptom::Stalls || world.now < Moment(0) + STALL,
             "seed {seed}: it waits"
         );
-        let is_set_aside = has("a cluster set aside") || has("a worker set aside");
+        let is_set_aside = has("a cluster set aside");
         let is_healthy = matches!(symptom, Symptom::None | Symptom::Crawls) && !has("takeover");
         assert!(
             !(is_healthy && is_set_aside),
@@ -141,7 +143,7 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
         );
         seen.extend(is_set_aside.then(|| format!("{symptom:?}")));
     }
-    let all = ["Fails", "Hangs", "Loses", "Skips", "Stalls"];
+    let all = ["Fails", "Hangs", "Loses", "Stalls"];
     assert!(seeds().count() == 1 || all.iter().all(|symptom| seen.contains(*symptom)), "{seen:?}");
 }
 
@@ -167,17 +169,20 @@ fn large(seed: u64, count: u32, mut nature: impl FnMut() -> Nature) -> World {
     World::with(setting, Rng::new(seed))
 }
 
-/// Whether a cluster is set aside if one has a symptom in every second group.
-fn sets_aside(mut world: World, symptom: Symptom, seed: u64) -> bool {
+/// Why a cluster is set aside if one has a symptom in every second group.
+fn sets_aside(mut world: World, symptom: Symptom, seed: u64) -> Option<String> {
     world.sickness = Some(Sickness { cluster: ClusterId(0), symptom, from: Moment(0), one_in: 2 });
     world.begin_scheduler(None);
-    finish(world, seed).seen.contains_key("a cluster set aside")
+    finish(world, seed).trace.into_iter().find(|line| line.contains("SetAside"))
 }
 
 #[test]
 fn a_cluster_that_fails_every_second_group_is_set_aside() {
     for seed in 0..20 {
-        assert!(sets_aside(large(seed, 400, || Nature::Pass), Symptom::Fails, seed), "seed {seed}");
+        assert!(
+            sets_aside(large(seed, 400, || Nature::Pass), Symptom::Fails, seed).is_some(),
+            "seed {seed}"
+        );
     }
 }
 
@@ -186,6 +191,6 @@ fn failures_that_are_common_everywhere_set_nobody_aside() {
     for seed in 0..200 {
         let mut rng = Rng::new(seed);
         let world = large(seed, 120, || if rng.chance(35) { Nature::Fail } else { Nature::Pass });
-        assert!(!sets_aside(world, Symptom::None, seed), "seed {seed}");
+        assert_eq!(sets_aside(world, Symptom::None, seed), None, "seed {seed}");
     }
 }

@@ -173,7 +173,7 @@ fn process_1_dies_before_its_before_suite() {
     rig.skip();
     for session in 1..=2 {
         rig.died(&format!("s{session}p1"));
-        rig.wants([&format!("stop s{session}p2 Kill")]);
+        rig.wants([&format!("stop s{session}p2 Interrupt")]);
         rig.died(&format!("s{session}p2"));
         let next = session + 1;
         rig.wants([

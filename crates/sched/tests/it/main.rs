@@ -9,6 +9,7 @@ mod guesses;
 mod health;
 mod life_cycle;
 mod losses;
+mod offers;
 mod priorities;
 mod recall;
 mod rig;

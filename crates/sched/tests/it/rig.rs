@@ -17,8 +17,8 @@ use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::remark::Finding;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{
-    AttemptId, ClusterId, GroupId, Moment, ProcessId, ProcessNumber, RunId, SessionId, SpecState,
-    TargetId, WorkerId,
+    AttemptId, ClusterId, GroupId, Moment, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
+    SpecState, TargetId, WorkerId,
 };
 use multibeam_sched::{
     Hints, Input, Notice, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler,
@@ -240,9 +240,40 @@ impl Rig {
     }
 
     /// Has the scheduler watch the health of clusters.
-    pub(crate) fn watched(mut self) -> Self {
-        self.sched.watch_health(None, self.now);
+    pub(crate) fn watched(self) -> Self {
+        self.watched_with(&[])
+    }
+
+    /// The same with known failures. Each group has the spec with its own number.
+    pub(crate) fn watched_with(mut self, known_failures: &[u32]) -> Self {
+        self.sched.watch(
+            TargetId(0),
+            known_failures.iter().copied().map(SpecIndex).collect(),
+            None,
+        );
         self
+    }
+
+    /// A process begins an attempt, asks for another, and seals it.
+    pub(crate) fn runs(&mut self, id: &str, of: &str, state: SpecState) {
+        self.started(id, of);
+        self.reports(id, of, state);
+    }
+
+    /// The last spec of an attempt ends.
+    pub(crate) fn reports(&mut self, id: &str, of: &str, state: SpecState) {
+        let attempt = self.attempt(id, of);
+        let (spec, message) = (SpecIndex(attempt.group.0), String::new());
+        if state == SpecState::Skipped {
+            self.sched.note_skip(attempt, spec);
+        }
+        self.news(id, ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message });
+        self.news(id, ProcessNews::Sealed { attempt, failed: state.is_failure() });
+    }
+
+    pub(crate) fn node(&mut self, id: &str, node: &str, state: SpecState) {
+        let (node, message) = (node.to_owned(), String::new());
+        self.news(id, ProcessNews::SuiteNodeDone { node, state, message });
     }
 
     /// What a worker has found out about a cluster of target 0.

@@ -56,7 +56,7 @@ fn what_ignores_an_interrupt_is_killed_in_time() {
     rig.started("s1p1", "g0#1");
     rig.tell(Input::Cancel { force: false });
     rig.skip();
-    rig.wait(89);
+    rig.wait(119);
     rig.wants([]);
     rig.wait(1);
     rig.wants(["stop s1p1 Kill"]);
@@ -73,11 +73,11 @@ fn process_1_has_time_for_its_after_suite_once_the_others_are_gone() {
     rig.started("s1p2", "g1#1");
     rig.tell(Input::Cancel { force: false });
     rig.skip();
-    rig.wait(90);
+    rig.wait(120);
     rig.wants(["stop s1p2 Kill"]);
     rig.died("s1p2");
     rig.wants(["lose g1#1", "serial s1p1 []"]);
-    rig.wait(89);
+    rig.wait(119);
     rig.wants([]);
     rig.wait(1);
     rig.wants(["stop s1p1 Kill"]);

@@ -1,9 +1,9 @@
 //! What probes and suite nodes say about the health of clusters.
 
-use multibeam_model::link::ProcessNews;
+use multibeam_model::SpecState;
 use multibeam_model::remark::Finding;
 
-use crate::rig::{Rig, attempt, parallel};
+use crate::rig::{Rig, parallel};
 
 /// Two clusters with one process each, which ask for the first of so many groups.
 fn two_clusters(groups: u32) -> Rig {
@@ -47,29 +47,10 @@ fn a_cluster_comes_back_when_the_probes_agree() {
 }
 
 #[test]
-fn a_failed_probe_makes_one_failure_enough() {
-    let mut rig = two_clusters(20);
-    rig.found(1, broken());
-    let mut next = "g0#1".to_owned();
-    for _ in 0..3 {
-        rig.skip();
-        rig.started("s1p1", &next);
-        rig.sealed("s1p1", &next);
-        let orders = rig.take();
-        next = orders.iter().find_map(|line| line.strip_suffix(" to s1p1")).unwrap().to_owned();
-    }
-    rig.started("s2p1", "g1#1");
-    assert_eq!(rig.set_aside(), []);
-    rig.news("s2p1", ProcessNews::Sealed { attempt: attempt("g1#1"), failed: true });
-    assert_eq!(rig.set_aside().len(), 1);
-}
-
-#[test]
 fn an_after_suite_that_takes_much_longer_than_another_gives_one_warning() {
     let mut rig = two_clusters(2);
     for (process, group) in [("s1p1", "g0#1"), ("s2p1", "g1#1")] {
-        rig.started(process, group);
-        rig.sealed(process, group);
+        rig.runs(process, group, SpecState::Passed);
     }
     rig.wait(5);
     rig.ended("s1p1");

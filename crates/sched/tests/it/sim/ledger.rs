@@ -14,6 +14,9 @@ use multibeam_model::{
 };
 use multibeam_sched::Recovered;
 
+/// The spec of the last report of each attempt. Only that may fail or skip itself.
+pub(crate) const LAST_SPEC: SpecIndex = SpecIndex(99);
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum State {
     Live,
@@ -46,7 +49,7 @@ pub(crate) struct Ledger {
     /// Attempts with a report, and attempts after which their process continues without a seal.
     pub(crate) reported: BTreeSet<AttemptId>,
     pub(crate) let_go: BTreeSet<AttemptId>,
-    /// Attempts that were sealed with a skip. One that is returned now was reopened.
+    /// Attempts that were sealed with a skip.
     pub(crate) skipped: BTreeSet<AttemptId>,
 }
 
@@ -72,11 +75,12 @@ impl Ledger {
         assert!(started, "{id} handed out to {process}, which the ledger does not know");
         let given_up = self.given_up.contains_key(&(id.target, id.group));
         assert!(!given_up, "{id} handed out after its group was given up");
-        let attempts = self.groups.entry((id.target, id.group)).or_default();
-        if attempts.iter().any(|state| matches!(state, State::Sealed { .. })) {
+        let rivals = self.rivals(id, process);
+        if rivals.iter().any(|state| matches!(state, State::Sealed { .. })) {
             return Err(Refusal::GroupDone);
         }
-        assert!(!attempts.contains(&State::Live), "two live attempts: {id}");
+        assert!(!rivals.contains(&State::Live), "two live attempts: {id}");
+        let attempts = self.groups.entry((id.target, id.group)).or_default();
         let expected = attempts.len() as u32 + 1;
         if id.number != expected {
             return Err(Refusal::WrongNumber { expected });
@@ -90,11 +94,31 @@ impl Ledger {
         Ok(())
     }
 
+    /// The other attempts of a group that can be in the way of one in a process. For an offer, those of its cluster.
+    pub(crate) fn rivals(&self, id: AttemptId, process: ProcessId) -> Vec<State> {
+        let is_offer = self.is_offer(id.target, id.group);
+        let here = self.sessions[&process.session].1;
+        let states = (1..).zip(self.groups.get(&(id.target, id.group)).into_iter().flatten());
+        let rivals = states.filter(|(number, _)| {
+            !is_offer || self.cluster_of(AttemptId { number: *number, ..id }) == Some(here)
+        });
+        rivals.map(|(_, state)| state.clone()).collect()
+    }
+
+    pub(crate) fn is_offer(&self, target: TargetId, group: GroupId) -> bool {
+        self.skipped.iter().any(|id| (id.target, id.group) == (target, group))
+    }
+
+    pub(crate) fn cluster_of(&self, id: AttemptId) -> Option<ClusterId> {
+        Some(self.sessions[&self.assigned_to.get(&id)?.0.session].1)
+    }
+
     /// Applies any other decision. Returns the attempt whose loss is void, if it is.
     pub(crate) fn decide(&mut self, decision: &Decision) -> Option<(AttemptId, bool)> {
         match decision {
             Decision::Lose { attempt, cause } => self.end(*attempt, State::Lost(cause.clone())),
             Decision::Return { attempt } => self.end(*attempt, State::Returned),
+            Decision::GiveUp { target, group, .. } if self.is_offer(*target, *group) => None,
             Decision::GiveUp { target, group, cause } => {
                 let before = self.given_up.insert((*target, *group), cause.clone());
                 assert!(before.is_none(), "given up twice: {target} {group}");
@@ -168,13 +192,12 @@ impl Ledger {
 
     pub(crate) fn is_sealed(&self, target: TargetId, group: GroupId) -> Option<bool> {
         let attempts = self.groups.get(&(target, group))?;
-        let mut sealed = attempts.iter().filter_map(|state| match state {
+        let sealed = attempts.iter().filter_map(|state| match state {
             State::Sealed { failed } => Some(*failed),
             _ => None,
         });
-        let first = sealed.next();
-        assert!(sealed.next().is_none(), "sealed twice");
-        first
+        assert!(sealed.clone().count() < 2 || self.is_offer(target, group), "sealed twice");
+        sealed.max()
     }
 
     /// The live attempts that cannot have begun, by the same rule as the record's.
@@ -263,7 +286,7 @@ impl Ledger {
         record
     }
 
-    fn attempt_record(&self, id: AttemptId, state: &State) -> AttemptRecord {
+    pub(crate) fn attempt_record(&self, id: AttemptId, state: &State) -> AttemptRecord {
         let nobody = || {
             let (session, number) = (SessionId(0), ProcessNumber(2));
             (ProcessId { session, number, incarnation: 1 }, WorkerId::from("nobody"))
@@ -277,10 +300,11 @@ impl Ledger {
             payload: PayloadRef { index: 1 },
             len: 1,
         };
-        let skip = ReportRecord { state: SpecState::Skipped, explained: true, ..report(false) };
+        let last = |failed| ReportRecord { spec: LAST_SPEC, ..report(failed) };
+        let skip = ReportRecord { state: SpecState::Skipped, explained: true, ..last(false) };
         let received = match state {
-            _ if self.skipped.contains(&id) => Reports::from_iter([(0, report(false)), (1, skip)]),
-            State::Sealed { failed } => Reports::from_iter([(0, report(*failed))]),
+            _ if self.skipped.contains(&id) => Reports::from_iter([(0, skip)]),
+            State::Sealed { failed } => Reports::from_iter([(0, last(*failed))]),
             _ if self.reported.contains(&id) || self.let_go.contains(&id) => {
                 Reports::from_iter([(0, report(false))])
             }

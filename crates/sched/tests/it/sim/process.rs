@@ -9,7 +9,7 @@ use multibeam_model::{
     AttemptId, GroupId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, WorkerId,
 };
 
-use super::ledger::State;
+use super::ledger::{LAST_SPEC, State};
 use super::plan::{Nature, SimGroup};
 use super::sickness::{STALL, Symptom};
 use super::world::{Event, World};
@@ -315,7 +315,7 @@ impl World {
         if left > 1 {
             self.ledger.reported.insert(attempt);
             let state = SpecState::Passed;
-            let spec = SpecIndex(0);
+            let spec = SpecIndex(group.plan.reports - left);
             self.send_news(
                 id,
                 ProcessNews::SpecDone {
@@ -347,9 +347,13 @@ impl World {
             self.send_news(id, ProcessNews::Lost { attempt, cause });
         } else {
             let failed = !matches!(group.nature, Nature::Pass | Nature::Skip) || stopped.is_some();
+            let mut state = if failed { SpecState::Failed } else { SpecState::Passed };
             if group.nature == Nature::Skip && !failed {
                 self.ledger.skipped.insert(attempt);
-                let (spec, state, message) = (SpecIndex(0), SpecState::Skipped, String::new());
+                state = SpecState::Skipped;
+            }
+            if self.sickness.is_some() {
+                let (spec, message) = (LAST_SPEC, String::new());
                 let done = ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message };
                 self.send_news(id, done);
             }

@@ -3,6 +3,7 @@
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{AttemptId, Cause, ClusterId, ProcessId, SessionId, TargetId};
 
+use super::ledger::State;
 use super::world::World;
 
 impl World {
@@ -11,13 +12,18 @@ impl World {
         self.begun.insert(attempt);
         let losses = self.ledger.losses(attempt.target, attempt.group);
         let allowed = self.setting.shape.limits.attempts as usize;
-        assert!(losses < allowed || self.ledger.resumed, "{attempt} begins after {losses} losses");
+        let is_offer = self.ledger.is_offer(attempt.target, attempt.group);
+        assert!(
+            losses < allowed || self.ledger.resumed || is_offer,
+            "{attempt} begins after {losses} losses"
+        );
         let plan = self.setting.groups[&attempt.target][&attempt.group].plan.clone();
         let me = &self.processes[&process];
         let cluster = self.sessions[&process.session].1;
         let worker = me.worker.clone();
-        let sealed = self.ledger.is_sealed(attempt.target, attempt.group);
-        assert!(sealed.is_none(), "{attempt} begins after its seal");
+        let rivals = self.ledger.rivals(attempt, process);
+        let is_sealed = rivals.iter().any(|state| matches!(state, State::Sealed { .. }));
+        assert!(!is_sealed, "{attempt} begins after its seal");
         assert!(!(plan.avoid_first && process.number.is_first()), "{attempt} on process 1");
         for (dead, left) in &self.leftovers {
             let same = (left.target, left.group) == (attempt.target, attempt.group);
@@ -72,7 +78,9 @@ impl World {
 
     fn is_last(&self, attempt: AttemptId) -> bool {
         let losses = self.ledger.losses(attempt.target, attempt.group);
+        // Another attempt of an offer may be lost after this one was assigned.
         losses + 1 >= self.setting.shape.limits.attempts as usize
+            && !self.ledger.is_offer(attempt.target, attempt.group)
     }
 
     pub(crate) fn ended_spec(&mut self, process: ProcessId) {

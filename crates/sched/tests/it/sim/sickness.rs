@@ -6,9 +6,8 @@ use multibeam_fixtures::Rng;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, ProcessId};
 use multibeam_sched::Notice;
 
-use super::ledger::State;
 use super::plan::{Nature, SimGroup};
-use super::world::{Event, World};
+use super::world::World;
 
 pub(crate) const STALL: Duration = Duration::from_secs(3 * 3600);
 
@@ -79,25 +78,10 @@ impl World {
             }
             self.trace.push(format!("{} {notice:?}", self.now.0));
             match notice {
-                Notice::Reopen { attempt } => self.reopen(attempt),
-                Notice::RanElsewhere { .. } => self.saw("a skipped group ran elsewhere"),
-                Notice::NotOffered { .. } => self.saw("a skip was not offered"),
+                Notice::OfferEnded { .. } => self.saw("an offer ended"),
                 Notice::Restored { .. } => self.saw("a cluster restored"),
-                Notice::SetAside { worker: Some(_), .. } => self.saw("a worker set aside"),
                 Notice::SetAside { .. } => self.saw("a cluster set aside"),
             }
         }
-    }
-
-    fn reopen(&mut self, attempt: AttemptId) {
-        let is_skipped = self.ledger.skipped.contains(&attempt);
-        let state = self.ledger.state(attempt).expect("it was sealed");
-        assert_eq!(*state, State::Sealed { failed: false }, "{attempt} must not be reopened");
-        if is_skipped {
-            *state = State::Returned;
-        }
-        // After all earlier answers of the ledger.
-        let after = Duration::from_micros(self.setting.latency.1);
-        self.at(after, Event::Reopened(self.epoch, attempt, is_skipped));
     }
 }

@@ -15,7 +15,7 @@ use multibeam_model::{
 };
 use multibeam_sched::{Input, Order, Recovered, Scheduler};
 
-use super::ledger::Ledger;
+use super::ledger::{Ledger, State};
 use super::plan::Setting;
 use super::process::SimProcess;
 use super::sickness::Sickness;
@@ -41,8 +41,6 @@ pub(crate) enum Event {
     Unready(ClusterId, bool),
     Cancel(bool),
     Restart,
-    /// The ledger tells the coordinator of an epoch whether it has reopened an attempt.
-    Reopened(u64, AttemptId, bool),
     /// The coordinator dies; another one takes over after this time.
     Die(Duration),
     /// A coordinator becomes the active one and reads the ledger.
@@ -129,7 +127,9 @@ impl World {
     pub(crate) fn begin_scheduler(&mut self, past: Option<Recovered>) {
         self.sched = Scheduler::new(self.setting.shape.clone(), past);
         if self.sickness.is_some() {
-            self.sched.watch_health(self.record.as_ref(), self.now);
+            for target in self.setting.groups.keys() {
+                self.sched.watch(*target, BTreeSet::new(), self.record.as_ref());
+            }
         }
         for (cluster, finding) in self.findings.clone() {
             for target in self.setting.groups.keys() {
@@ -237,7 +237,11 @@ impl World {
         while self.over.is_none() {
             steps += 1;
             assert!(steps < 200_000, "the run does not end");
-            assert!(self.now < Moment(400_000_000_000), "the run takes too long");
+            assert!(
+                self.now < Moment(400_000_000_000),
+                "the run takes too long\n{:#?}",
+                self.sched
+            );
             let next = self.queue.keys().next().map(|(at, _)| *at);
             let deadline = self.sched.next_deadline().filter(|_| !self.down);
             match (next, deadline) {
@@ -301,12 +305,6 @@ impl World {
                 let input = Input::Cancel { force };
                 let after = self.latency();
                 self.at(after, Event::Tell(input));
-            }
-            Event::Reopened(epoch, attempt, is_reopened) => {
-                if epoch == self.epoch {
-                    self.sched.reopened(attempt, is_reopened);
-                    self.tell(Input::Tick);
-                }
             }
             Event::Restart => self.restart(),
             Event::Die(gap) => self.doom(gap),
@@ -399,10 +397,15 @@ impl World {
         if let Input::CleanedUp { process } = &input {
             self.leftovers.remove(process);
         }
-        if let Input::Process { news: ProcessNews::SpecDone { attempt, state, .. }, .. } = &input
+        if let Input::Process { news: ProcessNews::SpecDone { attempt, spec, state, .. }, .. } =
+            &input
             && *state == SpecState::Skipped
         {
-            self.sched.note_skip(*attempt);
+            self.sched.note_skip(*attempt, *spec);
+        }
+        if let Input::LossVoided { attempt, failed } = input {
+            let record = self.ledger.attempt_record(attempt, &State::Sealed { failed });
+            self.sched.note_record(attempt, &record);
         }
         self.adopting = matches!(input, Input::Adopt { .. });
         let mut out = Vec::new();

@@ -1,0 +1,109 @@
+//! Offers: a group in which specs skipped themselves is open to each other cluster of its target, once.
+//!
+//! Its results only add up. It is done when each spec has run somewhere, or no cluster is left to ask. If it hung or
+//! died on one of those, it has not skipped itself there, and is given up.
+
+use std::collections::BTreeSet;
+
+use multibeam_model::record::AttemptState;
+use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, Moment, SpecIndex};
+
+use super::group::{End, Live};
+use super::health::Outcome;
+use super::target::Target;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Offer {
+    /// The specs that have skipped themselves in every result.
+    pub(crate) skipped: BTreeSet<SpecIndex>,
+    /// The clusters that have a result, or for which the ledger has refused an attempt.
+    pub(crate) asked: BTreeSet<ClusterId>,
+    /// Whether it was lost too often.
+    pub(crate) is_used_up: bool,
+}
+
+impl Target {
+    /// Takes the reports of a sealed attempt. Returns whether the health of a cluster may have changed.
+    pub(crate) fn add_result(&mut self, attempt: AttemptId, now: Moment) -> bool {
+        let closed = self.tallies.as_mut().and_then(|tallies| tallies.close(attempt));
+        let Some(((tally, outcome), group)) = closed.zip(self.groups.get_mut(&attempt.group))
+        else {
+            return false;
+        };
+        group.shares.remove(&tally.session);
+        group.lost_on.remove(&tally.cluster);
+        if let Some(offer) = &mut group.offer {
+            offer.skipped.retain(|spec| tally.skipped.contains(spec));
+            offer.asked.insert(tally.cluster);
+        } else if !tally.skipped.is_empty() {
+            let (skipped, asked) = (tally.skipped, BTreeSet::from([tally.cluster]));
+            group.offer = Some(Offer { skipped, asked, is_used_up: false });
+        }
+        self.node_times.note_result(tally.cluster, group.has_failed, now);
+        outcome.is_some_and(|outcome| self.health.note(tally.cluster, attempt.group, outcome, now))
+    }
+
+    /// Notes where a group was lost, so that it goes to another cluster first.
+    pub(crate) fn add_loss(&mut self, id: GroupId, on: ClusterId, cause: &LossCause, now: Moment) {
+        if let Some(group) = self.groups.get_mut(&id).filter(|_| cause.is_evidence())
+            && self.tallies.is_some()
+        {
+            group.lost_on.insert(on);
+            self.health.note(on, id, Outcome::Lost, now);
+        }
+    }
+
+    /// Repeats what an earlier coordinator has seen.
+    pub(super) fn replay(&mut self, now: Moment) {
+        let past = self.tallies.as_mut().map(|tallies| std::mem::take(&mut tallies.past));
+        for (id, cluster, attempt) in past.into_iter().flatten() {
+            if let Some(tallies) = &mut self.tallies {
+                tallies.open(id, cluster, attempt.process.session);
+                tallies.note_record(id, &attempt);
+            }
+            if attempt.is_result() && attempt.own_skips() > 0 {
+                self.set_end(id.group, None);
+            }
+            let Some(group) = self.groups.get_mut(&id.group) else { continue };
+            group.live.retain(|live| live.number != id.number && live.cluster.is_some());
+            match &attempt.state {
+                AttemptState::Live => {
+                    let (number, process, cluster) = (id.number, attempt.process, Some(cluster));
+                    group.live.push(Live { number, process, cluster, progress: 0 });
+                }
+                AttemptState::Lost(cause) => self.add_loss(id.group, cluster, cause, now),
+                _ if attempt.is_result() => _ = self.add_result(id, now),
+                _ => {}
+            }
+        }
+    }
+
+    /// Puts a group into the pool or takes it out, after it has changed. Ends an offer that nobody is left for.
+    pub(crate) fn review(&mut self, id: GroupId) {
+        let Some(group) = self.groups.get(&id) else { return };
+        let waits = match group.offer {
+            Some(_) => self.table.reachable().any(|cluster| group.waits_for(cluster)),
+            None => group.is_waiting(),
+        };
+        let is_over =
+            !waits && !group.is_done() && group.live.is_empty() && group.shares.is_empty();
+        let end = group.offer.as_ref().filter(|_| is_over).map(|offer| {
+            let is_lost = !offer.skipped.is_empty() && !group.lost_on.is_empty();
+            if is_lost { End::GivenUp { failed: false } } else { End::Sealed }
+        });
+        if !group.is_done() && end.is_none() && group.was_tried() {
+            self.tried.insert(id);
+        } else {
+            self.tried.remove(&id);
+        }
+        if waits {
+            self.enqueue(id)
+        } else {
+            self.dequeue(id)
+        }
+        if end.is_some() {
+            self.set_end(id, end);
+            self.ended_offers.push(id);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! What the attempts of a target with several clusters have reported, until they are sealed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_model::record::{AttemptRecord, RunRecord};
+use multibeam_model::{AttemptId, ClusterId, SessionId, SpecIndex, SpecState, TargetId};
+
+use super::health::Outcome;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tallies {
+    known_failures: BTreeSet<SpecIndex>,
+    open: BTreeMap<AttemptId, Tally>,
+    /// The attempts before a takeover or a resume, in the order of their last reports, until the target has its plan.
+    pub(crate) past: Vec<(AttemptId, ClusterId, AttemptRecord)>,
+    /// Whether specs without a report count as passed, as they do in a forecast.
+    pub(crate) assumes_passes: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Tally {
+    pub(crate) cluster: ClusterId,
+    pub(crate) session: SessionId,
+    states: BTreeMap<SpecIndex, SpecState>,
+    /// The specs that skipped themselves.
+    pub(crate) skipped: BTreeSet<SpecIndex>,
+}
+
+impl Tallies {
+    pub(crate) fn new(
+        target: TargetId,
+        known_failures: BTreeSet<SpecIndex>,
+        record: Option<&RunRecord>,
+    ) -> Self {
+        let mut past = Vec::from_iter(record.into_iter().flat_map(|record| {
+            let own = record.attempts().filter(|(id, _)| id.target == target);
+            own.filter_map(|(id, attempt)| Some((id, record.cluster_of(attempt)?, attempt.clone())))
+        }));
+        past.sort_by_key(|(.., attempt)| {
+            let reports = attempt.received.values().map(|report| report.payload.index);
+            reports.fold(attempt.handed_out, u64::max)
+        });
+        Self { known_failures, past, ..Self::default() }
+    }
+
+    pub(crate) fn open(&mut self, attempt: AttemptId, cluster: ClusterId, session: SessionId) {
+        let (states, skipped) = Default::default();
+        self.open.insert(attempt, Tally { cluster, session, states, skipped });
+    }
+
+    pub(crate) fn note(&mut self, attempt: AttemptId, spec: SpecIndex, state: SpecState) {
+        self.open.entry(attempt).and_modify(|tally| _ = tally.states.insert(spec, state));
+    }
+
+    pub(crate) fn note_skip(&mut self, attempt: AttemptId, spec: SpecIndex) {
+        self.open.entry(attempt).and_modify(|tally| _ = tally.skipped.insert(spec));
+    }
+
+    /// Takes what the ledger has of an attempt.
+    pub(crate) fn note_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
+        for report in record.received.values() {
+            self.note(attempt, report.spec, report.state);
+            if report.is_own_skip() {
+                self.note_skip(attempt, report.spec);
+            }
+        }
+    }
+
+    /// Whether fewer than so many reports of an attempt are known. Events may be lost with a coordinator.
+    pub(crate) fn lacks_reports(&self, attempt: AttemptId, reports: u32) -> bool {
+        let lacks = |tally: &Tally| tally.states.len() < reports as usize;
+        !self.assumes_passes && self.open.get(&attempt).is_some_and(lacks)
+    }
+
+    /// Ends the tally of an attempt, and says what it shows of its cluster's health.
+    pub(crate) fn close(&mut self, attempt: AttemptId) -> Option<(Tally, Option<Outcome>)> {
+        let tally = self.open.remove(&attempt)?;
+        let mut states = tally.states.iter();
+        let outcome =
+            if states.any(|(spec, of)| of.is_failure() && !self.known_failures.contains(spec)) {
+                Some(Outcome::Failed)
+            } else {
+                let has_passed = tally.states.values().any(|state| *state == SpecState::Passed);
+                (has_passed || self.assumes_passes).then_some(Outcome::Passed)
+            };
+        Some((tally, outcome))
+    }
+}

@@ -1,0 +1,166 @@
+//! Groups that skip themselves, and the suite nodes that only run because of us.
+
+use multibeam_model::SpecState::{Failed, Interrupted, Passed, Skipped};
+use multibeam_model::plan::GroupPlan;
+use multibeam_model::remark::Finding;
+
+use crate::rig::{Rig, parallel, serial};
+
+/// Clusters with one process each.
+fn clusters(count: u32, known_failures: &[u32], groups: Vec<GroupPlan>) -> Rig {
+    let ids = Vec::from_iter(0..count);
+    let mut rig = Rig::new(&[&ids], count).watched_with(known_failures);
+    rig.no_cleanup();
+    for id in ids {
+        rig.worker(&format!("w{id}"), id, 1);
+    }
+    rig.plan(0, groups);
+    rig
+}
+
+impl Rig {
+    fn has(&mut self, line: &str) -> bool {
+        self.take().iter().any(|output| output == line)
+    }
+
+    /// The attempt that a process was last given.
+    #[track_caller]
+    fn given(&mut self, id: &str) -> String {
+        let (outputs, to) = (self.take(), format!(" to {id}"));
+        let attempt = outputs.iter().rev().find_map(|line| line.strip_suffix(&to));
+        attempt.unwrap_or_else(|| panic!("{outputs:?}")).to_owned()
+    }
+}
+
+#[test]
+fn a_skip_is_offered_to_all_other_clusters_at_once() {
+    let mut rig = clusters(3, &[], vec![parallel(0, 5)]);
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Skipped);
+    rig.skip();
+    rig.goes_serial("s2p1");
+    rig.goes_serial("s3p1");
+    rig.wants(["g0#2 to s2p1", "g0#3 to s3p1"]);
+    rig.runs("s2p1", "g0#2", Passed);
+    rig.runs("s3p1", "g0#3", Failed);
+    ["s1p1", "s2p1", "s3p1"].into_iter().for_each(|id| rig.ended(id));
+    assert!(rig.has("end of run failed"));
+}
+
+#[test]
+fn an_offer_that_runs_elsewhere_comes_after_all_other_work() {
+    let mut rig = clusters(3, &[], (0..5).map(|id| parallel(id, 9 - u64::from(id))).collect());
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Skipped);
+    rig.goes_serial("s2p1");
+    assert_eq!(rig.given("s2p1"), "g0#2");
+    rig.goes_serial("s3p1");
+    assert_eq!(rig.given("s3p1"), "g2#1");
+}
+
+#[test]
+fn a_cluster_that_is_set_aside_is_asked_last() {
+    let mut rig = clusters(3, &[], vec![parallel(0, 5)]);
+    rig.found(0, Finding::Works);
+    rig.found(2, Finding::Broken("no DNS".to_owned()));
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Skipped);
+    rig.goes_serial("s2p1");
+    assert!(!rig.has("open s3 t0 c2"));
+    rig.runs("s2p1", "g0#2", Skipped);
+    assert!(rig.has("open s3 t0 c2"));
+}
+
+#[test]
+fn known_failures_are_no_evidence_against_a_cluster() {
+    for known in [Vec::new(), Vec::from_iter(0..40)] {
+        let mut rig = clusters(2, &known, (0..40).map(|id| serial(id, 1)).collect());
+        rig.goes_serial("s1p1");
+        rig.goes_serial("s2p1");
+        for pair in 0..8 {
+            rig.runs("s2p1", &format!("g{}#1", 2 * pair + 1), Passed);
+            rig.runs("s1p1", &format!("g{}#1", 2 * pair), Failed);
+        }
+        assert_eq!(rig.set_aside().len(), usize::from(known.is_empty()));
+        assert_eq!(rig.has("stop s1p1 Recall"), known.is_empty());
+    }
+}
+
+#[test]
+fn a_cluster_that_keeps_failing_waits_for_a_result_of_another() {
+    let mut rig = clusters(2, &[], (0..40).map(|id| parallel(id, 1)).collect());
+    rig.goes_serial("s2p1");
+    rig.started("s2p1", "g0#1");
+    rig.goes_serial("s1p1");
+    for _ in 0..3 {
+        let attempt = rig.given("s1p1");
+        rig.reports("s1p1", &attempt, Failed);
+        rig.ask("s1p1");
+    }
+    assert!(rig.take().iter().all(|line| !line.ends_with("to s1p1")));
+    rig.reports("s2p1", "g0#1", Passed);
+    let trial = rig.given("s1p1");
+    rig.reports("s1p1", &trial, Failed);
+    rig.ask("s1p1");
+    rig.wait(59);
+    assert!(rig.take().iter().all(|line| !line.ends_with("to s1p1")));
+    rig.wait(5);
+    rig.given("s1p1");
+}
+
+#[test]
+fn a_skip_stands_if_the_suite_cannot_start_a_second_time() {
+    let mut rig = clusters(2, &[], vec![parallel(0, 9), parallel(1, 5)]);
+    rig.goes_serial("s1p1");
+    rig.goes_serial("s2p1");
+    rig.runs("s2p1", "g1#1", Passed);
+    rig.ended("s2p1");
+    rig.runs("s1p1", "g0#1", Skipped);
+    rig.ended("s1p1");
+    assert!(rig.has("open s3 t0 c1"));
+    rig.node("s3p1", "BeforeSuite", Failed);
+    rig.node("s3p1", "AfterSuite", Failed);
+    rig.skip();
+    rig.ended("s3p1");
+    rig.wants(["close s3 lost", "end t0 passed", "end of run passed"]);
+}
+
+#[test]
+fn a_stalled_before_suite_is_interrupted_and_has_the_time_of_a_stop() {
+    let mut rig = clusters(2, &[], vec![parallel(0, 9), parallel(1, 5)]);
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Passed);
+    rig.wait(20);
+    rig.runs("s1p1", "g1#1", Passed);
+    assert!(rig.has("stop s2p1 Interrupt"));
+    rig.ended("s1p1");
+    assert_eq!(rig.wait_until_due(), rig.shape.limits.teardown());
+    rig.node("s2p1", "BeforeSuite", Interrupted);
+    rig.skip();
+    rig.ended("s2p1");
+    rig.wants(["close s2 lost", "end t0 passed", "end of run passed"]);
+}
+
+#[test]
+fn a_process_that_waits_for_the_reports_of_another_cluster_is_not_late() {
+    let mut rig = clusters(2, &[], vec![parallel(0, 600), parallel(1, 5)]);
+    rig.goes_serial("s1p1");
+    rig.goes_serial("s2p1");
+    rig.started("s1p1", "g0#1");
+    rig.runs("s2p1", "g1#1", Passed);
+    rig.wait(600);
+    rig.reports("s1p1", "g0#1", Passed);
+    rig.wait(10);
+    assert_eq!(rig.warnings, [""; 0]);
+    rig.wait(60);
+    assert_eq!(rig.warnings.len(), 2, "now both hang");
+}
+
+#[test]
+fn a_seal_whose_reports_were_missed_is_checked_with_the_ledger() {
+    let mut rig = clusters(2, &[], vec![GroupPlan { reports: 2, ..parallel(0, 5) }]);
+    rig.goes_serial("s1p1");
+    rig.hold_answers();
+    rig.runs("s1p1", "g0#1", Passed);
+    assert!(rig.has("return g0#1"));
+}
