@@ -1,4 +1,4 @@
-//! What each cluster of a target has contributed, and whether failures or skips concentrate on one of them.
+//! What each cluster of a target has contributed, and whether failures concentrate on one of them.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::reading::{How, Ran};
 
-/// Fewer failures or skips than this are on one cluster by chance.
+/// Fewer failures than this are on one cluster by chance.
 const MIN_CONCENTRATED: u32 = 3;
 
 /// How many times higher their rate must be there than on the other clusters.
@@ -33,7 +33,7 @@ pub struct ClusterRow {
     pub passed: u32,
     /// How many failed.
     pub failed: u32,
-    /// How many skips count.
+    /// How many skips count. Each was tried on every cluster that ran the suite.
     pub skipped: u32,
     /// How many attempts were lost.
     pub lost: u32,
@@ -75,33 +75,31 @@ impl ByCluster {
         failing.map(|row| row.name.as_str()).collect()
     }
 
-    /// A sentence for each cluster that has far more than its share of the failures or skips.
+    /// A sentence for each cluster that has far more than its share of the failures.
     #[must_use]
     pub fn findings(&self) -> Vec<String> {
-        let finding = |row: &ClusterRow, noun: &str, of: fn(&ClusterRow) -> u32| {
+        let finding = |row: &ClusterRow| {
             let others = || self.clusters.iter().filter(|other| other.name != row.name);
             let sum =
                 |of: fn(&ClusterRow) -> u32| others().map(|row| u64::from(of(row))).sum::<u64>();
-            let (here, elsewhere, ran) = (u64::from(of(row)), sum(of), sum(ClusterRow::ran));
+            let (here, elsewhere, ran) =
+                (u64::from(row.failed), sum(|row| row.failed), sum(ClusterRow::ran));
             // One more is assumed elsewhere, so that a cluster that ran little proves nothing.
             let stands_out = here * ran >= CONCENTRATION * (elsewhere + 1) * u64::from(row.ran());
-            (of(row) >= MIN_CONCENTRATED && stands_out).then(|| {
-                let all = count((here + elsewhere) as usize, noun);
+            (row.failed >= MIN_CONCENTRATED && stands_out).then(|| {
+                let all = count((here + elsewhere) as usize, "failure");
                 let part = if elsewhere == 0 { "all".to_owned() } else { format!("{here} of") };
                 let names = others().filter(|other| other.ran() > 0).map(|other| &other.name);
                 format!(
                     "{part} {all} were on cluster {}; {} passed {} of {}",
                     row.name,
                     list(&Vec::from_iter(names)),
-                    sum(|row| row.passed),
+                    ran - elsewhere,
                     count(ran as usize, "spec")
                 )
             })
         };
-        let findings = self.clusters.iter().flat_map(|row| {
-            [finding(row, "failure", |row| row.failed), finding(row, "skip", |row| row.skipped)]
-        });
-        findings.flatten().collect()
+        self.clusters.iter().filter_map(finding).collect()
     }
 }
 
@@ -113,7 +111,7 @@ impl ClusterRow {
             match (ran.is_node, ran.how) {
                 (true, how) => has_failed_node |= how == How::Failed,
                 (false, How::Passed) => row.passed += 1,
-                (false, How::Skipped) => row.skipped += 1,
+                (false, How::Skipped) => {}
                 (false, How::Failed) => row.failed += 1,
             }
             row.failures.extend((ran.how == How::Failed).then(|| squeeze(&ran.name)));
@@ -123,11 +121,17 @@ impl ClusterRow {
             row.lost += 1;
             row.failures.extend(lost.specs.iter().filter(|_| lost.last).map(|spec| squeeze(spec)));
         }
+        let has_session =
+            target.sessions.iter().any(|of| of.cluster == name && of.lost != Some(true));
+        if row.ran() > 0 || has_session && !has_failed_node {
+            let skips = ran.iter().filter(|ran| !ran.is_node && ran.how == How::Skipped);
+            row.skipped = u32::try_from(skips.count()).unwrap_or(u32::MAX);
+        }
         let refused = target.refused_workers.iter().rfind(|refused| refused.cluster == name);
         row.state = match refused {
             Some(refused) => refused.reason.lines().next().unwrap_or_default().to_owned(),
             None if has_failed_node => "a suite node failed".to_owned(),
-            None if row.ran() + row.lost > 0 => "used".to_owned(),
+            None if row.ran() + row.skipped + row.lost > 0 => "used".to_owned(),
             None if target.sessions.iter().any(|of| of.cluster == name) => "no result".to_owned(),
             None => "never used".to_owned(),
         };
@@ -135,7 +139,7 @@ impl ClusterRow {
     }
 
     fn ran(&self) -> u32 {
-        self.passed + self.failed + self.skipped
+        self.passed + self.failed
     }
 }
 
@@ -182,7 +186,7 @@ mod tests {
             Vec::from_iter(rows),
             [
                 ("east", [1, 0, 1, 0], "used"),
-                ("west", [0, 1, 0, 1], "used"),
+                ("west", [0, 1, 1, 1], "used"),
                 ("north", [0; 4], "never used")
             ]
         );
@@ -197,10 +201,7 @@ mod tests {
             findings(&[How::Passed; 18], &[How::Failed; 6]),
             ["all 6 failures were on cluster west; east passed 18 of 18 specs"]
         );
-        assert_eq!(
-            findings(&[How::Skipped; 3], &[How::Passed; 4]),
-            ["all 3 skips were on cluster east; west passed 4 of 4 specs"]
-        );
+        assert!(findings(&[How::Skipped; 3], &[How::Passed; 4]).is_empty(), "both skipped those");
         assert!(findings(&[How::Failed; 18], &[How::Failed; 6]).is_empty(), "it fails everywhere");
         assert!(findings(&[How::Passed], &[How::Failed; 6]).is_empty(), "east ran too little");
         assert!(findings(&[How::Passed; 18], &[How::Failed; 2]).is_empty(), "that may be chance");

@@ -9,7 +9,7 @@ use crate::style::{Line, Role};
 const MAX_NAME: usize = 40;
 const MAX_STATE: usize = 100;
 
-/// The clusters on which failures or skips concentrate.
+/// The clusters on which failures concentrate.
 pub(crate) fn findings(targets: &[ByCluster]) -> Vec<Line> {
     let mut lines = Vec::new();
     for target in targets {
