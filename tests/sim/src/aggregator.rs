@@ -11,6 +11,8 @@ use multibeam_ledger::node::io::{Answer, Input, Outgoing, SnapshotOrder, Ticket,
 use multibeam_ledger::node::{Compaction, Node, NodeConfig};
 use multibeam_model::Moment;
 use multibeam_model::command::{Change, Command};
+use multibeam_model::record::OFFER_FORMAT;
+use multibeam_model::reopen::REOPEN_FORMAT;
 
 use crate::disk::{Defects, Disk, Op, Reader};
 use crate::fault::Fault;
@@ -171,7 +173,18 @@ impl World {
 
     pub(crate) fn tick(&mut self, n: usize) {
         self.wake(n, scale::TICK, Timer::Tick);
+        if self.nodes[n].node.as_ref().is_some_and(|node| node.ledger().format() < OFFER_FORMAT) {
+            self.tell_formats(n);
+        }
         self.tell_node(n, Input::Tick);
+    }
+
+    /// Tells a node which formats the others read, as their connections would.
+    fn tell_formats(&mut self, n: usize) {
+        let format = if self.setting.has_old_ledger { REOPEN_FORMAT } else { OFFER_FORMAT };
+        for node in (1..=self.nodes.len() as u64).map(NodeId) {
+            self.nodes[n].inbox.push_back(Inbound::Plain(Input::Reads { node, format }));
+        }
     }
 
     pub(crate) fn raft_arrives(&mut self, n: usize, bytes: &Bytes) {

@@ -67,6 +67,8 @@ pub enum Fault {
     ShareNotNarrowed,
     /// The end of a run shows the workers' news, and not what the ledger has.
     ShownByHearsay,
+    /// The scheduler does not hear that specs have skipped themselves.
+    SkipsNotOffered,
 }
 
 /// All of them.
@@ -101,6 +103,7 @@ pub const FAULTS: &[Fault] = &[
     Fault::SerialTooEarly,
     Fault::ShareNotNarrowed,
     Fault::ShownByHearsay,
+    Fault::SkipsNotOffered,
 ];
 
 impl Fault {

@@ -20,6 +20,14 @@ pub(crate) enum Nature {
     Poison,
 }
 
+/// What cluster 0 does with every spec.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sickness {
+    Skips,
+    Fails,
+    Kills,
+}
+
 /// One group.
 #[derive(Clone, Debug)]
 pub(crate) struct SimGroup {
@@ -52,6 +60,10 @@ pub(crate) struct Setting {
     /// After how much routine news the schedulers do a full pass; `None` to let the size of the run decide.
     pub(crate) seldom: Option<usize>,
     pub(crate) groups: BTreeMap<TargetId, BTreeMap<GroupId, SimGroup>>,
+    /// In a world with a sick cluster, some specs also skip themselves on the others.
+    pub(crate) sickness: Option<Sickness>,
+    /// Whether the aggregators are too old for offers.
+    pub(crate) has_old_ledger: bool,
     /// How much clocks gain or lose at most, in microseconds per second.
     pub(crate) drift: u64,
     /// The longest time that a message takes, in microseconds.
@@ -105,10 +117,19 @@ impl Setting {
             coordinators: if rng.chance(30) { 3 } else { 2 },
             seats,
             shape,
-            // These three are not random, so that the rest of what a seed means does not change.
+            // These five are not random, so that the rest of what a seed means does not change.
             one_address: seed.is_multiple_of(4),
             adopts: seed.is_multiple_of(4),
             seldom: (seed % 2 == 1).then_some(seed as usize / 2 % 12),
+            sickness: [
+                None,
+                Some(Sickness::Skips),
+                None,
+                Some(Sickness::Fails),
+                Some(Sickness::Kills),
+            ][seed as usize / 4 % 5]
+                .filter(|_| clusters > 1),
+            has_old_ledger: seed % 13 == 12,
             groups,
             drift: if rng.chance(60) { 45_000 } else { 100 },
             slowest: [3_000, 20_000, 150_000][rng.below(3)],
@@ -126,6 +147,17 @@ impl Setting {
     /// Whether nothing goes wrong in this world, except that coordinators hang.
     pub(crate) fn is_calm(&self) -> bool {
         self.one_address && self.troubles == 0
+    }
+
+    /// What is wrong with a cluster.
+    pub(crate) fn sickness_of(&self, cluster: ClusterId) -> Option<Sickness> {
+        self.sickness.filter(|_| cluster == ClusterId(0))
+    }
+
+    /// Whether a spec skips itself on a cluster: some do everywhere, and some on one.
+    pub(crate) fn skips(&self, spec: SpecIndex, cluster: ClusterId) -> bool {
+        self.sickness_of(cluster) == Some(Sickness::Skips)
+            || self.sickness.is_some() && [3, cluster.0].contains(&(spec.0 % 7))
     }
 
     /// The plan of a target, as discovery would find it.

@@ -84,7 +84,8 @@ impl World {
             }
         }
         let suite = &self.suites[&(host, process)];
-        let (state, stopped) = (self.state_of(suite, attempt), suite.orders.is_interrupted());
+        let (state, stopped) =
+            (self.state_of(suite, attempt, ordinal), suite.orders.is_interrupted());
         let cluster = suite.cluster;
         if stopped && self.rng.chance(30) {
             // The suite has skipped it.
@@ -102,7 +103,7 @@ impl World {
             ordinal,
             spec: spec_of(attempt.group, ordinal),
             state,
-            explained: false,
+            explained: state == SpecState::Skipped,
             cluster_lost: lost,
             payload,
         };

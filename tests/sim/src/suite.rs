@@ -11,7 +11,7 @@ use multibeam_model::{
 
 use crate::fault::Fault;
 use crate::rules::Activity;
-use crate::setting::Nature;
+use crate::setting::{Nature, Sickness, spec_of};
 use crate::world::{Event, Host, Timer, World, note};
 
 /// The stage of a process.
@@ -203,8 +203,11 @@ impl World {
     fn spec_ends(&mut self, host: Host, process: ProcessId, attempt: AttemptId, ordinal: u32) {
         let nature = self.setting.groups[&attempt.target][&attempt.group].nature;
         let stopped = self.suites[&(host, process)].orders.is_interrupted();
-        let dies =
-            !stopped && (nature == Nature::Poison || self.rng.permille(self.setting.spec_death));
+        let sickness = self.setting.sickness_of(self.suites[&(host, process)].cluster);
+        let dies = !stopped
+            && (nature == Nature::Poison
+                || sickness == Some(Sickness::Kills)
+                || self.rng.permille(self.setting.spec_death));
         if dies {
             self.seen.count("spec killed its process");
             return self.dies(host, process, ProcessEnd::Signal(11), false);
@@ -338,9 +341,15 @@ impl World {
     }
 
     /// The state in which a spec ends.
-    pub(crate) fn state_of(&self, suite: &Suite, attempt: AttemptId) -> SpecState {
+    pub(crate) fn state_of(&self, suite: &Suite, attempt: AttemptId, ordinal: u32) -> SpecState {
         match self.setting.groups[&attempt.target][&attempt.group].nature {
             _ if suite.orders.is_interrupted() => SpecState::Interrupted,
+            _ if self.setting.sickness_of(suite.cluster) == Some(Sickness::Fails) => {
+                SpecState::Failed
+            }
+            _ if self.setting.skips(spec_of(attempt.group, ordinal), suite.cluster) => {
+                SpecState::Skipped
+            }
             Nature::Fail => SpecState::Failed,
             _ => SpecState::Passed,
         }

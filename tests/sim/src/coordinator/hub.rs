@@ -9,10 +9,10 @@ use std::time::Duration;
 use multibeam_model::command::{Change, Command, Decision, Refusal};
 use multibeam_model::event::{Phase, What};
 use multibeam_model::link::{ProcessNews, ProcessOrder};
-use multibeam_model::outcome::{LossCause, ProcessEnd, Verdict};
+use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::record::RunRecord;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, Timestamp, WorkerId};
-use multibeam_sched::{Input, Output, Scheduler};
+use multibeam_sched::{Input, Notice, Output, Scheduler};
 
 use super::Stage;
 use super::committer::Effect;
@@ -132,11 +132,14 @@ impl World {
     }
 
     pub(super) fn process_news(&mut self, n: usize, process: ProcessId, news: ProcessNews) {
-        if let ProcessNews::SpecDone { attempt, state, .. } = &news
-            && state.is_failure()
+        let ignores_skips = self.fault == Some(Fault::SkipsNotOffered);
+        if let ProcessNews::SpecDone { attempt, spec, state, .. } = &news
             && let Some(run) = self.active(n)
         {
-            run.failed.insert(*attempt);
+            run.failed.extend(state.is_failure().then_some(*attempt));
+            if *state == SpecState::Skipped && !ignores_skips {
+                run.scheduler.note_skip(*attempt, *spec);
+            }
         }
         self.show_news(n, process, &news);
         self.schedule(n, Input::Process { process, news });
@@ -180,13 +183,17 @@ impl World {
         let mut sealed = std::mem::take(&mut run.voided);
         let refused = std::mem::take(&mut run.refused);
         for (AttemptId { target, group, .. }, why) in &refused {
-            let known = record.group(*target, *group).and_then(|group| group.sealed());
-            if let Some(known) = known.filter(|_| *why == Refusal::GroupDone) {
+            let known = record.group(*target, *group).filter(|_| *why == Refusal::GroupDone);
+            for known in known.iter().flat_map(|group| &group.attempts).filter(|of| of.is_result())
+            {
                 sealed.insert(AttemptId { target: *target, group: *group, number: known.number });
             }
         }
         for attempt in sealed {
             let failed = record.attempt(attempt).is_some_and(|attempt| attempt.has_failed());
+            if let Some((run, record)) = self.active(n).zip(record.attempt(attempt)) {
+                run.scheduler.note_record(attempt, record);
+            }
             self.schedule(n, Input::LossVoided { attempt, failed });
         }
         if !refused.is_empty() {
@@ -226,6 +233,13 @@ impl World {
         let mut out = Vec::new();
         run.scheduler.handle(now, input, &mut out);
         let puts_off = run.scheduler.has_deferred_pass();
+        for notice in run.scheduler.take_notices() {
+            self.seen.count(match notice {
+                Notice::OfferEnded { .. } => "offer ended",
+                Notice::Restored { .. } => "cluster restored",
+                Notice::SetAside { .. } => "cluster set aside",
+            });
+        }
         if puts_off {
             self.seen.count("scheduler defers a full pass");
         }

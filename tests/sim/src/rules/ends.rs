@@ -6,7 +6,7 @@ use multibeam_ledger::merge::{Item, merge};
 use multibeam_model::command::{Change, Command};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{AttemptState, RunRecord};
-use multibeam_model::{Cause, SpecIndex, TargetId};
+use multibeam_model::{Cause, SpecIndex, SpecState, TargetId};
 
 use super::run_id;
 use crate::world::World;
@@ -105,7 +105,13 @@ impl World {
             }
             self.seen.count("specs not run");
         }
-        if end.verdict == Verdict::Passed && !merged.succeeded() {
+        // A coordinator adds the failures of lost attempts to the verdict when it stores that.
+        let is_sealed = |id| record.attempt(id).is_some_and(|of| of.state == AttemptState::Sealed);
+        let has_failed = merged.items.iter().any(|item| {
+            matches!(item, Item::Spec { attempt, state, .. } if state.is_failure() && is_sealed(*attempt))
+        });
+        if end.verdict == Verdict::Passed && (has_failed || merged.interrupted + merged.not_run > 0)
+        {
             self.rules.breaks(format!("target {target} passed, but not all of its specs did"));
         }
         if end.verdict == Verdict::Incomplete && end.cause.is_none() && merged.succeeded() {
@@ -115,6 +121,42 @@ impl World {
             self.seen.count("specs interrupted and not run again");
         }
         self.check_attempts(record, target);
+        self.check_guarantees(record, target, &merged.items, end.verdict);
+    }
+
+    /// Checks that no failure is dropped, and that a skip counts only if every cluster has skipped the spec.
+    fn check_guarantees(
+        &mut self,
+        record: &RunRecord,
+        target: TargetId,
+        items: &[Item],
+        verdict: Verdict,
+    ) {
+        let clusters = self.setting.shape.targets[target.0 as usize].clusters.len();
+        let can_ask_all = self.setting.troubles == 0 && !self.setting.has_old_ledger;
+        for item in items {
+            let (spec, attempt, state) = match *item {
+                Item::Spec { spec, attempt, state, .. } => (spec, attempt, state),
+                Item::Interrupted { spec, attempt, .. } => (spec, attempt, SpecState::Interrupted),
+                _ => continue,
+            };
+            let Some(group) = record.group(target, attempt.group) else { continue };
+            let mut reports = group.attempts.iter().flat_map(|attempt| attempt.received.values());
+            let has_failed = reports
+                .any(|of| of.spec == spec && of.state == SpecState::Failed && !of.cluster_lost);
+            if has_failed && !state.is_failure() {
+                self.rules.breaks(format!("spec {spec} of target {target} failed, but is {state}"));
+            }
+            let asked = record.clusters_with_result(group).len();
+            if state == SpecState::Skipped && asked < clusters && verdict <= Verdict::Failed {
+                self.seen.count("skip not tried on a cluster");
+                if can_ask_all {
+                    let why =
+                        format!("spec {spec} is skipped on only {asked} of {clusters} clusters");
+                    self.rules.breaks(why);
+                }
+            }
+        }
     }
 
     /// Checks that watchers see what the report says.
@@ -150,7 +192,7 @@ impl World {
         }
     }
 
-    /// Checks that the number of losses is bounded, and that at most one attempt of each group counts.
+    /// Checks that the number of losses is bounded, and that a group has at most one result for each cluster.
     fn check_attempts(&mut self, record: &RunRecord, target: TargetId) {
         let Some(groups) = record.targets.get(&target).map(|target| &target.groups) else { return };
         for (id, group) in groups {
@@ -158,12 +200,18 @@ impl World {
                 group.attempts.iter().filter(|attempt| state(&attempt.state)).count()
             };
             let lost = count(|state| matches!(state, AttemptState::Lost(_)));
-            let most = self.rules.attempts + self.rules.takeovers;
+            let most = self.rules.attempts + self.rules.takeovers
+                // Offers that run at the same time may all be lost.
+                + if group.has_skips() { self.setting.shape.clusters.len() as u32 - 1 } else { 0 };
             if lost > most as usize {
                 self.rules.breaks(format!("group {id} was lost {lost} times"));
             }
-            if count(|state| *state == AttemptState::Sealed) > 1 {
+            let sealed = count(|state| *state == AttemptState::Sealed);
+            if sealed > if group.has_skips() { record.clusters_with_result(group).len() } else { 1 }
+            {
                 self.rules.breaks(format!("group {id} is sealed twice"));
+            } else if sealed > 1 {
+                self.seen.count("results from several clusters");
             }
             if lost > 0 && group.sealed().is_some() {
                 self.seen.count("sealed after a loss");

@@ -1,4 +1,4 @@
-//! Rules for running groups: never twice at the same time, serial ones alone on their cluster, and only what
+//! Rules for running groups: twice only if they are offered to another cluster, serial ones alone on their cluster, and only what
 //! is assigned in the ledger.
 
 use multibeam_model::{AttemptId, ClusterId, GroupId, ProcessId, TargetId};
@@ -37,6 +37,7 @@ impl Rules {
             if let (Activity::Group { attempt, .. }, Activity::Group { attempt: old, .. }) =
                 (what, running.what)
                 && (attempt.target, attempt.group) == (old.target, old.group)
+                && (running.cluster == cluster || !self.is_offer(old.target, old.group))
             {
                 return self.breaks(format!("{attempt} begins while {old} is running"));
             }
@@ -58,10 +59,18 @@ impl Rules {
         self.breaks(format!("{process} runs group {group}, which was not assigned to it"));
     }
 
-    /// Checks that a group with a result in the ledger does not run again.
-    pub(crate) fn lacks_result(&mut self, process: ProcessId, target: TargetId, group: GroupId) {
+    fn is_offer(&self, target: TargetId, group: GroupId) -> bool {
         let known = self.state.run(&run_id()).and_then(|run| run.group(target, group));
-        if known.is_some_and(|known| known.sealed().is_some()) {
+        known.is_some_and(|known| known.has_skips())
+    }
+
+    /// Checks that a group with a result in the ledger does not run again, unless it has skips and is new to the cluster.
+    fn lacks_result(&mut self, process: ProcessId, target: TargetId, group: GroupId) {
+        let Some(run) = self.state.run(&run_id()) else { return };
+        let clusters = run.group(target, group).map(|known| run.clusters_with_result(known));
+        let here = run.sessions.get(&process.session).map(|session| session.cluster);
+        let is_offer = self.is_offer(target, group);
+        if clusters.into_iter().flatten().any(|cluster| !is_offer || Some(cluster) == here) {
             self.breaks(format!(
                 "{process} runs group {group} again, which already has its result"
             ));

@@ -38,6 +38,10 @@ impl World {
         let again = !record.sessions.is_empty();
         let shape = self.setting.shape.clone();
         let mut scheduler = Scheduler::new(shape, Some(recovered));
+        scheduler.recall_unfinished(record);
+        for target in self.setting.groups.keys() {
+            scheduler.watch(*target, BTreeSet::new(), Some(record));
+        }
         if let Some(news) = self.setting.seldom {
             scheduler.defer_full_passes(news, Duration::from_millis(400) * news as u32);
         }
