@@ -1,7 +1,9 @@
 //! Data that users of earlier releases have on disk can be read completely, and interrupted runs can be
 //! resumed.
 
+mod archive;
 mod options;
+mod runs;
 mod triage;
 
 use std::collections::BTreeSet;

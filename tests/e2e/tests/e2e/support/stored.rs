@@ -25,10 +25,10 @@ pub(crate) fn every_release() -> Vec<Stored> {
     releases_since("0.1.0")
 }
 
-/// Copies of the data of a release, and of all later ones.
+/// Copies of the data of a release, and of all later ones that have a `data.tar.zst`.
 pub(crate) fn releases_since(first: &str) -> Vec<Stored> {
     let folders = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
-    let mut folders: Vec<PathBuf> = folders.filter(|path| path.is_dir()).collect();
+    let mut folders = Vec::from_iter(folders.filter(|path| path.join("data.tar.zst").exists()));
     folders.sort();
     let first = folders.iter().position(|path| path.ends_with(first)).expect(first);
     folders.into_iter().skip(first).map(Stored::copy).collect()

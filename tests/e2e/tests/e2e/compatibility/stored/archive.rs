@@ -1,0 +1,109 @@
+//! Opens the archives whose runs expect their suite below `/srv/multibeam`, and compares their results.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+
+use multibeam_e2e::{Program, Results, suites};
+use serde_json::{Value, json};
+
+use crate::support::stored::Stored;
+
+/// Runs a command with its working directory mounted at the path where the data was made.
+const MOUNTED: &str = "mount -t tmpfs tmpfs /srv && mkdir /srv/multibeam && mount --bind . /srv/multibeam && exec \"$@\"";
+
+/// A copy of the data in `NAME.tar.zst` of a release, and what must come out of it.
+pub(super) fn open(release: &str, name: &str) -> (Stored, Value) {
+    let stored = Stored::from_archive(release, &format!("{name}.tar.zst"));
+    let suite = stored.scratch.path().join("suites/frozen.test");
+    symlink(suites::built("frozen", "frozen.test"), suite).unwrap();
+    let expected = read_json(&stored.file(&format!("{name}-expected.json")));
+    (stored, expected)
+}
+
+pub(super) fn read_json(path: &Path) -> Value {
+    fs::read_to_string(path).unwrap().parse().unwrap()
+}
+
+pub(super) fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[track_caller]
+pub(super) fn run(stored: &Stored, line: &str, status: i32) {
+    let _ = stored.run(&words(line)).expect(status);
+}
+
+/// Starts a command that needs the suite at its original path. Skips the test if that cannot be mounted.
+pub(super) fn start_mounted(stored: &Stored, line: &str) -> Option<Program> {
+    let user: &[&str] = if nix::unistd::geteuid().is_root() { &[] } else { &["--map-root-user"] };
+    let start = |command: &[&str]| {
+        let args = [user, &["--mount", "sh", "-c", MOUNTED, "-"], command].concat();
+        Program::start(stored.scratch.multibeam_at(Path::new("unshare"), args))
+    };
+    let tried = start(&["true"]).wait();
+    if tried.code() != 0 {
+        multibeam_fixtures::skip(tried.stderr.trim(), "MULTIBEAM_DISK_TESTS");
+        return None;
+    }
+    let program = multibeam_e2e::program_path();
+    Some(start(&[&[program.to_str().unwrap()], &words(line)[..]].concat()))
+}
+
+/// Checks that all that is expected is there. Objects may have more keys.
+#[track_caller]
+pub(super) fn assert_within(expected: &Value, found: &Value) {
+    assert!(!expected.is_null(), "nothing is expected of {found:#}");
+    assert!(is_within(expected, found), "expected {expected:#}, got {found:#}");
+}
+
+fn is_within(expected: &Value, found: &Value) -> bool {
+    match (expected, found) {
+        (Value::Object(keys), _) => keys.iter().all(|(key, value)| is_within(value, &found[key])),
+        (Value::Array(ours), Value::Array(theirs)) => {
+            ours.len() == theirs.len() && ours.iter().zip(theirs).all(|(a, b)| is_within(a, b))
+        }
+        _ => expected == found,
+    }
+}
+
+/// Checks the verdicts, the specs that ran, and the other files of the runs in a folder.
+pub(super) fn assert_runs(stored: &Stored, folder: &str, expected: &Value) {
+    for (id, expected) in expected.as_object().unwrap() {
+        let results = Results::at(stored.scratch.path().join(folder).join(id));
+        let mut found = results.summary();
+        found["targets"] = json!({});
+        for name in expected["targets"].as_object().unwrap().keys() {
+            let (mut target, files) = (results.target(name), results.target_dir(name));
+            let mut specs = Vec::from_iter(
+                results.report(name).specs().map(|spec| (spec.text(), spec.state.clone())),
+            );
+            specs.sort();
+            for (text, state) in specs {
+                let texts = &mut target["ran"][state];
+                *texts =
+                    texts.as_array().into_iter().flatten().cloned().chain([text.into()]).collect();
+            }
+            let read = |file: &str| fs::read_to_string(files.join(file)).ok();
+            target["context.json"] =
+                read("context.json").map_or(Value::Null, |text| text.parse().unwrap());
+            target["files/own.txt"] = read("files/own.txt").into();
+            found["targets"][name] = target;
+        }
+        if expected.get("triage").is_some() {
+            found["triage"] = read_json(&results.path().join("triage.json"));
+        }
+        if expected.get("expected").is_some() {
+            found["expected"] = read_json(&results.path().join("expected.json"));
+        }
+        if expected.get("testMainUnchecked").is_some() {
+            let triage = read_json(&results.path().join("triage.json"));
+            found["testMainUnchecked"] = triage["testMainUnchecked"].clone();
+        }
+        assert_within(expected, &found);
+    }
+}
+
+pub(super) fn conclusion(stored: &Stored, run_and_place: &str) -> Value {
+    stored.json(&words(&format!("status --json {run_and_place}")))["conclusion"].clone()
+}
