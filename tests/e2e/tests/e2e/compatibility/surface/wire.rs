@@ -63,8 +63,8 @@ fn enumeration(surface: &mut Surface, package: &str, enumeration: &EnumDescripto
 #[test]
 fn services_and_messages() {
     let protos = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto/proto");
-    let entries =
-        ["aggregator", "coordinator", "reports"].map(|name| format!("multibeam/{name}/v1"));
+    let entries = ["aggregator", "control", "coordinator", "reports"]
+        .map(|name| format!("multibeam/{name}/v1"));
     let files = entries.iter().flat_map(|directory| {
         let entries = std::fs::read_dir(protos.join(directory)).unwrap();
         entries.map(move |entry| format!("{directory}/{}", entry.unwrap().file_name().display()))
