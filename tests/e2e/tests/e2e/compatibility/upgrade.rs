@@ -8,8 +8,9 @@ use multibeam_e2e::{
     Ended, Program, Results, RunFile, Scratch, loopback, program_path, suites, wait_for,
 };
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::support::generated::{Generated, it};
 use crate::support::trio::{certificate, words};
 
 /// The program of the last release, if there is one.
@@ -105,8 +106,8 @@ impl Site {
         let file = RunFile::new(&suites::built("frozen", "frozen.test"))
             .env("FROZEN_MS", &milliseconds.to_string())
             .env("FROZEN_ONCE", once.to_str().unwrap())
-            .set(&["suite", "focus"], serde_json::json!([focus]))
-            .set(&["limits"], serde_json::json!({"grace": "2s", "lease": "10s", "heartbeat": "1s"}))
+            .set(&["suite", "focus"], json!([focus]))
+            .set(&["limits"], json!({"grace": "2s", "lease": "10s", "heartbeat": "1s"}))
             .target("t", &["a"]);
         self.scratch.run_file("run.yaml", file)
     }
@@ -217,5 +218,48 @@ fn a_standby_of_the_last_release_takes_over() {
     let _ = run.wait().expect(0);
     let results = site.scratch.results();
     assert_eq!(results.report("t").count("passed"), 16);
-    assert_eq!(results.target("t")["lostAttempts"], serde_json::json!([]));
+    assert_eq!(results.target("t")["lostAttempts"], json!([]));
+}
+
+/// Runs a suite on two clusters, of which `b` skips every spec. Only the aggregator is of another version.
+fn run_with_skips(aggregator: &Path, others: &Path) -> (Site, Ended) {
+    // Specs wait until both clusters have one, so `b` skips at least one.
+    let spec = |text: &str, on_a: &str| it(text, &[&format!("meet=a,b+on=b:skip+{on_a}")]);
+    let mut specs = Vec::from_iter((0..8).map(|number| spec(&format!("case {number}"), "slow")));
+    specs.extend([spec("has a bug", "fail"), spec("skips everywhere", "skip")]);
+    let suite = Generated::new(&specs);
+    let mut site = Site::new(1);
+    site.start("aggregator-1", aggregator);
+    for name in ["coordinator-1", "worker-a", "worker-b"] {
+        site.start(name, others);
+    }
+    site.scratch.write("run.yaml", &suite.file().target("t", &["a", "b"]).text());
+    let ended = site.user(others, &["run", "--plain", "-f", "run.yaml"]).wait();
+    (site, ended)
+}
+
+#[test]
+fn a_cluster_skips_specs_that_another_one_runs() {
+    let Some(released) = released() else { return };
+    let new = program_path();
+
+    // A new aggregator applies the entries with which a released coordinator moves skipped specs.
+    let (site, ended) = run_with_skips(&new, &released);
+    let _ = ended.expect(1);
+    let results = site.scratch.results();
+    let counts = &results.target("t")["specs"]["states"];
+    assert_eq!(*counts, json!({"passed": 8, "failed": 1, "skipped": 1}));
+    let report = results.report("t");
+    assert_eq!((report.specs().count(), &*report.spec("has a bug").state), (10, "failed"));
+    drop(site);
+
+    // A released aggregator may not know the entries that a new coordinator needs for that, so skips may stand.
+    let (site, ended) = run_with_skips(&released, &new);
+    assert!(matches!(ended.code(), 0 | 1), "{ended:?}");
+    let results = site.scratch.results();
+    let specs = &results.target("t")["specs"];
+    let counts = specs["states"].as_object().unwrap().values();
+    assert_eq!(counts.map(|count| count.as_u64().unwrap()).sum::<u64>(), 10, "{specs:#}");
+    assert_eq!((&specs["notRun"], &specs["lost"]), (&json!(0), &json!(0)), "{specs:#}");
+    assert_eq!(results.report("t").specs().count(), 10);
 }
