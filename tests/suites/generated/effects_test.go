@@ -184,6 +184,10 @@ func act(ctx SpecContext, does string, id int) {
 		if cluster, there, _ := strings.Cut(value, ":"); cluster == os.Getenv("MULTIBEAM_CLUSTER") {
 			act(ctx, there, id)
 		}
+	case "again":
+		if os.Mkdir(statePath(perCluster(fmt.Sprint("done-", id))), 0o755) != nil {
+			act(ctx, value, id)
+		}
 	case "kill":
 		must(syscall.Kill(os.Getpid(), syscall.SIGKILL))
 		time.Sleep(time.Hour)
@@ -218,6 +222,8 @@ func act(ctx SpecContext, does string, id int) {
 				time.Sleep(5 * time.Millisecond)
 			}
 		}
+	case "gather":
+		gather(fmt.Sprint("gathered-", id), number(value))
 	case "skip":
 		Skip(fmt.Sprintf("node %d skips", id))
 	case "panic":
@@ -226,6 +232,10 @@ func act(ctx SpecContext, does string, id int) {
 		AbortSuite(fmt.Sprintf("node %d aborts", id))
 	case "hang", "hang-suite":
 		<-ctx.Done()
+	case "stall":
+		// Ginkgo abandons a node after its grace period, and then runs the clean-up.
+		DeferCleanup(time.Sleep, time.Hour)
+		time.Sleep(time.Hour)
 	case "exit":
 		os.Exit(number(value))
 	case "goroutine":
@@ -234,4 +244,18 @@ func act(ctx SpecContext, does string, id int) {
 	default:
 		panic("unknown action " + does)
 	}
+}
+
+// gather waits until some clusters have arrived. If they come one after the other, it gives up and records a fault.
+func gather(name string, clusters int) {
+	must(os.MkdirAll(statePath(filepath.Join(name, perCluster("here"))), 0o755))
+	for start := time.Now(); time.Since(start) < 30*time.Second; time.Sleep(5 * time.Millisecond) {
+		arrived, err := os.ReadDir(statePath(name))
+		must(err)
+		if len(arrived) >= clusters || exists(name+"-late") {
+			return
+		}
+	}
+	must(os.WriteFile(statePath(name+"-late"), nil, 0o644))
+	record(event{Event: "fault", Note: "the clusters do not run a spec at the same time"})
 }
