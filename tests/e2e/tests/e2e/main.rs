@@ -10,6 +10,7 @@ mod background;
 mod cells;
 mod changing_suites;
 mod ci;
+mod cluster_guarantees;
 mod clusters;
 mod commands;
 mod compatibility;

@@ -62,6 +62,11 @@ fn skips_hide_no_failure(on_services: bool) {
     assert_eq!(ran.states(), json!({"passed": 25, "failed": 3, "skipped": 2}));
     ran.says("the clusters of target t are not interchangeable: b skipped \"");
     ran.says("which another one ran: node ");
+    assert!(
+        !ran.output.contains("set aside") && !ran.output.contains("skips were on"),
+        "{}",
+        ran.output
+    );
     assert_eq!(ran.row("a")[..2], ["25", "3"]);
     assert_eq!(ran.results.report("t").specs().count(), 30, "each spec has one result");
 }
@@ -84,7 +89,7 @@ fn a_failing_cluster_is_set_aside(on_services: bool) {
 fn lost_specs_go_elsewhere(on_services: bool) {
     let ran = run(&specs(100, "kill"), &[], 0, on_services);
     assert_eq!(ran.states(), json!({"passed": 100}));
-    ran.says(" of cluster b is set aside: it lost ");
+    ran.says("cluster b is set aside: it lost ");
     assert!(!ran.output.contains("(attempt 2"), "{}", ran.output);
 }
 

@@ -1,0 +1,173 @@
+//! Adding clusters to a target hides no failure, and makes no healthy suite fail or take longer.
+
+use std::time::{Duration, Instant};
+
+use multibeam_e2e::wait_for;
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, marked, node, ordered, synchronized};
+
+fn on_two_clusters(nodes: &[Value]) -> Generated {
+    let suite = Generated::new(nodes);
+    suite.run_file(|file| file.target("t", &["a", "b"]));
+    suite
+}
+
+/// Specs that wait until both clusters have one.
+fn specs(text: &str, count: usize, does: &str) -> Vec<Value> {
+    let does = format!("meet=a,b+{does}");
+    (0..count).map(|number| it(&format!("{text} {number}"), &[&does])).collect()
+}
+
+/// Ginkgo keeps the order of the specs within a container.
+fn in_order(children: &[Vec<Value>]) -> Value {
+    json!({"kind": "Describe", "text": "suite", "children": children.concat()})
+}
+
+fn states(suite: &Generated) -> Value {
+    suite.results().target("t")["specs"]["states"].clone()
+}
+
+/// Only `a` has a GPU. Twelve specs in a row fail there, and then another one.
+fn gpu_suite() -> Generated {
+    let fails = "on=b:skip+slow+fail";
+    let gpu = [specs("gpu sharing", 12, fails), specs("gpu transfer", 1, fails)].concat();
+    on_two_clusters(&[in_order(&[gpu, specs("volume", 30, "slow")])])
+}
+
+#[test]
+fn known_failures_hide_no_new_one() {
+    let suite = gpu_suite();
+    suite.scratch.write("known.txt", "known gpu sharing\n");
+    let output = suite.output("run -f run.yaml --notes known.txt", 1);
+    assert_eq!(states(&suite), json!({"passed": 30, "failed": 13}), "{output}");
+    assert!(!output.contains("set aside"), "{output}");
+}
+
+#[test]
+fn a_cluster_that_is_set_aside_runs_what_all_others_skip() {
+    let suite = gpu_suite();
+    let output = suite.output("run -f run.yaml", 1);
+    assert_eq!(states(&suite), json!({"passed": 30, "failed": 13}), "{output}");
+}
+
+/// On the first cluster that gets the container, one step fails, and the next one is lost.
+fn a_failed_step_outlives_its_attempt(loss: &str) {
+    let steps = [it("keeps its data", &["fail", "pass"]), it("can be detached", &[loss, "pass"])];
+    let mut container = ordered("volume", &steps);
+    container["marks"] = json!(["Ordered", "ContinueOnFailure"]);
+    let suite = Generated::new(&[container]);
+    suite.run_file(|file| {
+        file.target("t", &["a", "b"])
+            .set(&["specTimeout", "default"], if loss == "stall" { "3s" } else { "off" })
+            .set(&["limits", "grace"], "1s")
+    });
+    suite.output("run -f run.yaml", 1);
+    let results = suite.results();
+    assert_eq!(results.report("t").spec("keeps its data").message(), "node 2 fails");
+    for file in ["t/junit_01.xml", "t/e2e.log", "index.html"] {
+        assert!(results.read(file).contains("node 2 fails"), "{file}");
+    }
+}
+
+#[test]
+fn slow_a_failed_step_counts_although_the_next_one_hangs() {
+    a_failed_step_outlives_its_attempt("stall");
+}
+
+#[test]
+fn a_failed_step_counts_although_the_next_one_is_killed() {
+    a_failed_step_outlives_its_attempt("kill");
+}
+
+#[test]
+fn slow_a_stalled_before_suite_is_undone() {
+    let before = marked("Cleans", node("BeforeSuite", &["meet=a,b+on=b:hang"]));
+    let nodes = [vec![before, node("AfterSuite", &["tidy"])], specs("case", 6, "pass")];
+    let suite = on_two_clusters(&nodes.concat());
+    let output = suite.output("run -f run.yaml", 0);
+    assert_eq!(states(&suite), json!({"passed": 6}));
+    // The first is the `DeferCleanup` of the before-suite, and the second the after-suite.
+    for (event, node) in [("torn-down", 1), ("tidied", 2)] {
+        let is_on_b = |line: &Value| line["cluster"] == "b" && line["node"] == node;
+        assert!(suite.events(event).iter().any(is_on_b), "b has not {event}:\n{output}");
+    }
+}
+
+/// A spec skips itself everywhere, and the before-suite works only once on each cluster.
+fn a_skip_needs_no_second_set_up(skipping: Value) {
+    let nodes = vec![
+        synchronized("SynchronizedBeforeSuite", &["again=fail"], &["pass"]),
+        node("AfterSuite", &["pass"]),
+        skipping,
+    ];
+    let suite = on_two_clusters(&[nodes, specs("case", 6, "slow")].concat());
+    let mut program = suite.start("run -f run.yaml --json");
+    if suite.pauses(&mut program) {
+        // The other cluster may finish now, or wait for the skip. The result has to be the same.
+        let start = Instant::now();
+        wait_for("the other cluster", || {
+            (!suite.runs_of("AfterSuite").is_empty() || start.elapsed() > Duration::from_secs(3))
+                .then_some(())
+        });
+        suite.go_on();
+    }
+    let events = program.wait().expect(0).stdout;
+    assert_eq!(states(&suite), json!({"passed": 6, "skipped": 1}));
+
+    let last: Value = serde_json::from_str(events.lines().last().unwrap()).unwrap();
+    let unchecked = last["conclusion"]["skipsUnchecked"].as_array().cloned().unwrap_or_default();
+    let skips = suite.runs_of("It").into_iter().filter(|run| run["node"] == 5);
+    let mut clusters =
+        Vec::from_iter(skips.chain(unchecked.clone()).map(|it| it["cluster"].to_string()));
+    clusters.sort();
+    assert_eq!(clusters, [r#""a""#, r#""b""#], "each has skipped it, or is named:\n{events}");
+    assert_eq!(events.contains("could not be asked"), !unchecked.is_empty(), "{events}");
+}
+
+#[test]
+fn a_serial_skip_needs_no_second_set_up() {
+    a_skip_needs_no_second_set_up(marked("Serial", it("has dual stack", &["skip"])));
+}
+
+#[test]
+fn slow_a_late_skip_needs_no_second_set_up() {
+    a_skip_needs_no_second_set_up(it("has dual stack", &["meet=a,b+pause+skip"]));
+}
+
+#[test]
+fn a_container_with_a_skipped_step_runs_on_all_other_clusters_at_once() {
+    let steps = [
+        it("saves", &["pass", "gather=3"]),
+        it("saves to S3", &["skip"]),
+        it("restores", &["pass"]),
+    ];
+    let suite = Generated::new(&[ordered("backup", &steps)]);
+    suite.run_file(|file| file.target("t", &["a", "b", "c", "d"]));
+    suite.output("run -f run.yaml", 0);
+    assert_eq!(suite.events("fault"), [Value::Null; 0]);
+    assert_eq!(suite.runs_of("It").len(), 3 * 4);
+    assert_eq!(states(&suite), json!({"passed": 2, "skipped": 1}));
+}
+
+#[test]
+fn slow_a_cluster_that_fails_serial_specs_is_set_aside() {
+    let serial = specs("case", 38, &("slow+".repeat(8) + "on=b:fail"));
+    let suite = on_two_clusters(&[marked("Serial", in_order(&[serial]))]);
+    let output = suite.output("run -f run.yaml", 1);
+    assert!(output.contains("for target t, cluster b is set aside: "), "{output}");
+    let failed = states(&suite)["failed"].as_u64().unwrap();
+    assert!((8..19).contains(&failed), "the share of b is 19:\n{output}");
+    assert_eq!(states(&suite)["passed"], 38 - failed, "{output}");
+}
+
+#[test]
+fn specs_that_skip_everywhere_single_out_no_cluster() {
+    // `b` takes longer to find out, so it is the last to skip most of them.
+    let skipping = specs("snapshot", 12, &("on=b:slow+".repeat(5) + "skip"));
+    let suite = on_two_clusters(&[in_order(&[skipping, specs("volume", 20, "pass")])]);
+    let output = suite.output("run -f run.yaml", 0);
+    assert_eq!(states(&suite), json!({"passed": 20, "skipped": 12}));
+    assert!(!output.contains("were on cluster") && !output.contains("set aside"), "{output}");
+    assert!(!suite.results().read("index.html").contains("were on cluster"));
+}
