@@ -1,0 +1,368 @@
+//! The guarantees of docs/clusters.md hold for suites that behave differently on each cluster.
+//!
+//! The suite's trace says what has run where, and the real `ginkgo` says what each cluster gives alone. Which cluster
+//! gets a spec is a matter of chance, so a seed repeats the suite, but not always its failure.
+
+mod case;
+
+use std::collections::BTreeSet;
+
+use multibeam_e2e::{Program, Report, SpecLine, search, suites};
+use serde_json::Value;
+
+use self::case::{Case, Spec};
+use crate::support::generated::Generated;
+
+const CASES: u64 = 16;
+
+/// The actions that end a process before its after-suite.
+const FATAL: [&str; 3] = ["exit=7", "kill", "stall"];
+
+/// Returns from a check with a message, unless a condition holds.
+macro_rules! require {
+    ($condition:expr, $($message:tt)+) => {
+        if !$condition {
+            return Err(format!($($message)+));
+        }
+    };
+}
+
+#[test]
+fn several_clusters_keep_their_guarantees() {
+    search("clusters", CASES, |rng| Run::new(&Case::new(rng)).check());
+}
+
+/// A line of the trace: a spec or suite node has started.
+struct Step<'a> {
+    cluster: usize,
+    pid: u64,
+    what: What<'a>,
+    action: &'static str,
+}
+
+#[derive(Clone, Copy)]
+enum What<'a> {
+    /// A before-suite, and whether its cluster has had one before.
+    Before {
+        is_again: bool,
+    },
+    After,
+    /// The parts of synchronized nodes that all processes run.
+    BeforeOnAll,
+    AfterOnAll,
+    Spec(&'a Spec),
+}
+
+/// What Multibeam has made of a case.
+struct Run<'a> {
+    case: &'a Case,
+    suite: Generated,
+    status: i32,
+    /// The output of `--json`.
+    events: String,
+    conclusion: Value,
+    report: Report,
+    steps: Vec<Step<'a>>,
+}
+
+impl<'a> Run<'a> {
+    fn new(case: &'a Case) -> Self {
+        let suite = case.write();
+        let has_notes = case.specs.iter().any(|spec| spec.is_known);
+        let notes = if has_notes { "--notes known.txt" } else { "" };
+        let ended = suite.start(&format!("run -f run.yaml --json {notes}")).wait();
+        suite.scratch.write("events.json", &ended.stdout);
+        assert!(ended.code() <= 2, "{ended:?}");
+        let last: Value = serde_json::from_str(ended.stdout.lines().last().unwrap()).unwrap();
+
+        let mut prepared = BTreeSet::new();
+        let steps = suite.events("run").into_iter().map(|line| {
+            let cluster = case.clusters.iter().position(|name| line["cluster"] == *name).unwrap();
+            let is_it = |spec: &&Spec| line["spec"].as_str().unwrap().contains(&spec.name);
+            // The ids of the suite nodes follow from `Case::write`.
+            let (what, action) = match (line["kind"].as_str().unwrap(), line["node"].as_u64()) {
+                ("BeforeSuite", _) | ("First", Some(2)) => {
+                    let is_again = !prepared.insert(cluster);
+                    let fails = is_again && case.again != "pass";
+                    (
+                        What::Before { is_again },
+                        if fails { case.again } else { case.before[cluster] },
+                    )
+                }
+                ("AfterSuite" | "First", _) => (What::After, case.after[cluster]),
+                ("All", Some(3)) => (What::BeforeOnAll, "pass"),
+                ("All", _) => (What::AfterOnAll, "pass"),
+                _ => {
+                    let spec = case.specs.iter().find(is_it).unwrap();
+                    (What::Spec(spec), spec.actions[cluster])
+                }
+            };
+            Step { cluster, pid: line["pid"].as_u64().unwrap(), what, action }
+        });
+        Self {
+            case,
+            steps: steps.collect(),
+            status: ended.code(),
+            events: ended.stdout,
+            conclusion: last["conclusion"].clone(),
+            report: suite.results().report("t"),
+            suite,
+        }
+    }
+
+    fn check(&self) {
+        let of_specs = self.case.specs.iter().flat_map(|spec| {
+            let checks = [self.keeps_failure(spec), self.adds_results(spec), self.asks_all(spec)];
+            checks.map(|check| check.map_err(|error| format!("{}: {error}", spec.name)))
+        });
+        let of_run =
+            [self.tears_down(), self.concludes(), self.blames_fairly(), self.is_like_ginkgo()];
+        let errors = Vec::from_iter(of_specs.chain(of_run).filter_map(Result::err));
+        assert!(errors.is_empty(), "\n{}\n\n{}", errors.join("\n"), self.describe());
+    }
+
+    /// Guarantee 1: a failure that was reported is never dropped.
+    fn keeps_failure(&self, spec: &Spec) -> Result<(), String> {
+        let result = self.result(spec);
+        if self.did(spec, &["fail", "exit=7"]) {
+            require!(has_failed(result), "it has failed, but counts as {}", result.state);
+        }
+        // With a short grace period, it may be killed before it reports.
+        if self.did(spec, &["hang"]) && !self.case.has("stall") {
+            require!(has_failed(result), "it has timed out, but counts as {}", result.state);
+        }
+        Ok(())
+    }
+
+    /// Guarantee 2: nothing that has finished runs twice on a cluster, and the result is the best that there is.
+    fn adds_results(&self, spec: &Spec) -> Result<(), String> {
+        let state = self.result(spec).state.as_str();
+        require!(state != "passed" || self.did(spec, &["pass"]), "it has passed nowhere");
+        if self.may_be_lost(spec) {
+            return Ok(());
+        }
+        let mut clusters = BTreeSet::new();
+        let is_once = self.steps_of(spec).all(|step| clusters.insert(step.cluster));
+        require!(is_once, "it has run twice on one cluster");
+        if !self.did(spec, &["fail", "exit=7"]) {
+            let expected = if self.did(spec, &["pass"]) { "passed" } else { "skipped" };
+            require!(state == expected, "it has {expected}, but counts as {state}");
+        }
+        Ok(())
+    }
+
+    /// Guarantee 3: a spec counts as skipped only if every cluster has skipped it, or the conclusion says otherwise.
+    fn asks_all(&self, spec: &Spec) -> Result<(), String> {
+        if self.result(spec).state != "skipped" {
+            return Ok(());
+        }
+        let is_held_back = self.group_of(spec).any(|other| has_failed(self.result(other)));
+        require!(
+            is_held_back || !self.did(spec, &["kill", "stall"]),
+            "it was lost, but counts as skipped"
+        );
+        // The job fails if the spec has no result, or if a failure has held it back.
+        if self.status != 0 && (!self.did(spec, &["skip"]) || self.may_be_lost(spec)) {
+            return Ok(());
+        }
+        for (at, cluster) in self.case.clusters.iter().enumerate() {
+            let is_asked =
+                self.steps.iter().filter(|step| step.cluster == at).any(|step| match step.what {
+                    What::Spec(other) => other.group == spec.group,
+                    What::Before { .. } => step.action == "skip",
+                    _ => false,
+                });
+            let is_excused = self.unchecked().contains(&at) || !self.did(spec, &["skip"]);
+            require!(is_asked || is_excused, "it counts as skipped, but {cluster} was not asked");
+        }
+        Ok(())
+    }
+
+    /// Guarantee 4: every before-suite that starts gets its after-suite.
+    fn tears_down(&self) -> Result<(), String> {
+        let cleaned = self.suite.events("torn-down");
+        for step in &self.steps {
+            let own = || self.steps.iter().filter(|other| other.pid == step.pid);
+            let may_be_killed = |step: &Step| {
+                self.case.has("stall") && matches!(step.what, What::Spec(spec) if has_limit(spec))
+            };
+            let is_undone = match step.what {
+                _ if own().any(|step| FATAL.contains(&step.action) || may_be_killed(step)) => true,
+                What::Before { .. } => {
+                    let is_deferred = |line: &Value| line["pid"] == step.pid && line["node"] == 1;
+                    own().any(|step| matches!(step.what, What::After))
+                        && (self.case.is_synchronized || cleaned.iter().any(is_deferred))
+                }
+                What::BeforeOnAll => own().any(|step| matches!(step.what, What::AfterOnAll)),
+                _ => true,
+            };
+            require!(is_undone, "process {} has not undone its before-suite", step.pid);
+        }
+        Ok(())
+    }
+
+    /// The job fails if something has failed that is not known, and passes if nothing has gone wrong.
+    fn concludes(&self) -> Result<(), String> {
+        let faults = self.suite.events("fault");
+        require!(faults.is_empty(), "the suite has found faults: {faults:?}");
+        let must_fail = self.steps.iter().any(|step| match step.what {
+            What::Spec(spec) => step.action == "exit=7" || step.action == "fail" && !spec.is_known,
+            What::Before { is_again: true } => false,
+            _ => matches!(step.action, "fail" | "exit=7"),
+        });
+        require!(!must_fail || self.status != 0, "the job passes in spite of a failure");
+        let is_harmless = |step: &Step| match step.what {
+            // A known failure does not cover the steps that it holds back.
+            What::Spec(spec) if step.action == "fail" => {
+                spec.is_known && !self.case.groups[spec.group].contains(&"Ordered")
+            }
+            What::Spec(spec) if self.may_be_lost(spec) => false,
+            What::Before { is_again } if is_again || step.action == "hang" => true,
+            _ => matches!(step.action, "pass" | "skip"),
+        };
+        if self.steps.iter().all(is_harmless) && !self.may_lack_set_up() {
+            require!(self.status == 0, "nothing has gone wrong, but the job fails");
+        }
+        let may_leave_gap = |step: &Step| match step.what {
+            What::Spec(_) if step.action == "exit=7" && self.case.again != "pass" => true,
+            What::Spec(spec) => self.may_be_lost(spec),
+            _ => step.action == "kill",
+        };
+        if !self.steps.iter().any(may_leave_gap) && !self.may_lack_set_up() {
+            require!(self.status != 2, "nothing was lost, but the run is incomplete");
+        }
+        Ok(())
+    }
+
+    /// Neither known failures nor skips are held against a cluster.
+    fn blames_fairly(&self) -> Result<(), String> {
+        let is_evidence = |step: &Step| match step.what {
+            What::Spec(spec) if has_limit(spec) => true,
+            What::Spec(spec) if step.action == "fail" => !spec.is_known,
+            _ => !matches!(step.action, "pass" | "skip"),
+        };
+        let is_set_aside = self.events.contains("is set aside");
+        require!(
+            !is_set_aside || self.steps.iter().any(is_evidence),
+            "a healthy cluster is set aside"
+        );
+        let page = self.suite.results().read("index.html");
+        require!(!page.contains("skips were on cluster"), "a cluster is blamed for skips");
+        for at in self.unchecked() {
+            let cannot_start = |step: &Step| {
+                step.cluster == at
+                    && matches!(step.what, What::Before { .. })
+                    && step.action != "pass"
+            };
+            let cluster = self.case.clusters[at];
+            require!(self.steps.iter().any(cannot_start), "{cluster} could have been asked");
+            require!(self.events.contains("could not be asked"), "no warning about {cluster}");
+        }
+        Ok(())
+    }
+
+    /// Each result is one that `ginkgo` gives on some cluster, and the job passes if `ginkgo` passes on all of them.
+    fn is_like_ginkgo(&self) -> Result<(), String> {
+        let case = self.case;
+        // `ginkgo` would hang, or write no report. A time limit can always expire.
+        let specs = case.specs.iter().flat_map(|spec| &spec.actions);
+        let mut actions = specs.chain(&case.before).chain(&case.after);
+        if actions.any(|action| FATAL.contains(action) || *action == "hang") {
+            return Ok(());
+        }
+        let alone = Vec::from_iter(case.clusters.iter().map(|cluster| run_alone(case, cluster)));
+        if alone.iter().all(|report| report.suite_succeeded) && !self.may_lack_set_up() {
+            require!(self.status == 0, "the suite passes on each cluster, but not on all together");
+        }
+        for spec in case.specs.iter().filter(|spec| self.steps_of(spec).next().is_some()) {
+            let state = &self.result(spec).state;
+            let mut theirs = alone.iter().flat_map(Report::specs);
+            let is_possible = theirs.any(|it| it.leaf() == spec.name && it.state == *state);
+            require!(is_possible, "{}: under ginkgo, it has {state} nowhere", spec.name);
+        }
+        Ok(())
+    }
+
+    fn result(&self, spec: &Spec) -> &SpecLine {
+        self.report.spec(&spec.name)
+    }
+
+    fn group_of(&self, spec: &Spec) -> impl Iterator<Item = &Spec> {
+        self.case.specs.iter().filter(|other| other.group == spec.group)
+    }
+
+    fn steps_of(&self, spec: &Spec) -> impl Iterator<Item = &Step<'a>> {
+        self.steps.iter().filter(|step| matches!(step.what, What::Spec(it) if it.name == spec.name))
+    }
+
+    fn did(&self, spec: &Spec, actions: &[&str]) -> bool {
+        self.steps_of(spec).any(|step| actions.contains(&step.action))
+    }
+
+    /// Whether an attempt of its group may have been lost. On a busy machine, any time limit can expire.
+    fn may_be_lost(&self, spec: &Spec) -> bool {
+        has_limit(spec) || self.group_of(spec).any(|other| self.did(other, &["kill"]))
+    }
+
+    /// Whether a serial spec was left without a cluster, because moving it took a set-up that works only once.
+    fn may_lack_set_up(&self) -> bool {
+        let is_left = |spec: &Spec| {
+            self.case.groups[spec.group].contains(&"Serial") && self.steps_of(spec).next().is_none()
+        };
+        self.case.again != "pass" && self.case.specs.iter().any(is_left)
+    }
+
+    /// The clusters that could not be asked about skipped specs, according to the conclusion.
+    fn unchecked(&self) -> Vec<usize> {
+        let entries = self.conclusion["skipsUnchecked"].as_array().into_iter().flatten();
+        let at = |entry: &Value| self.case.clusters.iter().position(|it| entry["cluster"] == *it);
+        entries.map(|entry| at(entry).unwrap()).collect()
+    }
+
+    fn describe(&self) -> String {
+        let Case { clusters, processes, is_synchronized, before, after, again, .. } = self.case;
+        let mut lines = vec![format!(
+            "{processes} processes, synchronized: {is_synchronized}, before-suite: {before:?}, \
+             again: {again}, after-suite: {after:?}"
+        )];
+        lines.extend(self.case.specs.iter().map(|spec| {
+            let Spec { name, group, actions, is_known } = spec;
+            let (marks, state) = (&self.case.groups[*group], &self.result(spec).state);
+            let known = if *is_known { " known" } else { "" };
+            format!("{name} in group {group} {marks:?}{known}: {actions:?} -> {state}")
+        }));
+        for pid in BTreeSet::from_iter(self.steps.iter().map(|step| step.pid)) {
+            let steps = Vec::from_iter(self.steps.iter().filter(|step| step.pid == pid));
+            let texts = steps.iter().map(|step| match step.what {
+                What::Before { .. } => format!("before:{}", step.action),
+                What::After => format!("after:{}", step.action),
+                What::BeforeOnAll => "before-all".to_owned(),
+                What::AfterOnAll => "after-all".to_owned(),
+                What::Spec(spec) => format!("{}:{}", spec.name, step.action),
+            });
+            let cluster = clusters[steps[0].cluster];
+            lines.push(format!("process {pid} on {cluster}: {}", Vec::from_iter(texts).join(" ")));
+        }
+        let warnings = self.events.lines().filter(|line| line.contains("\"warning\""));
+        lines.extend(warnings.map(str::to_owned));
+        format!("{}\nstatus {}: {}", lines.join("\n"), self.status, self.conclusion)
+    }
+}
+
+fn has_failed(result: &SpecLine) -> bool {
+    !matches!(result.state.as_str(), "passed" | "skipped")
+}
+
+/// Whether `specTimeout` applies to a spec.
+fn has_limit(spec: &Spec) -> bool {
+    spec.name.ends_with("hangs")
+}
+
+fn run_alone(case: &Case, cluster: &str) -> Report {
+    let suite = case.write();
+    let ginkgo = suites::built(suites::KUBERNETES, "ginkgo");
+    let mut command = suite.scratch.multibeam_at(&ginkgo, ["--json-report=report.json", "s.test"]);
+    command.envs(suite.variables()).env("MULTIBEAM_CLUSTER", cluster);
+    let _ = Program::start(command).wait();
+    Report::read(&suite.scratch.path().join("report.json"))
+}
