@@ -102,7 +102,7 @@ fn a_skip_needs_no_second_set_up(skipping: Value) {
         skipping,
     ];
     let suite = on_two_clusters(&[nodes, specs("case", 6, "slow")].concat());
-    let mut program = suite.start("run -f run.yaml --json");
+    let mut program = suite.start("run -f run.yaml");
     if suite.pauses(&mut program) {
         // The other cluster may finish now, or wait for the skip. The result has to be the same.
         let start = Instant::now();
@@ -112,17 +112,13 @@ fn a_skip_needs_no_second_set_up(skipping: Value) {
         });
         suite.go_on();
     }
-    let events = program.wait().expect(0).stdout;
+    let output = program.wait().expect(0).stdout;
     assert_eq!(states(&suite), json!({"passed": 6, "skipped": 1}));
-
-    let last: Value = serde_json::from_str(events.lines().last().unwrap()).unwrap();
-    let unchecked = last["conclusion"]["skipsUnchecked"].as_array().cloned().unwrap_or_default();
-    let skips = suite.runs_of("It").into_iter().filter(|run| run["node"] == 5);
-    let mut clusters =
-        Vec::from_iter(skips.chain(unchecked.clone()).map(|it| it["cluster"].to_string()));
-    clusters.sort();
-    assert_eq!(clusters, [r#""a""#, r#""b""#], "each has skipped it, or is named:\n{events}");
-    assert_eq!(events.contains("could not be asked"), !unchecked.is_empty(), "{events}");
+    for cluster in ["a", "b"] {
+        let is_skip = |run: &Value| run["node"] == 5 && run["cluster"] == cluster;
+        let is_named = output.contains(&format!("cluster {cluster} could not be asked"));
+        assert_ne!(suite.runs_of("It").iter().any(is_skip), is_named, "{cluster}:\n{output}");
+    }
 }
 
 #[test]

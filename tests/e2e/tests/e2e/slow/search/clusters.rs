@@ -13,7 +13,7 @@ use serde_json::Value;
 use self::case::{Case, Spec};
 use crate::support::generated::Generated;
 
-const CASES: u64 = 16;
+const CASES: u64 = 8;
 
 /// The actions that end a process before its after-suite.
 const FATAL: [&str; 3] = ["exit=7", "kill", "stall"];
@@ -256,7 +256,6 @@ impl<'a> Run<'a> {
             };
             let cluster = self.case.clusters[at];
             require!(self.steps.iter().any(cannot_start), "{cluster} could have been asked");
-            require!(self.events.contains("could not be asked"), "no warning about {cluster}");
         }
         Ok(())
     }

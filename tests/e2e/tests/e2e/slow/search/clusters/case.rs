@@ -97,6 +97,11 @@ impl Case {
             }
             _ => {}
         }
+        // If process 1 is lost and all specs are serial, one of them runs again for the final suite nodes.
+        let loses = ["kill", "stall", "hang"].iter().any(|action| case.has(action));
+        if loses && case.groups.iter().all(|marks| marks.contains(&"Serial")) {
+            case.add(&[], [only("pass", "pass")]);
+        }
         case
     }
 
