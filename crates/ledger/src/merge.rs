@@ -6,7 +6,7 @@
 //! they ended, session after session. Specs without a report come last, in the order of the groups.
 //! Unselected specs are not in the ledger; they are in the catalog.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::command::SuiteNode;
 use multibeam_model::outcome::Verdict;
@@ -150,9 +150,14 @@ fn merge_with(
             missing.extend(group.selected.iter().copied().map(not_run));
             continue;
         };
-        let (best, unfinished) =
+        let (mut best, unfinished) =
             (known.best_reports(), unfinished(known, record, shows_provisional));
-        let unanswered = record.end.as_ref().and_then(|_| run.unanswered_loss(known));
+        let is_incomplete = record.end.as_ref().is_some_and(|end| end.verdict > Verdict::Failed);
+        let unanswered = run.unanswered_loss(known).filter(|_| is_incomplete);
+        let mut cut = BTreeSet::new();
+        if let Some((attempt, _)) = unanswered {
+            cut = cut_short(known, attempt, &group.selected, &mut best);
+        }
         let id =
             |attempt: &AttemptRecord| AttemptId { target, group: group.id, number: attempt.number };
         for &spec in &group.selected {
@@ -167,9 +172,7 @@ fn merge_with(
                 Some((*attempt, find(attempt, spec)?))
             });
             match (report, unanswered, &unfinished) {
-                (Some((_, report)), Some((attempt, cause)), _)
-                    if report.is_own_skip() && best.contains_key(&spec) =>
-                {
+                (_, Some((attempt, cause)), _) if cut.contains(&spec) => {
                     missing.push(lost(attempt, cause));
                 }
                 (Some((attempt, &ReportRecord { state, payload, .. })), ..) => {
@@ -185,6 +188,28 @@ fn merge_with(
     let mut items = in_order(reported);
     items.append(&mut missing);
     sum_up(items)
+}
+
+/// The specs that a lost offer leaves without a result: the skipped ones that it did not get through, or else the one
+/// at which it was lost. Its passes take the place of skips.
+fn cut_short<'a>(
+    group: &GroupRecord,
+    lost: &'a AttemptRecord,
+    specs: &[SpecIndex],
+    best: &mut BTreeMap<SpecIndex, (&'a AttemptRecord, &'a ReportRecord)>,
+) -> BTreeSet<SpecIndex> {
+    let passed = |spec| find(lost, spec).filter(|report| report.state == SpecState::Passed);
+    let open = group.open_skips();
+    let cut = BTreeSet::from_iter(open.iter().copied().filter(|spec| passed(*spec).is_none()));
+    let has_failed = |spec| best.get(spec).is_some_and(|(_, report)| report.state.is_failure());
+    let running = specs.iter().find(|spec| find(lost, **spec).is_none() && !has_failed(spec));
+    let cut = match running {
+        _ if !cut.is_empty() || open.is_empty() => cut,
+        Some(running) => BTreeSet::from([*running]),
+        None => return open,
+    };
+    best.extend(open.into_iter().filter_map(|spec| Some((spec, (lost, passed(spec)?)))));
+    cut
 }
 
 /// The attempt that stands for the specs of a group that have no report that counts, and the loss that has interrupted

@@ -174,7 +174,7 @@ pub struct ReportRecord {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// Whether a `skipped` report is that of a spec that skipped itself.
+    /// Whether a `skipped` report is that of a spec that skipped itself, or a failure is not a crash.
     pub explained: bool,
     /// Whether the spec failed while the cluster's API server did not answer.
     pub cluster_lost: bool,

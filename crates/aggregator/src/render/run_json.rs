@@ -241,7 +241,7 @@ fn lost_attempts(
             let group = record.group(id, attempt.group)?;
             let planned = plan.iter().find(|planned| planned.id == attempt.group);
             let session = record.sessions.get(&found.process.session);
-            let has_skips_left = group.best_reports().values().any(|(_, of)| of.is_own_skip());
+            let has_skips_left = !group.open_skips().is_empty();
             let last = match group.sealed() {
                 None => group.last_begun(),
                 Some(_) => {

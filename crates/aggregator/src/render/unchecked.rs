@@ -16,8 +16,8 @@ pub(super) fn unchecked_skips(record: &RunRecord, spec: &RunSpec) -> Vec<Uncheck
         let name = Round::read(spec.mode.as_ref(), &target.name).target;
         let groups = record.targets.get(&id).into_iter().flat_map(|known| known.groups.values());
         // The skips of a group that hung or died on another cluster do not count.
-        for group in groups.filter(|of| of.has_skips() && record.unanswered_loss(of).is_none()) {
-            let skips = group.best_reports().values().filter(|(_, of)| of.is_own_skip()).count();
+        for group in groups.filter(|of| record.unanswered_loss(of).is_none()) {
+            let skips = group.open_skips().len();
             let asked = record.clusters_with_result(group);
             for cluster in target.clusters.iter().copied().map(ClusterId) {
                 if skips > 0 && !asked.contains(&cluster) {

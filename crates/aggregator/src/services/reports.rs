@@ -160,8 +160,13 @@ impl Asker {
     }
 
     fn has_serial_groups_left(&self, session: &SessionRecord) -> bool {
+        let has_answered = |group| {
+            let group = self.record.group(session.target, group);
+            group.is_some_and(|of| self.record.clusters_with_result(of).contains(&session.cluster))
+        };
         let alive = session.processes.values().filter(|process| process.ended.is_none());
-        alive.flat_map(|process| &process.share).any(|group| !self.is_done(*group))
+        let mut share = alive.flat_map(|process| &process.share);
+        share.any(|group| !self.is_done(*group) && !has_answered(*group))
     }
 
     fn may_wait(&self, plan: &[PlannedGroup]) -> bool {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::event::What;
-use multibeam_model::{AttemptId, ClusterId, GroupId, SpecIndex, TargetId};
+use multibeam_model::{AttemptId, ClusterId, GroupId, SpecIndex, SpecState, TargetId};
 
 use super::ActiveRun;
 
@@ -33,6 +33,10 @@ pub(super) struct Done {
 }
 
 impl Done {
+    fn is_skip(&self) -> bool {
+        matches!(self.event, What::SpecDone { state: SpecState::Skipped, .. })
+    }
+
     fn is_failure(&self) -> bool {
         matches!(self.event, What::SpecDone { state, .. } if state.is_failure())
     }
@@ -55,7 +59,7 @@ impl ActiveRun {
         let (group, is_offer) = ((attempt.target, attempt.group), self.scheduler.is_offer(attempt));
         for done in self.skips.held.remove(&attempt).unwrap_or_default() {
             let offered = self.skips.offered.entry(group).or_default();
-            if done.is_own_skip {
+            if done.is_skip() {
                 offered.extend((!is_offer).then_some((done.spec, done)));
             } else if let Some(skip) = offered.remove(&done.spec) {
                 self.warn_of_skip(&skip);

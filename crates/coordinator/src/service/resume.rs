@@ -58,8 +58,8 @@ impl CoordinatorService {
         });
         let open = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
         // The suite nodes of a lost session do not count, and a failure has to.
-        let closed = open.map(|(id, session)| {
-            decide(Decision::CloseSession { session: *id, lost: !session.has_failed_node() })
+        let closed = open.map(|(id, _)| {
+            decide(Decision::CloseSession { session: *id, lost: !record.has_own_failure(*id) })
         });
         let again = decide(Decision::Resume { at: wall() });
         let commands: Vec<Command> = lost.chain(closed).chain([again]).collect();

@@ -35,7 +35,7 @@ impl Bench {
 
     /// Ends the target, and gives the state of both specs with the number of its attempt.
     fn merged(&mut self) -> Vec<(SpecState, u32)> {
-        let (verdict, at) = (Verdict::Failed, Timestamp(9));
+        let (verdict, at) = (Verdict::Incomplete, Timestamp(9));
         self.decide(Decision::EndTarget { target: TARGET, verdict, cause: None, at });
         let plan = [PlannedGroup { id: GroupId(0), selected: vec![spec(0, 0), spec(0, 1)] }];
         let items = merge(self.record(), TARGET, &plan).items.into_iter();
@@ -86,6 +86,69 @@ fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
         bench.offer(2, 1);
         bench.decide(Decision::Lose { attempt: attempt(0, 2), cause });
         assert_eq!(bench.merged(), [(Passed, 1), second]);
+    }
+}
+
+#[test]
+fn a_lost_offer_is_blamed_on_the_step_that_was_running() {
+    let mut bench = three_clusters(OFFER_FORMAT);
+    bench.offer(1, 0);
+    bench.ends_as(1, &[Skipped, Passed]);
+    bench.offer(2, 1);
+    bench.ends_as(2, &[Passed]);
+    bench.decide(Decision::Lose { attempt: attempt(0, 2), cause: died() });
+    assert_eq!(bench.merged(), [(Passed, 2), (Interrupted, 2)]);
+}
+
+#[test]
+fn a_skip_does_not_count_if_another_cluster_was_lost_twice_with_the_spec() {
+    let mut bench = three_clusters(OFFER_FORMAT);
+    bench.offer(1, 0);
+    bench.ends_as(1, &[Passed, Skipped]);
+    for number in [2, 3] {
+        bench.offer(number, 1);
+        bench.decide(Decision::Lose { attempt: attempt(0, number), cause: cluster_lost() });
+    }
+    assert_eq!(bench.merged(), [(Passed, 1), (Interrupted, 3)]);
+}
+
+#[test]
+fn a_spec_that_was_held_back_elsewhere_is_still_open() {
+    let mut bench = three_clusters(OFFER_FORMAT);
+    bench.offer(1, 0);
+    bench.ends_as(1, &[Skipped, Skipped]);
+    bench.offer(2, 1);
+    bench.ends_as(2, &[Failed]);
+    bench.change(Change::Report(report(0, 2, 1, Skipped)));
+    let group = bench.record().group(TARGET, GroupId(0)).unwrap();
+    assert_eq!(Vec::from_iter(group.open_skips()), [spec(0, 1)]);
+}
+
+#[test]
+fn a_crash_counts_instead_of_an_earlier_failure() {
+    for (explained, counts) in [(true, 1), (false, 2)] {
+        let mut bench = three_clusters(OFFER_FORMAT);
+        bench.offer(1, 0);
+        bench.ends_as(1, &[Failed, Skipped]);
+        bench.offer(2, 1);
+        bench.change(Change::Report(Report { explained, ..report(0, 2, 0, Failed) }));
+        bench.report(0, 2, 1);
+        assert_eq!(bench.merged(), [(Failed, counts), (Passed, 2)]);
+    }
+}
+
+#[test]
+fn a_resume_ignores_a_before_suite_that_was_interrupted_or_repeated() {
+    for (state, has_ended, counts) in
+        [(Failed, false, true), (Failed, true, false), (Interrupted, false, false)]
+    {
+        let mut bench = Bench::new();
+        let (worker, share) = ("w".into(), Vec::new());
+        bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
+        bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
+        bench.decide(open(1));
+        bench.change(node(process(1, 1), 0, state));
+        assert_eq!(bench.record().has_own_failure(SessionId(1)), counts);
     }
 }
 

@@ -170,6 +170,8 @@ fn play(ops: &[Op]) -> (Bench, Vec<Step>) {
 struct Story {
     /// First report of each ordinal that came while it was live, by ordinal: spec and index.
     reports: BTreeMap<u32, (SpecIndex, PayloadRef, SpecState)>,
+    /// The failures among them that no outage explains.
+    failures: Vec<(SpecIndex, PayloadRef)>,
     sealed: bool,
     lost: bool,
     returned: bool,
@@ -197,6 +199,8 @@ fn stories(log: &[Step], group: u32) -> BTreeMap<u32, Story> {
                     if valid && !story.reports.contains_key(&r.ordinal) {
                         let at = PayloadRef { index: step.index };
                         story.reports.insert(r.ordinal, (r.spec, at, r.state));
+                        let counts = r.state == SpecState::Failed && !r.cluster_lost;
+                        story.failures.extend(counts.then_some((r.spec, at)));
                         gone |= r.cluster_lost && !excuse_used;
                     }
                     let complete = story.reports.len() == SPECS[group as usize] as usize;
@@ -249,7 +253,7 @@ fn plan() -> Vec<PlannedGroup> {
 }
 
 /// What the report must say about each spec of a group, according to the log. During the run, only sealed
-/// attempts count; at the end, the last attempt that began does.
+/// attempts count; at the end, the last attempt that began does. The first failure of a spec always counts.
 fn expected(log: &[Step], bench: &Bench, group: u32) -> BTreeMap<SpecIndex, Option<PayloadRef>> {
     let stories = stories(log, group);
     let record = &bench.record().targets[&TARGET];
@@ -266,6 +270,8 @@ fn expected(log: &[Step], bench: &Bench, group: u32) -> BTreeMap<SpecIndex, Opti
             }
         }
     }
+    let failures = stories.values().rev().flat_map(|story| &story.failures);
+    specs.extend(failures.map(|&(spec, at)| (spec, Some(at))));
     specs
 }
 

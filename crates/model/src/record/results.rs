@@ -29,11 +29,15 @@ impl ReportRecord {
         self.state == SpecState::Skipped && self.explained
     }
 
-    /// A failure beats a pass, which beats a spec that was kept from running, which beats a skip.
+    /// A failure beats a pass, which beats a spec that was kept from running, which beats a skip. A failure that has
+    /// ended its process beats other failures, because a note on a known failure does not excuse it.
     #[doc(hidden)]
     #[must_use]
     pub fn precedence(&self) -> impl Ord + use<> {
-        (self.state.is_failure(), self.state == SpecState::Passed, !self.is_own_skip())
+        let is_fatal =
+            !self.explained || matches!(self.state, SpecState::Interrupted | SpecState::Aborted);
+        let failure = self.state.is_failure().then_some(is_fatal);
+        (failure, self.state == SpecState::Passed, !self.is_own_skip())
     }
 }
 
@@ -80,7 +84,21 @@ impl GroupRecord {
     #[doc(hidden)]
     #[must_use]
     pub fn has_skips(&self) -> bool {
-        self.attempts.iter().any(|attempt| attempt.is_result() && attempt.own_skips() > 0)
+        self.first_with_skips().is_some()
+    }
+
+    /// The specs that it was offered for, and that have not run anywhere.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_skips(&self) -> BTreeSet<SpecIndex> {
+        let Some(first) = self.first_with_skips() else { return BTreeSet::new() };
+        let best = self.best_reports();
+        let skips = first.received.values().filter(|report| report.is_own_skip());
+        skips.map(|of| of.spec).filter(|spec| best[spec].1.state == SpecState::Skipped).collect()
+    }
+
+    fn first_with_skips(&self) -> Option<&AttemptRecord> {
+        self.attempts.iter().find(|attempt| attempt.is_result() && attempt.own_skips() > 0)
     }
 }
 
@@ -100,7 +118,8 @@ impl RunRecord {
         results.filter_map(|attempt| self.cluster_of(attempt)).collect()
     }
 
-    /// The last attempt that hung or died on a cluster without a result. That cluster has not skipped the group.
+    /// The last attempt on a cluster without a result where the group hung, died, or was lost twice. That cluster has
+    /// not skipped the group.
     #[doc(hidden)]
     #[must_use]
     pub fn unanswered_loss<'a>(
@@ -108,11 +127,13 @@ impl RunRecord {
         group: &'a GroupRecord,
     ) -> Option<(&'a AttemptRecord, &'a LossCause)> {
         let answered = self.clusters_with_result(group);
-        group.attempts.iter().rev().find_map(|attempt| {
+        let mut lost_on = BTreeSet::new();
+        let open = group.attempts.iter().filter_map(|attempt| {
             let AttemptState::Lost(cause) = &attempt.state else { return None };
-            let is_open = cause.is_evidence() && !answered.contains(&self.cluster_of(attempt)?);
-            is_open.then_some((attempt, cause))
-        })
+            let cluster = self.cluster_of(attempt).filter(|id| !answered.contains(id))?;
+            (!lost_on.insert(cluster) || cause.is_evidence()).then_some((attempt, cause))
+        });
+        open.fold(None, |_, last| Some(last))
     }
 
     /// Whether the suite had come to its end on a session's cluster before that session.
@@ -123,6 +144,18 @@ impl RunRecord {
         self.sessions.range(..id).any(|(_, earlier)| {
             (earlier.target, earlier.cluster) == (session.target, session.cluster)
                 && earlier.has_come_to_end()
+        })
+    }
+
+    /// Whether a session that was left open has a failure that counts. The plain suite would not have been started
+    /// again, and its before-suite would not have been interrupted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_own_failure(&self, id: SessionId) -> bool {
+        let has_begun = self.attempts().any(|(_, attempt)| attempt.process.session == id);
+        self.counting_nodes(id).any(|(.., node)| {
+            node.state.is_failure()
+                && (has_begun || node.state != SpecState::Interrupted && !self.repeats_suite(id))
         })
     }
 

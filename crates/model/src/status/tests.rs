@@ -67,7 +67,7 @@ fn the_status_survives_json() {
 }
 
 #[test]
-fn reports_of_a_lost_attempt_are_removed_unless_it_was_the_last() {
+fn reports_of_a_lost_attempt_are_not_counted_unless_it_was_the_last() {
     for given_up in [false, true] {
         let mut events = one_spec_done();
         let attempt = AttemptId { target: TargetId(0), group: GroupId(4), number: 1 };
@@ -80,7 +80,7 @@ fn reports_of_a_lost_attempt_are_removed_unless_it_was_the_last() {
         let status = fold(events);
         assert_eq!(status.targets[0].done, u32::from(given_up));
         assert_eq!(status.targets[0].states[&SpecState::Failed], u32::from(given_up));
-        assert_eq!(status.targets[0].failures.len(), usize::from(given_up));
+        assert_eq!(status.targets[0].failures.len(), 1, "a failure is never dropped");
         let left = Duration::from_secs(if given_up { 8 } else { 10 });
         assert_eq!(status.targets[0].left, Work { parallel: left, serial: Duration::ZERO });
     }

@@ -162,7 +162,9 @@ impl Driver {
             ordinal,
             spec: expected.spec,
             state,
-            explained: header.failure.is_some() && Fate::from_skip(message) != Fate::HeldBack,
+            explained: header.failure.is_some()
+                && !self.is_gone
+                && Fate::from_skip(message) != Fate::HeldBack,
             cluster_lost: false,
             payload: report.raw.to_vec(),
         };
