@@ -123,7 +123,7 @@ impl Scheduler {
     /// and could begin instead. Groups that are not listed have 0. This has no effect after
     /// [`Input::TargetPrepared`].
     pub fn set_turns(&mut self, target: TargetId, turns: BTreeMap<GroupId, u32>) {
-        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
+        if let Some(target) = self.run.unprepared(target) {
             target.turns = state::turns::Turns::new(turns);
         }
     }
@@ -132,7 +132,7 @@ impl Scheduler {
     /// equal guesses (`state::guesses`). This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
-        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
+        if let Some(target) = self.run.unprepared(target) {
             target.guessed = state::guesses::Guesses::new(containers);
         }
     }
@@ -154,9 +154,7 @@ impl Scheduler {
         known_failures: BTreeSet<SpecIndex>,
         past: Option<&RunRecord>,
     ) {
-        let target = self.run.targets.get_mut(&id);
-        if let Some(target) = target.filter(|target| !target.prepared && target.clusters.len() > 1)
-        {
+        if let Some(target) = self.run.unprepared(id).filter(|target| target.clusters.len() > 1) {
             target.tallies = Some(Tallies::new(id, known_failures, past));
             target.table = Table::new(&target.clusters);
         }
@@ -238,7 +236,7 @@ impl Scheduler {
 
     /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].
     pub fn set_hints(&mut self, target: TargetId, hints: Hints) {
-        if let Some(target) = self.run.targets.get_mut(&target).filter(|target| !target.prepared) {
+        if let Some(target) = self.run.unprepared(target) {
             target.hints = hints;
         }
     }

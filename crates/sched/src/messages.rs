@@ -194,6 +194,8 @@ pub struct Order {
 pub enum Notice {
     /// A group with skips gets no further attempt.
     OfferEnded { target: TargetId, group: GroupId },
+    /// The ledger is too old to take another result of a group with skips.
+    OfferRefused,
     /// A cluster gets only the work that no other can do. The reason is for people.
     SetAside { target: TargetId, cluster: ClusterId, reason: String },
     /// A cluster is no longer set aside.

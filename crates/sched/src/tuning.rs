@@ -1,4 +1,4 @@
-//! Every threshold of the scheduler, with its reason. None of them can change the result of a spec.
+//! Every threshold of the scheduler, with its reason.
 
 use std::time::Duration;
 

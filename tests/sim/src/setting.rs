@@ -149,6 +149,11 @@ impl Setting {
         self.one_address && self.troubles == 0
     }
 
+    /// Whether a worker is cut off from the coordinators, perhaps for longer than skips wait for it.
+    pub(crate) fn has_cut(&self) -> bool {
+        self.seed % 4 == 1
+    }
+
     /// What is wrong with a cluster.
     pub(crate) fn sickness_of(&self, cluster: ClusterId) -> Option<Sickness> {
         self.sickness.filter(|_| cluster == ClusterId(0))

@@ -25,6 +25,9 @@ impl ActiveRun {
         for notice in self.scheduler.take_notices() {
             match notice {
                 Notice::OfferEnded { target, group } => self.end_offer(target, group),
+                Notice::OfferRefused => self.warn_once(
+                    "skipped specs are not tried on other clusters while an aggregator is older than 0.7".to_owned(),
+                ),
                 Notice::Restored { target, cluster } => self.restore_cluster(target, cluster),
                 Notice::SetAside { target, cluster, reason } => {
                     self.set_aside(target, cluster, &reason);

@@ -32,9 +32,7 @@ impl Run {
     /// Whether it is the turn of the disruptive groups in a session.
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
         let Some(target) = self.target(session.target) else { return false };
-        let waiting =
-            target.pool.iter().filter(|(_, id)| target.admits(*id, session.cluster).is_ok());
-        let mut waiting = waiting.filter_map(|(_, id)| target.groups.get(id));
+        let mut waiting = target.pool_for(session.cluster);
         // Groups that process 1 cannot run may be waiting for its slot.
         session.only_first()
             && waiting.all(|group| group.plan.takes_cluster() || group.plan.avoid_first)

@@ -62,7 +62,7 @@ pub(crate) struct Place<'a> {
 
 impl<'a> Place<'a> {
     /// Whether the process runs groups, now or later.
-    fn in_service(self) -> Result<(), Refusal> {
+    pub(crate) fn in_service(self) -> Result<(), Refusal> {
         let Self { run, session, process } = self;
         refuse_if(!process.serves(), Refusal::ProcessDone)?;
         refuse_if(session.is_lost(), Refusal::SessionLost)?;
@@ -190,6 +190,12 @@ impl Run {
         workers
             .filter_map(|name| self.workers.get(name))
             .filter(move |of| of.prepared.contains(&id))
+    }
+
+    /// Whether the target of a session has not stopped, and still uses its cluster.
+    pub(crate) fn goes_on_in(&self, session: &Session) -> bool {
+        self.target(session.target).is_some_and(|target| target.halt().is_none())
+            && !self.is_excluded(session.target, session.cluster)
     }
 
     /// Whether a cluster does not serve a target any more.

@@ -152,12 +152,11 @@ impl Run {
         let mut waiting = state.pool.iter().filter_map(|(_, group)| state.groups.get(group));
         let avoids_first = waiting.all(|group| group.plan.avoid_first);
         let claims = |session: &Session, process: &Process| {
-            process.serves()
-                && !(avoids_first && process.id.number.is_first() && session.cluster != id)
+            let place = self.place(session, process);
+            place.in_service().is_ok()
                 && process.is_empty()
-                && !session.is_lost()
-                && self.serves(target, session.cluster)
-                && (session.cluster == id || self.place(session, process).takes_any())
+                && (session.cluster == id
+                    || place.takes_any() && !(avoids_first && process.id.number.is_first()))
         };
         let claims =
             self.processes_of(target).filter(|(session, process)| claims(session, process));
@@ -172,11 +171,9 @@ impl Run {
         // More processes than there are slots are of no use, so no more groups need to be counted.
         let slots = self.workers.values().map(|worker| worker.slots as usize).sum::<usize>() + 1;
         let (offers, ordinary): (Vec<_>, Vec<_>) = state
-            .pool
-            .iter()
-            .filter(|(_, group)| !cluster.blocks(target, *group) && !reserved.contains(group))
-            .filter(|(_, group)| state.admits(*group, id).is_ok())
-            .filter_map(|(_, group)| state.groups.get(group).filter(|group| counts(&group.plan)))
+            .pool_for(id)
+            .filter(|of| !cluster.blocks(target, of.plan.id) && !reserved.contains(&of.plan.id))
+            .filter(|group| counts(&group.plan))
             .take(own.len() + others.len() + slots)
             .partition(|group| group.offer.is_some());
         // An offer still waits for this cluster when another one has taken it.

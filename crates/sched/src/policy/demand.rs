@@ -9,6 +9,7 @@
 use std::time::Duration;
 
 use super::horizon::keep_busiest;
+use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -30,15 +31,12 @@ impl Run {
             return Some(0);
         }
         let (mut usage, mut admitted) = (self.usage(session), 0);
-        for (_, group) in
-            target.pool.iter().filter(|(_, id)| target.admits(*id, session.cluster).is_ok())
-        {
+        for Group { plan, .. } in target.pool_for(session.cluster) {
             if usage.is_full() || admitted == free + most {
                 break;
             }
-            let group = target.groups.get(group).filter(|group| !cluster.is_taken_by(&group.plan));
-            if let Some(group) = group.filter(|group| usage.admits(&group.plan, false)) {
-                usage.add([&group.plan].into_iter());
+            if !cluster.is_taken_by(plan) && usage.admits(plan, false) {
+                usage.add([plan].into_iter());
                 admitted += 1;
             }
         }

@@ -106,7 +106,7 @@ impl Run {
             let session = self.session_on(*other).filter(|session| session.target == id);
             if let Some(session) = session.filter(|_| self.serves(id, *other)) {
                 loads.push(self.session_load(session));
-            } else if self.is_expected(id, target, cluster, *other) {
+            } else if self.is_expected(id, cluster, *other) {
                 loads.push(idle(*other));
             }
         }
@@ -125,15 +125,9 @@ impl Run {
 
     /// Whether a part of the serial groups is left for another cluster when `cluster` takes its own: that
     /// works for the target or can, or nobody has worked for it yet and that may still come.
-    fn is_expected(
-        &self,
-        id: TargetId,
-        target: &Target,
-        cluster: ClusterId,
-        other: ClusterId,
-    ) -> bool {
-        let is_first_round =
-            !target.sessions.contains_key(&cluster) && !target.sessions.contains_key(&other);
+    fn is_expected(&self, id: TargetId, cluster: ClusterId, other: ClusterId) -> bool {
+        let is_new = |on| self.clusters.get(&on).is_none_or(|of| !of.served.contains_key(&id));
+        let is_first_round = is_new(cluster) && is_new(other);
         let works = self.sessions.values().any(|s| s.target == id && s.cluster == other);
         let is_free = self.clusters.get(&other).is_some_and(|c| c.session.is_none());
         let can = is_free && self.worker_with_room(id, other).is_some();

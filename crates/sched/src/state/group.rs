@@ -54,8 +54,9 @@ pub(crate) struct Group {
     /// Whether a spec failed in a sealed attempt.
     pub(crate) has_failed: bool,
     pub(crate) offer: Option<Offer>,
-    /// The clusters on which it hung or died, and has no result.
+    /// The clusters on which it hung, died, or was lost twice, and has no result.
     pub(crate) lost_on: BTreeSet<ClusterId>,
+    pub(crate) lost_once: BTreeSet<ClusterId>,
     /// The number of the next attempt.
     pub(crate) next: u32,
     /// For a serial group: the sessions whose process 1 is to run it. Only an offer has more than one.
@@ -86,6 +87,7 @@ impl Group {
             has_failed: past.sealed == Some(true),
             offer: None,
             lost_on: BTreeSet::new(),
+            lost_once: BTreeSet::new(),
             next: past.attempts + 1,
             shares: BTreeSet::new(),
             losses: past.losses,

@@ -14,7 +14,7 @@ use super::target::Target;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Offer {
-    /// The specs that have skipped themselves in every result.
+    /// The specs that skipped themselves in the first result, and have run in none.
     pub(crate) skipped: BTreeSet<SpecIndex>,
     /// The clusters that have a result, or for which the ledger has refused an attempt.
     pub(crate) asked: BTreeSet<ClusterId>,
@@ -33,7 +33,7 @@ impl Target {
         group.shares.remove(&tally.session);
         group.lost_on.remove(&tally.cluster);
         if let Some(offer) = &mut group.offer {
-            offer.skipped.retain(|spec| tally.skipped.contains(spec));
+            offer.skipped.retain(|spec| !tally.has_run(*spec));
             offer.asked.insert(tally.cluster);
         } else if !tally.skipped.is_empty() {
             let (skipped, asked) = (tally.skipped, BTreeSet::from([tally.cluster]));
@@ -45,10 +45,13 @@ impl Target {
 
     /// Notes where a group was lost, so that it goes to another cluster first.
     pub(crate) fn add_loss(&mut self, id: GroupId, on: ClusterId, cause: &LossCause, now: Moment) {
-        if let Some(group) = self.groups.get_mut(&id).filter(|_| cause.is_evidence())
-            && self.tallies.is_some()
-        {
+        let Some(group) = self.groups.get_mut(&id).filter(|_| self.tallies.is_some()) else {
+            return;
+        };
+        if !group.lost_once.insert(on) || cause.is_evidence() {
             group.lost_on.insert(on);
+        }
+        if cause.is_evidence() {
             self.health.note(on, id, Outcome::Lost, now);
         }
     }

@@ -100,6 +100,17 @@ impl Run {
         self.targets.get(&id)
     }
 
+    pub(crate) fn unprepared(&mut self, id: TargetId) -> Option<&mut Target> {
+        self.targets.get_mut(&id).filter(|target| !target.prepared)
+    }
+
+    /// An open session with its target.
+    pub(crate) fn session_mut(&mut self, id: SessionId) -> Option<(&mut Session, &mut Target)> {
+        let session = self.sessions.get_mut(&id)?;
+        let target = self.targets.get_mut(&session.target)?;
+        Some((session, target))
+    }
+
     pub(crate) fn group(&self, target: TargetId, group: GroupId) -> Option<&Group> {
         self.targets.get(&target)?.groups.get(&group)
     }
@@ -183,6 +194,13 @@ impl Run {
 
     pub(crate) fn commit(&mut self, decisions: Vec<Decision>) {
         self.out.push(Output::Commit { decisions, then: Vec::new() });
+    }
+
+    /// Sends an order to the worker of a process.
+    pub(crate) fn tell(&mut self, id: ProcessId, order: ProcessOrder) {
+        if let Some(process) = self.process(id) {
+            self.order(process.worker.clone(), id, order);
+        }
     }
 
     pub(crate) fn order(&mut self, worker: WorkerId, process: ProcessId, order: ProcessOrder) {

@@ -47,6 +47,8 @@ pub(crate) struct Session {
     pub(crate) failure: Option<String>,
     /// Whether the suite had come to its end on this cluster before.
     pub(crate) is_repeat: bool,
+    /// Whether anything but skips may have happened in it.
+    pub(crate) has_run_spec: bool,
     /// Whether its stalled before-suite was interrupted.
     pub(crate) is_abandoned: bool,
     /// Whether a later suite node has failed, and has no excuse.
@@ -123,6 +125,7 @@ impl Session {
             closing: false,
             failure: None,
             is_repeat: false,
+            has_run_spec: false,
             is_abandoned: false,
             has_failed_node: false,
             skipped: None,
@@ -160,7 +163,10 @@ impl Session {
     /// Whether its suite nodes do not count. The plain suite would not have been interrupted or started again.
     pub(crate) fn is_void(&self) -> bool {
         let is_our_doing = if self.failure.is_some() { self.is_repeat } else { self.is_abandoned };
-        (self.is_lost() || is_our_doing) && !self.has_failed_node
+        if self.has_failed_node {
+            return self.is_repeat && self.progress > 0 && !self.has_run_spec;
+        }
+        self.is_lost() || is_our_doing
     }
 
     /// Whether a failed suite node of a process only follows from what made the session void.

@@ -26,6 +26,12 @@ pub(crate) struct Tally {
     pub(crate) skipped: BTreeSet<SpecIndex>,
 }
 
+impl Tally {
+    pub(crate) fn has_run(&self, spec: SpecIndex) -> bool {
+        self.states.get(&spec).is_some_and(|state| *state != SpecState::Skipped)
+    }
+}
+
 impl Tallies {
     pub(crate) fn new(
         target: TargetId,
@@ -70,6 +76,10 @@ impl Tallies {
     pub(crate) fn lacks_reports(&self, attempt: AttemptId, reports: u32) -> bool {
         let lacks = |tally: &Tally| tally.states.len() < reports as usize;
         !self.assumes_passes && self.open.get(&attempt).is_some_and(lacks)
+    }
+
+    pub(crate) fn has_only_skips(&self, attempt: AttemptId) -> bool {
+        self.open.get(&attempt).is_some_and(|of| !of.states.keys().any(|spec| of.has_run(*spec)))
     }
 
     /// Ends the tally of an attempt, and says what it shows of its cluster's health.

@@ -92,8 +92,6 @@ pub(crate) struct Target {
     pub(crate) excluded: BTreeMap<ClusterId, Exclusion>,
     /// How many sessions in a row got nothing done.
     pub(crate) fruitless: BTreeMap<ClusterId, u32>,
-    /// The last session that it had on each cluster.
-    pub(crate) sessions: BTreeMap<ClusterId, SessionId>,
     /// Whether the target has groups that no process 1 may run.
     pub(crate) avoids_first: bool,
     /// Since when no worker could run it, if none can.

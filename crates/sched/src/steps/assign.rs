@@ -115,8 +115,7 @@ impl Run {
         let now = self.now;
         if let Some(process) = self.process_mut(holder) {
             process.ask_back(attempt, now);
-            let worker = process.worker.clone();
-            self.order(worker, holder, ProcessOrder::TakeBack { attempt });
+            self.tell(holder, ProcessOrder::TakeBack { attempt });
         }
     }
 
@@ -134,7 +133,6 @@ impl Run {
             self.passes.somebody_waits = true;
             return;
         }
-        let worker = process.worker.clone();
         if let Some(session) = self.sessions.get_mut(&id.session) {
             session.left_pool |= leaves_pool;
         }
@@ -142,7 +140,7 @@ impl Run {
         if let Some(process) = self.process_mut(id) {
             process.release(now);
         }
-        self.order(worker, id, ProcessOrder::NoMoreGroups);
+        self.tell(id, ProcessOrder::NoMoreGroups);
         if id.number.is_first() {
             self.set_phase(id.session, Phase::Draining);
         }

@@ -10,7 +10,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId, TargetId};
 
-use crate::messages::Output;
+use crate::messages::{Notice, Output};
 use crate::policy::limit::State;
 use crate::state::group::{End, Group, Live};
 use crate::state::process::{Process, Running, StopReason};
@@ -140,6 +140,10 @@ impl Run {
         self.await_confirmation(attempt);
     }
 
+    pub(super) fn return_all(&mut self, attempts: impl IntoIterator<Item = AttemptId>) {
+        attempts.into_iter().for_each(|attempt| self.return_attempt(attempt));
+    }
+
     /// The part of [`Run::return_attempt`] that the ledger need not know.
     fn requeue(&mut self, attempt: AttemptId, process: ProcessId) {
         let asked_back =
@@ -229,8 +233,9 @@ impl Run {
             if refusal == Refusal::GroupDone {
                 // For an offer, the cluster has a result already, or the ledger is too old for offers.
                 if let Some((offer, (tally, _))) = group.offer.as_mut().zip(tally) {
-                    offer.asked.insert(tally.cluster);
                     group.shares.remove(&tally.session);
+                    let is_new = offer.asked.insert(tally.cluster);
+                    self.notices.extend(is_new.then_some(Notice::OfferRefused));
                 }
                 self.seal(attempt, false);
                 holder.and_then(|process| self.detach(attempt, process, false));
@@ -247,9 +252,7 @@ impl Run {
         }
         for process in useless {
             // Nothing was sent, so none of its other attempts has begun either.
-            for attempt in self.process(process).map(Process::attempts).unwrap_or_default() {
-                self.return_attempt(attempt);
-            }
+            self.return_all(self.process(process).map(Process::attempts).unwrap_or_default());
             // It still waits to be told that it is alone.
             let now = self.now;
             self.process_mut(process).into_iter().for_each(|process| process.release(now));
@@ -262,8 +265,11 @@ impl Run {
     fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) -> Option<Duration> {
         let now = self.now;
         let took = if done { self.record_time(attempt, id) } else { None };
-        if done && let Some(session) = self.sessions.get_mut(&id.session) {
-            session.progress += 1;
+        let is_complete = done && !self.lacks_reports(attempt);
+        let is_skip = self.tallies(attempt.target).is_some_and(|of| of.has_only_skips(attempt));
+        if let Some(session) = self.sessions.get_mut(&id.session) {
+            session.progress += u32::from(done);
+            session.has_run_spec |= !is_complete || !is_skip;
         }
         if let Some(process) = self.process_mut(id) {
             process.drop_attempt(attempt, done, now);

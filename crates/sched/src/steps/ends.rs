@@ -32,18 +32,17 @@ impl Run {
             }
             ProcessEnd::LeaseExpired | ProcessEnd::NotStarted => false,
         });
-        let target = self.sessions.get(&id.session).map(|session| session.target);
+        let now = self.now;
         let Some(process) = self.remove(id, end, complete) else {
             return;
         };
         if id.number.is_first()
             && (complete || is_reported)
-            && let Some((target, cluster)) =
-                target.and_then(|id| self.targets.get_mut(&id)).zip(cluster)
+            && let Some((session, target)) = self.session_mut(id.session)
         {
-            target.unfinished.finish(cluster);
+            target.unfinished.finish(session.cluster);
             let times = &mut target.node_times;
-            let took = times.ending_since(&process).map(|since| self.now.since(since));
+            let took = times.ending_since(&process).map(|since| now.since(since));
             times.wind_down = times.wind_down.max(took);
         }
         // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
@@ -76,7 +75,7 @@ impl Run {
             };
             self.lose(running.attempt, cause);
         }
-        self.return_not_begun(&process);
+        self.return_all(process.not_begun());
         // The exit status of a cancelled process says nothing about its suite, and a resume has to know that.
         let is_cancelled = self.cancelled.is_some() && process.stopping().is_some();
         self.commit(vec![Decision::EndProcess {
@@ -124,13 +123,6 @@ impl Run {
         }
         self.emit(What::ProcessEnded { process: id, end, complete });
         Some(process)
-    }
-
-    /// Returns what a process had not begun when it ended.
-    fn return_not_begun(&mut self, process: &Process) {
-        for attempt in process.not_begun() {
-            self.return_attempt(attempt);
-        }
     }
 
     /// Decides whether the end of a process speaks against starting more like it.
@@ -232,10 +224,7 @@ impl Run {
                 let worker = process.worker.0.clone();
                 self.lose(attempt, LossCause::WorkerLost { worker });
             }
-            for attempt in not_begun {
-                self.return_attempt(attempt);
-            }
-            self.return_not_begun(&process);
+            self.return_all(not_begun.into_iter().chain(process.not_begun()));
             self.commit(vec![Decision::EndProcess { process: id, complete: false }]);
         }
     }

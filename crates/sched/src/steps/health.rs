@@ -6,6 +6,7 @@ use multibeam_model::{ClusterId, GroupId, Moment, SessionId, TargetId};
 
 use crate::messages::Notice;
 use crate::policy::recall::can_be_recalled;
+use crate::state::group::Group;
 use crate::state::health::Standing;
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
@@ -15,10 +16,11 @@ impl Run {
     pub(super) fn judge_health(&mut self) {
         let watched = self.targets.iter().filter(|(_, of)| of.is_watched() && of.is_open());
         for id in Vec::from_iter(watched.map(|(id, _)| *id)) {
-            self.update_table(id);
             let sessions = self.sessions.values().filter(|session| session.target == id);
-            for session in Vec::from_iter(sessions.map(|session| session.id)) {
-                self.watch_before_suite(session);
+            let sessions = Vec::from_iter(sessions.map(|session| session.id));
+            sessions.iter().for_each(|session| self.watch_before_suite(*session));
+            self.update_table(id);
+            for session in sessions {
                 self.watch_after_suite(session);
                 self.withdraw_share(session);
             }
@@ -99,8 +101,9 @@ impl Run {
             return;
         }
         // No other cluster can answer an offer for this one.
+        let is_owed = |of: &Group| of.offer.is_some() && of.waits_for(session.cluster);
         let is_withdrawn =
-            |id: &GroupId| is_outranked(*id) || is_late && target.groups[id].is_waiting();
+            |id: &GroupId| is_outranked(*id) || is_late && !is_owed(&target.groups[id]);
         let withdrawn = self.serial_groups_left(session).into_iter().filter(is_withdrawn);
         let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
         self.passes.changed |= !withdrawn.is_empty();

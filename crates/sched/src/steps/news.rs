@@ -1,11 +1,12 @@
 //! What a worker tells of its processes.
 
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use multibeam_model::event::Phase;
 use multibeam_model::link::{ProcessNews, SessionFact};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState, Verdict};
-use multibeam_model::{Cause, ProcessId, SessionId, WorkerId};
+use multibeam_model::{Cause, ProcessId, SessionId};
 
 use crate::messages::Output;
 use crate::policy::limit::is_timeout;
@@ -40,8 +41,7 @@ impl Run {
                 let start_up = (!process.has_asked()).then(|| now.since(process.since));
                 process.ask();
                 if !process.is_inherited
-                    && let Some(session) = self.sessions.get(&id.session)
-                    && let Some(target) = self.targets.get_mut(&session.target)
+                    && let Some((_, target)) = self.session_mut(id.session)
                 {
                     target.node_times.start_up = target.node_times.start_up.max(start_up);
                 }
@@ -124,8 +124,7 @@ impl Run {
     }
 
     fn stop_target(&mut self, session: SessionId, cause: Cause, at_least: Verdict) {
-        let target = self.sessions.get(&session).map(|session| session.target);
-        if let Some(target) = target.and_then(|id| self.targets.get_mut(&id)) {
+        if let Some((_, target)) = self.session_mut(session) {
             target.stop(Halt::Interrupt, cause);
             target.worsen(at_least);
         }
@@ -157,11 +156,8 @@ impl Run {
             session.facts.push(fact.clone());
             let first = session.first().map(|process| process.worker.clone());
             let workers = session.processes.values().map(|process| process.worker.clone());
-            let mut others: Vec<WorkerId> =
-                workers.filter(|worker| Some(worker) != first.as_ref()).collect();
-            others.sort();
-            others.dedup();
-            for worker in others {
+            let others = workers.filter(|worker| Some(worker) != first.as_ref());
+            for worker in BTreeSet::from_iter(others) {
                 self.out.push(Output::SendFact { worker, session: id, fact: fact.clone() });
             }
         }
@@ -170,9 +166,7 @@ impl Run {
 
     /// What a fact means for its session and target.
     pub(super) fn consider(&mut self, id: SessionId, fact: &SessionFact) {
-        let Some(session) = self.sessions.get_mut(&id) else {
-            return;
-        };
+        let Some((session, target)) = self.session_mut(id) else { return };
         let (state, node) = match fact {
             SessionFact::ReportBeforeSuite { state } => (*state, "ReportBeforeSuite"),
             SessionFact::BeforeSuite { state, .. } => (*state, "BeforeSuite"),
@@ -182,12 +176,9 @@ impl Run {
             // No process runs any spec then.
             session.skipped.get_or_insert_default();
         } else if state.is_failure() {
-            let (target, cluster) = (session.target, session.cluster);
-            let reason = format!("its {node} ended as {state}");
-            if let Some(target) = self.targets.get_mut(&target)
-                && target.halt().is_none()
-            {
-                target.excluded.entry(cluster).or_insert(Exclusion::BeforeSuite(reason));
+            let exclusion = Exclusion::BeforeSuite(format!("its {node} ended as {state}"));
+            if target.halt().is_none() {
+                target.excluded.entry(session.cluster).or_insert(exclusion);
             }
         } else if is_before_suite {
             self.before_suite_done(id);

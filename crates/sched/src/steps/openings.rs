@@ -66,7 +66,6 @@ impl Run {
         let id = SessionId(self.next_session);
         self.next_session += 1;
         if let Some(state) = self.targets.get_mut(&target) {
-            state.sessions.insert(cluster, id);
             for group in &share {
                 if let Some(group) = state.groups.get_mut(group) {
                     group.shares.insert(id);

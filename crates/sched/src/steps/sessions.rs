@@ -12,7 +12,7 @@ use crate::messages::{Order, Output};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::{BeforeSuite, Session};
-use crate::state::target::{Exclusion, Target};
+use crate::state::target::Exclusion;
 use crate::tuning::MAX_USELESS;
 
 impl Run {
@@ -64,9 +64,7 @@ impl Run {
         if !is_stopped && self.process_to_add(id).is_some() {
             return;
         }
-        let goes_on =
-            |target: &Target| target.halt().is_none() && !target.excluded.contains_key(&cluster);
-        let runs = !is_stopped && !first.is_skipping() && self.target(target).is_some_and(goes_on);
+        let runs = !is_stopped && !first.is_skipping() && self.goes_on_in(session);
         if runs && self.would_repeat(session) {
             // Another process 1 goes on with what is left.
             return self.stop(process, StopHow::Interrupt, StopReason::Useless);
@@ -133,16 +131,13 @@ impl Run {
         let share = self.serial_groups_left(session);
         let first = session.numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
         let has_work = !share.is_empty() || self.unclaimed(target, cluster) > 0;
-        let is_open = self
-            .target(target)
-            .is_some_and(|target| target.is_open() && !target.excluded.contains_key(&cluster));
         let state = self.clusters.get(&cluster).filter(|cluster| !cluster.given_up);
         if let Some(state) = state
             && session.before_suite == BeforeSuite::Done
             && !first.finished
             && !session.closing
             && has_work
-            && is_open
+            && self.goes_on_in(session)
             && let Some(worker) = self.worker_with_room(target, cluster)
         {
             let is_blocked = share.iter().any(|group| state.blocks(target, *group));
@@ -182,6 +177,13 @@ impl Run {
             if let Some(exclusion) = exclusion(&session, *fruitless) {
                 target.excluded.entry(session.cluster).or_insert(exclusion);
             }
+        }
+        if lost && session.has_failed_node {
+            let name = &self.clusters[&session.cluster].name;
+            let message = format!(
+                "the failed suite node on cluster {name} does not count, because Multibeam started the suite there again only for specs that skipped themselves"
+            );
+            self.emit(What::Warning { message });
         }
         self.commit(vec![Decision::CloseSession { session: id, lost }]);
         self.emit(What::SessionClosed { session: id, lost });

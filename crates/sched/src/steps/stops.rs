@@ -7,18 +7,15 @@ use multibeam_model::link::{ProcessOrder, StopHow};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::state::target::{Exclusion, Halt, Target};
+use crate::state::target::{Exclusion, Halt};
 
 impl Run {
     /// Orders a process to stop, unless it is being stopped at least as hard. One whose inventory has not come
     /// is stopped when it has.
     pub(super) fn stop(&mut self, id: ProcessId, how: StopHow, why: StopReason) {
         let now = self.now;
-        if let Some(process) = self.process_mut(id)
-            && process.stop(how, why, now)
-        {
-            let worker = process.worker.clone();
-            self.order(worker, id, ProcessOrder::Stop(how));
+        if self.process_mut(id).is_some_and(|process| process.stop(how, why, now)) {
+            self.tell(id, ProcessOrder::Stop(how));
         }
     }
 
@@ -43,12 +40,9 @@ impl Run {
     /// Whether any process of a session may have to stop.
     fn may_be_over(&self, session: &Session) -> bool {
         let cluster = self.clusters.get(&session.cluster);
-        let stops = |target: &Target| {
-            target.halt().is_some() || target.excluded.contains_key(&session.cluster)
-        };
         session.is_lost()
             || cluster.is_none_or(|cluster| cluster.given_up)
-            || self.target(session.target).is_none_or(stops)
+            || !self.goes_on_in(session)
     }
 
     /// How and why a process has to stop, if it has to.

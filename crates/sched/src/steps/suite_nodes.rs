@@ -17,10 +17,12 @@ impl Run {
         };
         let (target, cluster) = (session.target, session.cluster);
         let (secs, gives_up) = (self.now.since(since).as_secs(), is_due(self.gives_up_at(session)));
-        let Some((session, state)) = self.sessions.get_mut(&id).zip(self.targets.get_mut(&target))
-        else {
-            return;
-        };
+        let (name, on) = (&self.targets[&target].name, &self.clusters[&cluster].name);
+        let message = format!(
+            "the before-suite of target {name} on cluster {on} has not ended after {secs} s"
+        );
+        let Some((session, state)) = self.session_mut(id) else { return };
+        let is_news = !std::mem::replace(&mut session.has_stalled, true);
         if gives_up {
             // The exclusion interrupts its processes, which then run their after-suites.
             let reason = format!("its before-suite did not end within {secs} s");
@@ -29,11 +31,7 @@ impl Run {
             self.notices.push(Notice::SetAside { target, cluster, reason });
             self.passes.changed = true;
         }
-        if !std::mem::replace(&mut session.has_stalled, true) {
-            let message = format!(
-                "the before-suite of target {} on cluster {} has not ended after {secs} s",
-                state.name, self.clusters[&cluster].name
-            );
+        if is_news {
             self.emit(What::Warning { message });
         }
     }

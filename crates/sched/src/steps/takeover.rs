@@ -35,9 +35,6 @@ impl Run {
         let (not_begun, resumed) = (takeover.queued, takeover.resumed);
         self.adoption = Some(Adoption { until, not_begun, resumed });
         for ((target, cluster), session) in takeover.served {
-            if let Some(target) = self.targets.get_mut(&target) {
-                target.sessions.insert(cluster, session);
-            }
             if let Some(cluster) = self.clusters.get_mut(&cluster) {
                 cluster.served.insert(target, session);
             }
@@ -62,6 +59,7 @@ impl Run {
         session.announced = past.processes.values().map(|p| p.total).min().unwrap_or_default();
         session.is_repeat =
             self.targets.get(&target).is_some_and(|of| of.unfinished.completed.contains(&cluster));
+        session.has_run_spec = true;
         if past.before_suite_done {
             session.before_suite = BeforeSuite::Done;
         }
@@ -202,14 +200,11 @@ impl Run {
 
     fn adopt_process(&mut self, listed: ListedProcess) {
         let (id, now) = (listed.process, self.now);
-        let target = self.sessions.get(&id.session).map(|session| session.target);
-        let Some(target) = target.and_then(|id| self.targets.get(&id)) else {
-            return;
-        };
+        let is_ours = listed.stop == Some(StopHow::Interrupt) && self.cancelled.is_none();
+        let Some((session, target)) = self.session_mut(id.session) else { return };
+        session.is_abandoned |= is_ours && !listed.asked && target.clusters.len() > 1;
         let running = listed.running.iter().map(|attempt| running(target, attempt, now)).collect();
-        let Some(process) = self.process_mut(id) else {
-            return;
-        };
+        let Some(process) = self.process_mut(id) else { return };
         let assigned = process.adopt(&listed, running, now);
         let is_serial = process.is_told_alone() && !process.is_empty();
         let is_released = process.is_released();
@@ -230,9 +225,7 @@ impl Run {
             self.replay(id, news);
         }
         let known = self.process(id).map(Process::attempts).unwrap_or_default();
-        for attempt in assigned.into_iter().filter(|attempt| !known.contains(attempt)) {
-            self.return_attempt(attempt);
-        }
+        self.return_all(assigned.into_iter().filter(|attempt| !known.contains(attempt)));
         for end in ends {
             // As if a pass had come between its last news and its end.
             self.begin_next_serial(id);
@@ -271,9 +264,7 @@ impl Run {
     /// The order to start a process has not arrived.
     fn never_started(&mut self, id: ProcessId) {
         if let Some(process) = self.remove(id, ProcessEnd::NotStarted, false) {
-            for attempt in process.attempts() {
-                self.return_attempt(attempt);
-            }
+            self.return_all(process.attempts());
             self.commit(vec![Decision::EndProcess { process: id, complete: false }]);
         }
     }

@@ -117,7 +117,7 @@ impl Run {
         };
         self.workers.values().any(|worker| {
             target.clusters.contains(&worker.cluster)
-                && !target.excluded.contains_key(&worker.cluster)
+                && !self.is_excluded(id, worker.cluster)
                 && self.clusters.get(&worker.cluster).is_some_and(Cluster::is_usable)
                 && can_run(worker)
         })

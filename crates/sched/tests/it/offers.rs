@@ -1,10 +1,12 @@
 //! Groups that skip themselves, and the suite nodes that only run because of us.
 
+use multibeam_model::SpecIndex;
 use multibeam_model::SpecState::{Failed, Interrupted, Passed, Skipped};
+use multibeam_model::link::ProcessNews::SpecDone;
 use multibeam_model::plan::GroupPlan;
 use multibeam_model::remark::Finding;
 
-use crate::rig::{Rig, parallel, serial};
+use crate::rig::{Rig, attempt, parallel, serial};
 
 /// Clusters with one process each.
 fn clusters(count: u32, known_failures: &[u32], groups: Vec<GroupPlan>) -> Rig {
@@ -45,6 +47,20 @@ fn a_skip_is_offered_to_all_other_clusters_at_once() {
     rig.runs("s3p1", "g0#3", Failed);
     ["s1p1", "s2p1", "s3p1"].into_iter().for_each(|id| rig.ended(id));
     assert!(rig.has("end of run failed"));
+}
+
+#[test]
+fn a_spec_that_is_held_back_on_one_cluster_is_still_offered_to_the_next() {
+    let mut rig = clusters(3, &[], vec![parallel(0, 5)]);
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Skipped);
+    rig.goes_serial("s2p1");
+    let (attempt, spec, message) = (attempt("g0#2"), SpecIndex(0), String::new());
+    rig.started("s2p1", "g0#2");
+    rig.news("s2p1", SpecDone { attempt, spec, state: Skipped, run_time_us: 0, message });
+    rig.sealed("s2p1", "g0#2");
+    rig.goes_serial("s3p1");
+    assert_eq!(rig.given("s3p1"), "g0#3");
 }
 
 #[test]
@@ -123,6 +139,24 @@ fn a_skip_stands_if_the_suite_cannot_start_a_second_time() {
     rig.skip();
     rig.ended("s3p1");
     rig.wants(["close s3 lost", "end t0 passed", "end of run passed"]);
+}
+
+#[test]
+fn a_second_after_suite_counts_only_if_a_spec_has_run_before_it() {
+    for (state, end) in [(Skipped, "close s3 lost"), (Passed, "close s3")] {
+        let mut rig = clusters(2, &[], vec![parallel(0, 9), parallel(1, 5)]);
+        rig.goes_serial("s1p1");
+        rig.goes_serial("s2p1");
+        rig.runs("s2p1", "g1#1", Passed);
+        rig.ended("s2p1");
+        rig.runs("s1p1", "g0#1", Skipped);
+        rig.ended("s1p1");
+        rig.goes_serial("s3p1");
+        rig.runs("s3p1", "g0#2", state);
+        rig.node("s3p1", "AfterSuite", Failed);
+        rig.ended("s3p1");
+        assert!(rig.has(end));
+    }
 }
 
 #[test]

@@ -234,10 +234,13 @@ impl World {
         run.scheduler.handle(now, input, &mut out);
         let puts_off = run.scheduler.has_deferred_pass();
         for notice in run.scheduler.take_notices() {
+            let may_refuse = self.setting.has_old_ledger || self.fault.is_some();
+            assert!(may_refuse || notice != Notice::OfferRefused, "this ledger takes offers");
             self.seen.count(match notice {
                 Notice::OfferEnded { .. } => "offer ended",
                 Notice::Restored { .. } => "cluster restored",
                 Notice::SetAside { .. } => "cluster set aside",
+                Notice::OfferRefused => "offer refused",
             });
         }
         if puts_off {

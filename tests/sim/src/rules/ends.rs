@@ -133,7 +133,8 @@ impl World {
         verdict: Verdict,
     ) {
         let clusters = self.setting.shape.targets[target.0 as usize].clusters.len();
-        let can_ask_all = self.setting.troubles == 0 && !self.setting.has_old_ledger;
+        let setting = &self.setting;
+        let can_ask_all = setting.troubles == 0 && !setting.has_cut() && !setting.has_old_ledger;
         for item in items {
             let (spec, attempt, state) = match *item {
                 Item::Spec { spec, attempt, state, .. } => (spec, attempt, state),

@@ -25,7 +25,7 @@ impl World {
     /// This is planned separately, so that the rest of what a seed means does not change.
     fn plan_cut(&mut self, last: u64) {
         let seed = self.setting.seed;
-        if seed % 4 == 1 {
+        if self.setting.has_cut() {
             let mut rng = Rng::new(seed);
             let worker = rng.below(self.setting.seats.len());
             let (at, time) = (rng.range(500, last), rng.range(13_000, 40_000));

@@ -98,6 +98,12 @@ impl Target {
         refuse_if(!self.prefers(group, cluster), Refusal::Outranked)
     }
 
+    /// The groups of the pool that a cluster may run, longest first.
+    pub(crate) fn pool_for(&self, cluster: ClusterId) -> impl Iterator<Item = &Group> {
+        let admitted = self.pool.iter().filter(move |(_, id)| self.admits(*id, cluster).is_ok());
+        admitted.map(|(_, id)| &self.groups[id])
+    }
+
     /// Whether no better cluster can run a group. Serial twins share their filter, so they avoid the same clusters.
     pub(crate) fn prefers(&self, group: &Group, cluster: ClusterId) -> bool {
         let twin = group.plan.twin;

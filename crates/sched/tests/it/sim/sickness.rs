@@ -81,6 +81,8 @@ impl World {
                 Notice::OfferEnded { .. } => self.saw("an offer ended"),
                 Notice::Restored { .. } => self.saw("a cluster restored"),
                 Notice::SetAside { .. } => self.saw("a cluster set aside"),
+                // Here a refusal can overtake the seal that explains it.
+                Notice::OfferRefused => {}
             }
         }
     }
