@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use multibeam_model::compat::Round;
+use multibeam_model::run::RunMode;
 use multibeam_model::spec_text::squeeze;
 use multibeam_results::TargetJson;
+use multibeam_results::triage::UncheckedSkips;
 use multibeam_text::{count, list};
 use serde::Serialize;
 
@@ -33,7 +36,7 @@ pub struct ClusterRow {
     pub passed: u32,
     /// How many failed.
     pub failed: u32,
-    /// How many skips count. Each was tried on every cluster that ran the suite.
+    /// How many of the skips that count it has tried.
     pub skipped: u32,
     /// How many attempts were lost.
     pub lost: u32,
@@ -41,6 +44,8 @@ pub struct ClusterRow {
     pub state: String,
     /// The specs and suite nodes that failed there, or whose last attempt was lost there.
     pub failures: BTreeSet<String>,
+    #[serde(skip)]
+    has_run_suite: bool,
 }
 
 /// Where something ran. The report has the specs of each session one after the other.
@@ -65,6 +70,17 @@ impl ByCluster {
         let names = target.clusters.iter().filter(|name| seen.insert(*name));
         let clusters = names.map(|name| ClusterRow::of(name, target, ran)).collect();
         Some(Self { target: target.name.clone(), clusters })
+    }
+
+    /// Counts each skip for all clusters that have tried it, and not only for the one whose report counts.
+    pub fn share_skips(&mut self, unchecked: &[UncheckedSkips], mode: Option<&RunMode>) {
+        let target = Round::read(mode, &self.target).target;
+        let all: u32 = self.clusters.iter().map(|row| row.skipped).sum();
+        for row in self.clusters.iter_mut().filter(|row| row.has_run_suite) {
+            let own = unchecked.iter().find(|of| of.target == target && of.cluster == row.name);
+            let specs = own.map_or(0, |own| u32::try_from(own.specs).unwrap_or(u32::MAX));
+            row.skipped = row.skipped.max(all.saturating_sub(specs));
+        }
     }
 
     /// The clusters on which a spec or suite node failed.
@@ -111,7 +127,7 @@ impl ClusterRow {
             match (ran.is_node, ran.how) {
                 (true, how) => has_failed_node |= how == How::Failed,
                 (false, How::Passed) => row.passed += 1,
-                (false, How::Skipped) => {}
+                (false, How::Skipped) => row.skipped += 1,
                 (false, How::Failed) => row.failed += 1,
             }
             row.failures.extend((ran.how == How::Failed).then(|| squeeze(&ran.name)));
@@ -123,15 +139,12 @@ impl ClusterRow {
         }
         let has_session =
             target.sessions.iter().any(|of| of.cluster == name && of.lost != Some(true));
-        if row.ran() > 0 || has_session && !has_failed_node {
-            let skips = ran.iter().filter(|ran| !ran.is_node && ran.how == How::Skipped);
-            row.skipped = u32::try_from(skips.count()).unwrap_or(u32::MAX);
-        }
+        row.has_run_suite = row.ran() > 0 || has_session && !has_failed_node;
         let refused = target.refused_workers.iter().rfind(|refused| refused.cluster == name);
         row.state = match refused {
             Some(refused) => refused.reason.lines().next().unwrap_or_default().to_owned(),
             None if has_failed_node => "a suite node failed".to_owned(),
-            None if row.ran() + row.skipped + row.lost > 0 => "used".to_owned(),
+            None if row.has_run_suite || row.skipped + row.lost > 0 => "used".to_owned(),
             None if target.sessions.iter().any(|of| of.cluster == name) => "no result".to_owned(),
             None => "never used".to_owned(),
         };
@@ -186,12 +199,20 @@ mod tests {
             Vec::from_iter(rows),
             [
                 ("east", [1, 0, 1, 0], "used"),
-                ("west", [0, 1, 1, 1], "used"),
+                ("west", [0, 1, 0, 1], "used"),
                 ("north", [0; 4], "never used")
             ]
         );
         assert_eq!([found.failing("spec 2"), found.failing("gone")], [["west"], ["west"]]);
         assert!(found.failing("spec 0").is_empty());
+    }
+
+    #[test]
+    fn a_cluster_has_not_skipped_what_it_was_never_asked_for() {
+        let (target, cluster) = ("t".to_owned(), "west".to_owned());
+        let mut found = by_cluster(&[How::Skipped; 3], &[How::Passed]);
+        found.share_skips(&[UncheckedSkips { target, cluster, specs: 2 }], None);
+        assert_eq!(Vec::from_iter(found.clusters.iter().map(|row| row.skipped)), [3, 1, 0]);
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub fn page(run: &Run) -> String {
 /// Like [`page`], for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
-    render(run, plugins, &Conclusion::new(&run.summary, Triage::default()), &[])
+    render(run, plugins, &Conclusion::new(&run.summary, Triage::default()), &[], &run.by_cluster())
 }
 
 /// The sentence about a cancel. A program that does not know its user stores "somebody".

@@ -24,6 +24,7 @@ use multibeam_results::plugins::PluginJson;
 use multibeam_text::shorten;
 
 use crate::causes::{Cause, causes};
+use crate::clusters::ByCluster;
 use crate::compat;
 pub use crate::compat::{page, page_with_plugins};
 use crate::input::Run;
@@ -46,6 +47,7 @@ pub fn render(
     plugins: &[Vec<PluginJson>],
     conclusion: &Conclusion,
     omissions: &[Omissions],
+    by_cluster: &[ByCluster],
 ) -> String {
     let run = &*run.with_ends();
     let causes = causes(run);
@@ -62,7 +64,6 @@ pub fn render(
         (none, certificate::aside(run, &links))
     };
     let times = times::section(run, &links);
-    let by_cluster = run.by_cluster();
     let triage = triage::section(conclusion);
     let omissions = omissions::section(run, omissions);
     let others =
@@ -71,7 +72,7 @@ pub fn render(
         .heading(name)
         .style(STYLE)
         .wide()
-        .introduction(html! { (introduction(run, conclusion)) (clusters::findings(&by_cluster)) (failures::known(&causes)) })
+        .introduction(html! { (introduction(run, conclusion)) (clusters::findings(by_cluster)) (failures::known(&causes)) })
         .section("triage", "Flakes and known failures", triage)
         .section("certificate", "Can this be certified?", first)
         .section("failures", &title(run, &causes), failures::section(run, &causes, others))
@@ -79,7 +80,7 @@ pub fn render(
         .section("skipped", "What did not run", omissions)
         .section("times", "Timeline", times)
         .section("targets", "Targets", targets::section(run))
-        .section("clusters", "Clusters", clusters::section(&by_cluster))
+        .section("clusters", "Clusters", clusters::section(by_cluster))
         .section("plugins", "Plugins", plugins::section(run, plugins))
         .section("certificate", "Certification", last)
         .render()

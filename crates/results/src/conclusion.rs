@@ -161,7 +161,9 @@ impl Conclusion {
             section("Failed specs, retried in isolation", alone.iter().map(counted).collect()),
             section("Failure rates", repeated.iter().map(counted).collect()),
         ];
-        let fails = self.reasons().into_iter().map(|why| format!("The job fails: {why}."));
+        let is_surprise = self.exit_status != self.verdict.exit_status();
+        let reasons = self.reasons().into_iter().filter(|_| notes.is_some() || is_surprise);
+        let fails = reasons.map(|why| format!("The job fails: {why}."));
         let passes =
             self.has_only_known_failures().then_some("The job passes: all failures are known.");
         let doubts = test_main_unchecked.iter().map(|target| {
@@ -171,9 +173,7 @@ impl Conclusion {
             let specs = count(*specs, "skipped spec");
             format!("In {target}, cluster {cluster} could not be asked to run {specs}.")
         });
-        let doubts = Vec::from_iter(doubts.chain(skips));
-        let has_doubts = !doubts.is_empty();
-        let remarks = fails.chain(passes.map(str::to_owned)).chain(doubts).collect();
+        let remarks = fails.chain(passes.map(str::to_owned)).chain(doubts).chain(skips).collect();
         if let Some(notes) = notes {
             sections.extend([
                 section(
@@ -186,7 +186,7 @@ impl Conclusion {
                     ..section("Known failures", notes.known.iter().map(noted).collect())
                 },
             ]);
-        } else if self.exit_status != self.verdict.exit_status() || has_doubts {
+        } else {
             sections.push(Section { remarks, ..section("Notes on the verdict", Vec::new()) });
         }
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());

@@ -41,7 +41,7 @@ pub fn write(
         Some(path) => {
             let (run, omissions) = others::input(path, notices)?;
             let conclusion = Conclusion::new(&run.summary, Triage::default());
-            (render(&run, &[], &conclusion, &omissions), beside(path))
+            (render(&run, &[], &conclusion, &omissions, &run.by_cluster()), beside(path))
         }
         None => {
             let found = RunResults::open(results, run)?;

@@ -10,14 +10,15 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::argv::quote_meta;
+use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
 use multibeam_ginkgo::compat::Fate;
-use multibeam_model::SessionId;
 use multibeam_model::compat::Round;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::squeeze;
+use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId};
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_text::count;
 use multibeam_worker::agent::host::directory_of;
@@ -65,7 +66,7 @@ pub(super) async fn uncover(
     };
     let mut problems = Vec::new();
     let mut targets = Vec::new();
-    for result in &again.first.summary.targets {
+    for (id, result) in (0..).map(TargetId).zip(&again.first.summary.targets) {
         let target = again.target(result)?;
         if !wanted.contains(&target.name) {
             continue;
@@ -95,6 +96,20 @@ pub(super) async fn uncover(
                 target.suite.label_filter = filter;
             }
             if !targets.contains(&target) {
+                specs += texts.len();
+                targets.push(target);
+            }
+        }
+        let repeats = repeated_passes(record, id);
+        if !repeats.is_empty()
+            && let Some(catalog) = again.catalog(target).await?
+        {
+            for (cluster, passed) in repeats {
+                let known = passed.iter().filter(|spec| (spec.0 as usize) < catalog.specs.len());
+                let texts = Vec::from_iter(known.map(|of| catalog.full_text(CatalogIndex(of.0))));
+                let mut target = TargetSpec { clusters: vec![cluster.0], ..target.clone() };
+                let description = &reported.suite.suite_description;
+                focus_on(&mut target.suite, description, texts.iter().map(String::as_str))?;
                 specs += texts.len();
                 targets.push(target);
             }
@@ -137,8 +152,9 @@ impl<'a> Neighbours<'a> {
         let process =
             |spec: &Spec<'_>| (spec.session.map(|own| own.session), spec.report.parallel_process);
         let specs = || reported.specs.iter();
+        let failed = failed_processes(record).map(|id| (Some(id.session.0), id.number.0.into()));
         let processes: BTreeSet<_> =
-            specs().filter(|spec| spec.fate.is_failure()).map(process).collect();
+            specs().filter(|spec| spec.fate.is_failure()).map(process).chain(failed).collect();
         // A spec that was held back has a note, and may fail too.
         let unwanted = specs().filter(|spec| spec.fate.is_failure() || spec.fate == Fate::HeldBack);
         let unwanted: BTreeSet<_> = unwanted.map(|spec| &spec.id).collect();
@@ -164,6 +180,32 @@ impl<'a> Neighbours<'a> {
         }
         found
     }
+}
+
+/// The specs that have passed in a process with a failure, although the report of another attempt counts.
+fn repeated_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BTreeSet<SpecIndex>> {
+    let failed = BTreeSet::from_iter(failed_processes(record));
+    let mut found: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for group in record.targets.get(&id).into_iter().flat_map(|target| target.groups.values()) {
+        let best = group.best_reports();
+        for attempt in
+            group.attempts.iter().filter(|of| of.is_result() && failed.contains(&of.process))
+        {
+            let passed = attempt.received.values().filter(|report| {
+                report.state == SpecState::Passed && best[&report.spec].0.number != attempt.number
+            });
+            for (cluster, report) in passed.filter_map(|of| Some((record.cluster_of(attempt)?, of)))
+            {
+                found.entry(cluster).or_default().insert(report.spec);
+            }
+        }
+    }
+    found
+}
+
+/// The processes with a failed spec, also where another report of that spec counts.
+fn failed_processes(record: &RunRecord) -> impl Iterator<Item = ProcessId> {
+    record.attempts().filter(|(_, attempt)| attempt.has_failed()).map(|(_, of)| of.process)
 }
 
 /// Whether the process of a spec was stopped, cancelled, or lost.

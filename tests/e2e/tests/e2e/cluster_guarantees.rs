@@ -94,11 +94,13 @@ fn slow_a_stalled_before_suite_is_undone() {
     }
 }
 
-/// A spec skips itself everywhere, and the before-suite works only once on each cluster.
-fn a_skip_needs_no_second_set_up(skipping: Value) {
+const LATE_SKIP: &str = "meet=a,b+pause+skip";
+
+/// A spec skips itself everywhere, and a suite node works only once on each cluster.
+fn a_skip_needs_no_second_suite([set_up, teardown]: [&str; 2], skipping: Value) {
     let nodes = vec![
-        synchronized("SynchronizedBeforeSuite", &["again=fail"], &["pass"]),
-        node("AfterSuite", &["pass"]),
+        synchronized("SynchronizedBeforeSuite", &[set_up], &["pass"]),
+        node("AfterSuite", &[teardown]),
         skipping,
     ];
     let suite = on_two_clusters(&[nodes, specs("case", 6, "slow")].concat());
@@ -123,12 +125,29 @@ fn a_skip_needs_no_second_set_up(skipping: Value) {
 
 #[test]
 fn a_serial_skip_needs_no_second_set_up() {
-    a_skip_needs_no_second_set_up(marked("Serial", it("has dual stack", &["skip"])));
+    a_skip_needs_no_second_suite(
+        ["again=fail", "pass"],
+        marked("Serial", it("has dual stack", &["skip"])),
+    );
 }
 
 #[test]
 fn slow_a_late_skip_needs_no_second_set_up() {
-    a_skip_needs_no_second_set_up(it("has dual stack", &["meet=a,b+pause+skip"]));
+    a_skip_needs_no_second_suite(["again=fail", "pass"], it("has dual stack", &[LATE_SKIP]));
+}
+
+#[test]
+fn slow_a_late_skip_needs_no_second_teardown() {
+    a_skip_needs_no_second_suite(["pass", "again=fail"], it("has dual stack", &[LATE_SKIP]));
+}
+
+#[test]
+fn a_known_failure_hides_no_leak_of_a_step_that_ran_on_two_clusters() {
+    let steps = [it("mounts", &["pass", "leak"]), it("resizes", &["skip", "fail"])];
+    let suite = on_two_clusters(&[ordered("volume", &steps)]);
+    suite.scratch.write("known.txt", "known volume resizes\n");
+    let output = suite.output("run -f run.yaml --notes known.txt", 1);
+    assert!(output.contains("TestMain"), "{output}");
 }
 
 #[test]

@@ -125,7 +125,11 @@ pub(super) fn add_findings(
     }));
     for mut skips in skips_unchecked.into_iter().filter(|skips| is_own(&skips.target)) {
         skips.target.clone_from(&target.name);
-        merged.skips_unchecked.push(skips);
+        let mut known = merged.skips_unchecked.iter_mut();
+        match known.find(|of| of.target == skips.target && of.cluster == skips.cluster) {
+            Some(known) => known.specs += skips.specs,
+            None => merged.skips_unchecked.push(skips),
+        }
     }
     alone.retain(|tally| is_own(&tally.target));
     for tally in &mut alone {

@@ -8,6 +8,7 @@ use multibeam_images::release_of;
 use multibeam_reader::comparable;
 use multibeam_reader::plugins::{of_target, records};
 use multibeam_reader::roster::{Omissions, Roster};
+use multibeam_report::clusters::ByCluster;
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::omissions;
@@ -15,11 +16,13 @@ use multibeam_report::page::render;
 use multibeam_report::reading::{Reported, read_with_roster};
 use multibeam_results::layout::REPORT;
 use multibeam_results::triage::Triage;
-use multibeam_results::{Conclusion, TargetJson};
+use multibeam_results::{Conclusion, RunJson, TargetJson};
 
 use super::certificate::certificate;
 use super::evidence::collected;
+use crate::addons::shards::is_merged;
 use crate::addons::snapshot::SNAPSHOTS;
+use crate::addons::triage::stored;
 use crate::results::runs::conclusion::conclude;
 use crate::results::runs::paste::{RunAt, command, rerun_words};
 use crate::results::runs::read::RunResults;
@@ -76,7 +79,21 @@ pub(super) fn page(run: &Run, omissions: &[Omissions], directory: &Path) -> Stri
     let found = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };
     let conclusion =
         conclude(&found).unwrap_or_else(|_| Conclusion::new(&run.summary, Triage::default()));
-    render(run, &plugins.collect::<Vec<_>>(), &conclusion, omissions)
+    let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
+    render(run, &plugins.collect::<Vec<_>>(), &conclusion, omissions, &by_cluster)
+}
+
+/// The clusters of a merged run have not tried the skips of other jobs, so each of those counts where it was reported.
+pub(super) fn with_shared_skips(
+    mut targets: Vec<ByCluster>,
+    summary: &RunJson,
+    directory: &Path,
+) -> Vec<ByCluster> {
+    let unchecked = stored::read(directory).unwrap_or_default().skips_unchecked;
+    if !is_merged(directory) {
+        targets.iter_mut().for_each(|rows| rows.share_skips(&unchecked, summary.mode.as_ref()));
+    }
+    targets
 }
 
 /// Reads the report of a target, and the results of its plugins.

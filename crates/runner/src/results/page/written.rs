@@ -15,7 +15,7 @@ use multibeam_results::layout::RUN_JSON;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::own::reported;
+use super::own::{reported, with_shared_skips};
 use crate::results::runs::read::RunResults;
 use crate::support::files::read;
 
@@ -67,7 +67,8 @@ impl Written {
             let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
             Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
         });
-        let (causes, by_cluster) = (known.collect(), run.by_cluster());
+        let (causes, directory) = (known.collect(), page.parent().unwrap_or(&page));
+        let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
         let failures = run.targets.into_iter().map(|target| target.reported.failures);
         Self { page: Some(page), causes, failures: failures.collect(), omissions, by_cluster }
     }
@@ -82,6 +83,7 @@ impl Written {
         });
         let (failures, omissions) =
             reports.map(|(reported, omissions)| (reported.failures, omissions)).unzip();
+        let by_cluster = with_shared_skips(by_cluster, &found.summary, &found.directory);
         let summary = read(&found.directory.join(RUN_JSON), SUMMARY as usize).unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
         Self { page, causes, failures, omissions, by_cluster }
