@@ -101,7 +101,13 @@ impl<'a> Place<'a> {
     /// Whether the process could run a group once nothing else runs on its worker.
     pub(crate) fn takes_alone(self, id: GroupId) -> bool {
         let takes = || self.takes_behind(&self.run.usage(self.session), id, false);
-        self.in_service().is_ok() && matches!(takes(), Ok(()) | Err(Refusal::RunsAlone))
+        let is_there = self.in_service().is_ok() && !self.is_stalled();
+        is_there && matches!(takes(), Ok(()) | Err(Refusal::RunsAlone))
+    }
+
+    /// Whether the process may never leave its before-suite, so that nothing is to wait for it.
+    fn is_stalled(self) -> bool {
+        self.session.has_stalled && !self.process.has_asked()
     }
 
     fn takes_behind(self, usage: &Usage<'_>, id: GroupId, is_queued: bool) -> Result<(), Refusal> {
@@ -128,9 +134,9 @@ impl<'a> Place<'a> {
 
     /// Whether the others can leave any group of the pool to the process.
     pub(crate) fn takes_any(self) -> bool {
-        let Self { run, session, process } = self;
-        run.target(session.target).is_some_and(|target| target.table.takes_any(session.cluster))
-            && (!session.has_stalled || process.has_asked())
+        let target = self.run.target(self.session.target);
+        target.is_some_and(|target| target.table.takes_any(self.session.cluster))
+            && !self.is_stalled()
     }
 
     /// Whether the process has nothing to do, and is released as soon as no group can come its way.

@@ -176,6 +176,21 @@ fn a_stalled_before_suite_is_interrupted_and_has_the_time_of_a_stop() {
 }
 
 #[test]
+fn a_last_attempt_does_not_wait_for_a_stalled_before_suite() {
+    let mut rig = clusters(2, &[], vec![parallel(0, 9), parallel(1, 5)]);
+    rig.goes_serial("s1p1");
+    rig.runs("s1p1", "g0#1", Passed);
+    rig.wait(20);
+    for (id, attempt) in [("s1p1", "g1#1"), ("s3p1", "g1#2")] {
+        rig.ask(id);
+        rig.started(id, attempt);
+        rig.died(id);
+    }
+    rig.ask("s4p1");
+    assert_eq!(rig.given("s4p1"), "g1#3");
+}
+
+#[test]
 fn a_process_that_waits_for_the_reports_of_another_cluster_is_not_late() {
     let mut rig = clusters(2, &[], vec![parallel(0, 600), parallel(1, 5)]);
     rig.goes_serial("s1p1");
