@@ -153,7 +153,7 @@ fn merge_with(
         let (mut best, unfinished) =
             (known.best_reports(), unfinished(known, record, shows_provisional));
         let is_incomplete = record.end.as_ref().is_some_and(|end| end.verdict > Verdict::Failed);
-        let unanswered = run.unanswered_loss(known).filter(|_| is_incomplete);
+        let unanswered = is_incomplete.then(|| run.unanswered_loss(known)).flatten();
         let mut cut = BTreeSet::new();
         if let Some((attempt, _)) = unanswered {
             cut = cut_short(known, attempt, &group.selected, &mut best);

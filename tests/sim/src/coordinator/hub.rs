@@ -10,7 +10,7 @@ use multibeam_model::command::{Change, Command, Decision, Refusal};
 use multibeam_model::event::{Phase, What};
 use multibeam_model::link::{ProcessNews, ProcessOrder};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
-use multibeam_model::record::RunRecord;
+use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, Timestamp, WorkerId};
 use multibeam_sched::{Input, Notice, Output, Scheduler};
 
@@ -184,8 +184,8 @@ impl World {
         let refused = std::mem::take(&mut run.refused);
         for (AttemptId { target, group, .. }, why) in &refused {
             let known = record.group(*target, *group).filter(|_| *why == Refusal::GroupDone);
-            for known in known.iter().flat_map(|group| &group.attempts).filter(|of| of.is_result())
-            {
+            let attempts = known.iter().flat_map(|group| &group.attempts);
+            for known in attempts.filter(|of| of.state == AttemptState::Sealed) {
                 sealed.insert(AttemptId { target: *target, group: *group, number: known.number });
             }
         }

@@ -89,8 +89,8 @@ pub(super) fn with_shared_skips(
     summary: &RunJson,
     directory: &Path,
 ) -> Vec<ByCluster> {
-    let unchecked = stored::read(directory).unwrap_or_default().skips_unchecked;
-    if !is_merged(directory) {
+    if !targets.is_empty() && !is_merged(directory) {
+        let unchecked = stored::read(directory).unwrap_or_default().skips_unchecked;
         targets.iter_mut().for_each(|rows| rows.share_skips(&unchecked, summary.mode.as_ref()));
     }
     targets
