@@ -27,7 +27,8 @@
 //! | A process is in one stage at a time, whoever started it. | `state::process` |
 //! | No process 1 starts, and no target ends, while the ledger may have results that nobody confirmed. | `state::unconfirmed` |
 //! | The parallel groups of a target are in one pool, open to all its clusters, by priority and then longest first. A busy process has one queued only if that delays nothing. | `policy::assignment` |
-//! | Groups without a known duration begin in the order of what their containers have taken so far. | `state::guesses` |
+//! | A pass looks at kinds of groups, and not at each one. | `state::pool` |
+//! | Groups without a known duration begin in the order of what their containers have taken so far. | `state::pool` |
 //! | All clusters of a target finish at about the same time. | `policy::horizon` |
 //! | A queued group is taken back if another process can begin it earlier. | `policy::take_back` |
 //! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency`, `policy::limit` |
@@ -74,6 +75,8 @@ pub use messages::{Input, Order, Output};
 use policy::availability::table::Table;
 pub use policy::limit::Bounds;
 pub use state::pace::Paces;
+#[doc(hidden)]
+pub use state::pool::VISITS;
 pub use state::recovered::{
     Recovered, RecoveredGroup, RecoveredSession, RecoveredTarget, Takeover,
 };
@@ -124,16 +127,16 @@ impl Scheduler {
     /// [`Input::TargetPrepared`].
     pub fn set_turns(&mut self, target: TargetId, turns: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared(target) {
-            target.turns = state::turns::Turns::new(turns);
+            target.pool.turns = turns;
         }
     }
 
     /// Numbers the containers of a target's parallel groups, which decide the order of those with
-    /// equal guesses (`state::guesses`). This has no effect after [`Input::TargetPrepared`].
+    /// equal guesses (`state::pool`). This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared(target) {
-            target.guessed = state::guesses::Guesses::new(containers);
+            target.pool.set_containers(containers);
         }
     }
 
@@ -284,10 +287,10 @@ impl Scheduler {
         self.run.cancelled.is_some()
     }
 
-    /// Defers full passes until after this much routine news of processes, or this much time, as if there were many
-    /// processes: for simulations, whose worlds are small.
+    /// Defers full passes until after this much routine news of processes, or this much time, or more if there are
+    /// many processes. For simulations.
     pub fn defer_full_passes(&mut self, news: usize, delay: Duration) {
-        self.run.passes.defer(news, delay);
+        self.run.passes.least = (news, delay);
     }
 
     /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or later news.

@@ -48,8 +48,6 @@ pub(crate) const STOP_MARGIN: Duration = Duration::from_secs(30);
 
 /// How long a decision to wait holds if nothing else happens. What is waited for may be late.
 pub(crate) const RECONSIDER: Duration = Duration::from_secs(5);
-/// How many waiting groups are searched for a CPU-bound one, so that a large pool does not slow each assignment.
-pub(crate) const MAX_SEARCHED: usize = 256;
 /// A process that has not asked for a group for this long is not planned with. It may never ask.
 pub(crate) const SLOW_START: Duration = Duration::from_secs(120);
 /// What taking a queued group back must gain: more than the messages and two commits take.

@@ -120,7 +120,7 @@ impl Scheduler {
     #[doc(hidden)]
     pub fn backlog(&self, target: TargetId) -> impl Iterator<Item = (Duration, f64)> {
         self.run.target(target).into_iter().flat_map(|state| {
-            state.pool.iter().map(|(time, group)| (time.0, state.hints.weight(*group)))
+            state.pool.ranks().map(|rank| (rank.expected.0, state.hints.weight(rank.id)))
         })
     }
 
@@ -132,7 +132,9 @@ impl Scheduler {
             self.run.processes_of(target).filter(|(_, process)| !process.is_told_alone());
         let running = processes.flat_map(|(_, process)| process.running());
         let left = running.map(|group| group.expected.saturating_sub(now.since(group.since)));
-        left.chain(self.backlog(target).take(1).map(|(time, _)| time)).max().unwrap_or_default()
+        left.chain(self.run.target(target).map(|state| state.pool.longest()))
+            .max()
+            .unwrap_or_default()
     }
 
     /// Whether the load that `processes: auto` allows on a cluster of a target is nearly used up.
@@ -144,6 +146,14 @@ impl Scheduler {
             .filter(|session| session.serving() > 0)
             .map(|session| self.run.usage(session))
             .any(|usage| usage.weight() > 0.0 && !usage.is_light())
+    }
+
+    /// Whether a cluster, or another one on its host, is overloaded.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_overloaded(&self, id: ClusterId) -> bool {
+        let others = self.run.neighbors(id).map(|(_, cluster)| cluster);
+        others.chain(self.run.clusters.get(&id)).any(|cluster| cluster.is_overloaded)
     }
 
     /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.

@@ -35,7 +35,7 @@ impl Run {
         let mut waiting = target.pool_for(session.cluster);
         // Groups that process 1 cannot run may be waiting for its slot.
         session.only_first()
-            && waiting.all(|group| group.plan.takes_cluster() || group.plan.avoid_first)
+            && waiting.all(|(group, _)| group.plan.takes_cluster() || group.plan.avoid_first)
     }
 
     /// Whether a disruptive group, serial or not, is in progress on a cluster.

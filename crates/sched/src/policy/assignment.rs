@@ -24,11 +24,13 @@ use std::time::Duration;
 
 use multibeam_model::{GroupId, ProcessId, TargetId, WorkerId};
 
+use super::availability::Refusal;
+use crate::state::group::Kind;
 use crate::state::horizon::Horizon;
+use crate::state::pool::Rank;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::MAX_SEARCHED;
 
 /// What to do with a group that has to run alone.
 pub(crate) enum Alone {
@@ -39,20 +41,24 @@ pub(crate) enum Alone {
 }
 
 impl Run {
-    /// The group to assign to a process now.
-    pub(crate) fn next_group(&self, id: ProcessId, horizon: &Horizon) -> Option<GroupId> {
-        let session = self.sessions.get(&id.session)?;
-        let process = self.process(id)?;
-        let target = self.target(session.target)?;
+    /// The group to assign to a process now. Without one, why the process may have none at all, if that is so.
+    pub(crate) fn next_group(
+        &self,
+        id: ProcessId,
+        horizon: &Horizon,
+    ) -> Result<GroupId, Option<Refusal>> {
+        let (session, process) =
+            self.sessions.get(&id.session).zip(self.process(id)).ok_or(None)?;
+        let target = &self.targets[&session.target];
         let is_busy = !process.running().is_empty();
         // With more than one process another one could begin it earlier.
         let is_overdue =
             || horizon.processes > 1 && process.running().iter().any(|run| self.is_overdue(run));
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
-            return None;
+            return Err(None);
         }
         let place = self.place(session, process);
-        let usage = place.open().ok()?;
+        let usage = place.open()?;
         // Everything in the horizon counts from when it was found.
         let now = horizon.age(self.now).div_f64(target.pace());
         let load = now + self.load(process);
@@ -61,34 +67,37 @@ impl Run {
         } else {
             Duration::MAX
         };
-        let suits = |group: &GroupId| place.takes(&usage, *group).is_ok();
-        let group = target.waiting_up_to(longest).find(suits)?;
-        let expected = self.group(session.target, group)?.plan.expected;
-        let group = target.guessed.instead_of(group, expected, suits).unwrap_or(group);
-        let left = horizon.longest_group(session.id, load);
-        let is_short = expected < left / 2;
+        let fitting = target
+            .pool
+            .batches()
+            .filter(|(_, batch)| place.takes_kind(&usage, target.sample(batch), is_busy).is_ok());
+        let fitting = Vec::from_iter(fitting);
+        let is_free = |rank: &Rank| place.takes_single(rank.id).is_ok();
+        let first = |most: Duration, is_wanted: fn(&Kind) -> bool| {
+            let wanted = fitting.iter().filter(|(kind, _)| is_wanted(kind));
+            wanted.filter_map(|(_, batch)| batch.up_to(most).find(is_free)).min()
+        };
+        let mut group = first(longest, |_| true).ok_or(None)?;
+        let (expected, left) = (group.expected.0, horizon.longest_group(session.id, load));
         let can_wait = || expected < left.max(self.busy_time(session.target, session.cluster)) / 4;
-        let group = if usage.is_light() && can_wait() {
-            let mut shorter = target.waiting_up_to(expected).take(MAX_SEARCHED);
-            shorter.find(|id| target.hints.weight(*id) >= 1.0 && suits(id)).unwrap_or(group)
-        } else {
-            group
-        };
-        let mut guessed = target.guessed.up_to(longest).take_while(|_| is_short);
-        let group = match guessed.find(suits) {
+        if usage.is_light() && can_wait() {
+            group = first(expected, |kind| !kind.is_light).unwrap_or(group);
+        }
+        match first(longest, |kind| kind.is_guessed).filter(|_| expected < left / 2) {
             // It would wait behind what runs, and nothing else may overtake it.
-            Some(guessed) if is_busy && guessed != group => return None,
-            found => found.unwrap_or(group),
-        };
-        let group = target.turns.before(group, longest, suits).unwrap_or(group);
+            Some(guessed) if is_busy && guessed != group => return Err(None),
+            found => group = found.unwrap_or(group),
+        }
+        let turn = target.pool.turn_of(group.id);
+        let earlier = fitting.iter().filter_map(|(_, of)| of.before_turn(turn, longest, is_free));
+        let group = earlier.min().map_or(group, |(_, rank)| rank);
         // If the longest is too long to be queued, no other one is: a shorter one would overtake it, and long
         // groups are to begin early.
         let may_queue = || {
-            let time = self.group(session.target, group).map_or(Duration::MAX, |g| g.plan.expected);
-            let is_in_turn = target.turns.is_last(group) || horizon.processes == 1;
-            time <= horizon.longest_prefetch(session.id, load) && is_in_turn
+            let is_in_turn = target.pool.is_last_turn(group.id) || horizon.processes == 1;
+            group.expected.0 <= horizon.longest_prefetch(session.id, load) && is_in_turn
         };
-        (!is_busy || may_queue()).then_some(group)
+        (!is_busy || may_queue()).then_some(group.id).ok_or(None)
     }
 
     // === groups that run alone ===
@@ -130,7 +139,7 @@ impl Run {
     pub(crate) fn stale_reservations(&self, target: TargetId) -> Vec<WorkerId> {
         let is_stale = |id: &WorkerId, group: GroupId| {
             let state = self.target(target);
-            let waits = state.is_some_and(|state| state.is_open() && state.has_waiting(group));
+            let waits = state.is_some_and(|state| state.is_open() && state.pool.contains(group));
             let mut here = self.processes_of(target).filter(|(_, process)| process.worker == *id);
             !waits
                 || !here.any(|(session, process)| self.place(session, process).takes_alone(group))

@@ -9,9 +9,11 @@ use multibeam_model::{ClusterId, GroupId, TargetId};
 
 use super::concurrency::Usage;
 use crate::state::cluster::Worker;
+use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
+use crate::state::target::Target;
 
 /// Why a process does not get a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,23 +86,26 @@ impl<'a> Place<'a> {
     }
 
     /// Whether the process may get a group once nothing is in the way.
-    pub(crate) fn fits(self, id: GroupId) -> Result<(), Refusal> {
-        let target = self.run.target(self.session.target).ok_or(Refusal::ClusterOut)?;
-        let plan = &target.groups.get(&id).ok_or(Refusal::WrongProcess)?.plan;
+    pub(crate) fn fits(self, group: &Group) -> Result<(), Refusal> {
         let is_first = self.process.id.number.is_first();
-        let is_wrong = if is_first { plan.avoid_first } else { plan.takes_cluster() };
+        let is_wrong = if is_first { group.plan.avoid_first } else { group.plan.takes_cluster() };
         refuse_if(is_wrong, Refusal::WrongProcess)?;
-        target.admits(id, self.session.cluster)
+        self.target().admits(group, self.session.cluster)
     }
 
-    /// Whether an [open](Self::open) process may be assigned a group now.
+    fn target(self) -> &'a Target {
+        &self.run.targets[&self.session.target]
+    }
+
+    /// Whether an [open](Self::open) process that runs nothing may be assigned a group now.
     pub(crate) fn takes(self, usage: &Usage<'_>, id: GroupId) -> Result<(), Refusal> {
-        self.takes_behind(usage, id, !self.process.running().is_empty())
+        self.takes_kind(usage, &self.target().groups[&id], false)?;
+        self.takes_single(id)
     }
 
     /// Whether the process could run a group once nothing else runs on its worker.
     pub(crate) fn takes_alone(self, id: GroupId) -> bool {
-        let takes = || self.takes_behind(&self.run.usage(self.session), id, false);
+        let takes = || self.takes(&self.run.usage(self.session), id);
         let is_there = self.in_service().is_ok() && !self.is_stalled();
         is_there && matches!(takes(), Ok(()) | Err(Refusal::RunsAlone))
     }
@@ -110,33 +115,33 @@ impl<'a> Place<'a> {
         self.session.has_stalled && !self.process.has_asked()
     }
 
-    fn takes_behind(self, usage: &Usage<'_>, id: GroupId, is_queued: bool) -> Result<(), Refusal> {
-        let Self { run, session, .. } = self;
-        self.fits(id)?;
-        let group = run.group(session.target, id).ok_or(Refusal::WrongProcess)?;
-        let cluster = run.clusters.get(&session.cluster).ok_or(Refusal::ClusterOut)?;
-        let target = &run.targets[&session.target];
+    /// The part of [`Self::takes`] that is the same for all groups of a kind.
+    pub(crate) fn takes_kind(self, usage: &Usage, of: &Group, queued: bool) -> Result<(), Refusal> {
+        let (Self { run, session, .. }, target) = (self, self.target());
+        self.fits(of)?;
         // What was tried elsewhere may have nowhere else to go.
         let is_throttled = target.table.throttle(session.cluster).is_some_and(|next_trial| {
             run.now < next_trial || !session.processes.values().all(Process::is_empty)
         });
-        refuse_if(is_throttled && !group.was_tried(), Refusal::Throttled)?;
-        let is_unstarted =
-            |id: &GroupId| target.groups[id].live.is_empty() && self.fits(*id).is_ok();
-        let is_second = group.offer.is_some() && !group.live.is_empty();
-        let has_other = || is_queued || target.pool.iter().any(|(_, id)| is_unstarted(id));
+        refuse_if(is_throttled && !of.was_tried(), Refusal::Throttled)?;
+        let is_unstarted = |of: &Group| of.live.is_empty() && self.fits(of).is_ok();
+        let is_second = of.offer.is_some() && !of.live.is_empty();
+        let has_other = || queued || target.samples().any(is_unstarted);
         refuse_if(is_second && has_other(), Refusal::RunsElsewhere)?;
-        refuse_if(cluster.blocks(session.target, id), Refusal::CleaningUp)?;
-        refuse_if(!usage.admits(&group.plan, is_queued), Refusal::Limit)?;
-        refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Refusal::NotLast)?;
-        refuse_if(group.runs_alone(run.limits.attempts), Refusal::RunsAlone)
+        refuse_if(!usage.admits(&of.plan, queued), Refusal::Limit)?;
+        refuse_if(of.plan.takes_cluster() && !run.may_disrupt(session), Refusal::NotLast)
+    }
+
+    /// The rest of [`Self::takes`].
+    pub(crate) fn takes_single(self, id: GroupId) -> Result<(), Refusal> {
+        let Self { run, session, .. } = self;
+        refuse_if(run.clusters[&session.cluster].blocks(session.target, id), Refusal::CleaningUp)?;
+        refuse_if(self.target().groups[&id].runs_alone(run.limits.attempts), Refusal::RunsAlone)
     }
 
     /// Whether the others can leave any group of the pool to the process.
     pub(crate) fn takes_any(self) -> bool {
-        let target = self.run.target(self.session.target);
-        target.is_some_and(|target| target.table.takes_any(self.session.cluster))
-            && !self.is_stalled()
+        self.target().table.takes_any(self.session.cluster) && !self.is_stalled()
     }
 
     /// Whether the process has nothing to do, and is released as soon as no group can come its way.
@@ -163,12 +168,10 @@ impl<'a> Place<'a> {
         {
             return false;
         }
-        let may_come = |group: GroupId| {
-            self.fits(group).is_ok()
-                && (reserved == Some((target, group)) || !run.is_reserved(target, group))
-        };
+        let may_come = |group| reserved == Some((target, group)) || !run.is_reserved(target, group);
         run.target(target).filter(|state| state.is_open()).is_some_and(|state| {
-            state.pool.iter().any(|(_, group)| may_come(*group))
+            let mut batches = state.batches(&state.pool);
+            batches.any(|(of, batch)| self.fits(of).is_ok() && batch.ids().any(may_come))
                 || run.may_get_back(session, process)
         })
     }

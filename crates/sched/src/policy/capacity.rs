@@ -10,6 +10,7 @@ use multibeam_model::plan::GroupPlan;
 use multibeam_model::{ClusterId, GroupId, ProcessNumber, SessionId, TargetId, WorkerId};
 
 use crate::state::cluster::Worker;
+use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::{Number, Session};
@@ -72,7 +73,7 @@ impl Run {
             }
         });
         let slots = slots.fold(0, u32::saturating_add);
-        let groups = u32::try_from(target.groups.len() - target.serial.len()).unwrap_or(u32::MAX);
+        let groups = u32::try_from(target.parallel_groups).unwrap_or(u32::MAX);
         let allowed = self.limits.concurrency.per_cluster.unwrap_or(u32::MAX);
         slots.max(cluster.expected_slots).min(groups).min(allowed)
     }
@@ -149,8 +150,7 @@ impl Run {
             return 0;
         }
         // Otherwise two clusters could each leave such a group to a process 1 of the other, for ever.
-        let mut waiting = state.pool.iter().filter_map(|(_, group)| state.groups.get(group));
-        let avoids_first = waiting.all(|group| group.plan.avoid_first);
+        let avoids_first = state.samples().all(|group| group.plan.avoid_first);
         let claims = |session: &Session, process: &Process| {
             let place = self.place(session, process);
             place.in_service().is_ok()
@@ -158,26 +158,25 @@ impl Run {
                 && (session.cluster == id
                     || place.takes_any() && !(avoids_first && process.id.number.is_first()))
         };
-        let claims =
-            self.processes_of(target).filter(|(session, process)| claims(session, process));
-        let (own, others): (Vec<_>, Vec<_>) =
-            claims.partition(|(session, _)| session.cluster == id);
-        let reserved: BTreeSet<GroupId> = self
-            .workers
-            .values()
-            .filter_map(|worker| worker.reserved)
-            .filter_map(|(of, group)| (of == target).then_some(group))
-            .collect();
-        // More processes than there are slots are of no use, so no more groups need to be counted.
-        let slots = self.workers.values().map(|worker| worker.slots as usize).sum::<usize>() + 1;
-        let (offers, ordinary): (Vec<_>, Vec<_>) = state
-            .pool_for(id)
-            .filter(|of| !cluster.blocks(target, of.plan.id) && !reserved.contains(&of.plan.id))
-            .filter(|group| counts(&group.plan))
-            .take(own.len() + others.len() + slots)
-            .partition(|group| group.offer.is_some());
+        let (mut own, mut others) = (0, 0);
+        for (session, _) in self.processes_of(target).filter(|(of, process)| claims(of, process)) {
+            *if session.cluster == id { &mut own } else { &mut others } += 1;
+        }
+        // Only a group that was lost has a reservation.
+        let reserved = state.retries.iter().copied().filter(|of| self.is_reserved(target, *of));
+        let cleaning = cluster.cleaning.values().flat_map(|job| &job.groups);
+        let blocked = cleaning.filter(|(of, _)| *of == target).map(|(_, group)| *group);
+        let held = BTreeSet::from_iter(reserved.chain(blocked));
+        let waiting = |is_offer: bool| {
+            let is_meant = |of: &Group| of.offer.is_some() == is_offer && counts(&of.plan);
+            let batches = state.pool_for(id).filter(|(sample, _)| is_meant(sample));
+            let held =
+                held.iter().filter(|of| state.pool.contains(**of)).map(|of| &state.groups[of]);
+            let held = held.filter(|of| is_meant(of) && state.admits(of, id).is_ok()).count();
+            batches.map(|(_, batch)| batch.len()).sum::<usize>() - held
+        };
         // An offer still waits for this cluster when another one has taken it.
-        (ordinary.len().saturating_sub(others.len()) + offers.len()).saturating_sub(own.len())
+        (waiting(false).saturating_sub(others) + waiting(true)).saturating_sub(own)
     }
 
     /// Whether a worker is reserved for a group.

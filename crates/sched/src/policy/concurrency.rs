@@ -47,6 +47,8 @@ struct Weights<'a> {
     limit: f64,
     all: f64,
     heavy: f64,
+    /// The part of `heavy` that is not overdue.
+    on_time: f64,
 }
 
 // === impl Usage ===
@@ -113,6 +115,12 @@ impl Usage<'_> {
         }
     }
 
+    /// What [`Run::weights_beside`] adds up.
+    pub(crate) fn for_others(&self) -> (f64, f64) {
+        let weights = self.weights.as_ref();
+        weights.map_or((0.0, 0.0), |sum| (sum.all.min(sum.limit), sum.on_time))
+    }
+
     /// The weight of all groups.
     pub(crate) fn weight(&self) -> f64 {
         self.weights.as_ref().map_or(0.0, |sum| sum.all)
@@ -134,8 +142,9 @@ impl Run {
     /// Limits the usage of a session to what the other clusters on its host leave.
     fn on_host<'a>(&self, session: &Session, mut usage: Usage<'a>) -> Usage<'a> {
         if let Some(weights) = &mut usage.weights {
-            weights.limit = weights.limit.min(self.allowance(session.cluster));
-            weights.heavy += self.heavy_beside(session.cluster);
+            let (all, heavy) = self.weights_beside(session.cluster);
+            weights.limit = weights.limit.min(self.allowance(session.cluster, all));
+            weights.heavy += heavy;
         }
         usage
     }
@@ -171,6 +180,7 @@ impl Run {
                 limit: limit.into(),
                 all: 0.0,
                 heavy: 0.0,
+                on_time: 0.0,
             });
             usage.most_busy = bounds.specs;
         } else if concurrency.adaptive {
@@ -180,17 +190,18 @@ impl Run {
             return usage;
         }
         for process in session.processes.values() {
-            let before = usage.weight();
+            let before = usage.weights.as_ref().map(|sum| (sum.all, sum.heavy));
             let running = process.running().iter().map(|running| running.attempt);
             let attempts = running.chain(process.queued()).chain(process.inherited_attempts());
             if !process.is_empty() {
                 usage.add(attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)));
             }
-            if let Some(weights) = &mut usage.weights
-                && ramps_up
-                && self.new_until(process).is_some()
-            {
-                weights.all = weights.all.max(before + 1.0);
+            let Some((sum, (all, heavy))) = usage.weights.as_mut().zip(before) else { continue };
+            if ramps_up && self.new_until(process).is_some() {
+                sum.all = sum.all.max(all + 1.0);
+            }
+            if sum.heavy > heavy && !process.running().iter().any(|run| self.is_overdue(run)) {
+                sum.on_time += sum.heavy - heavy;
             }
         }
         usage

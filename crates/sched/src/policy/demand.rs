@@ -6,10 +6,10 @@
 //!
 //! A start costs seconds of CPU time, so an idle process stays while groups wait, unless memory is short.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::horizon::keep_busiest;
-use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -26,16 +26,21 @@ impl Run {
         let serving = || session.processes.values().filter(|process| process.serves());
         let starting = serving().filter(|process| !process.has_asked()).count();
         let free = serving().filter(|process| process.is_empty()).count();
-        let most = wave.saturating_sub(starting).min(self.lacking(session));
+        let (mut usage, mut admitted) = (self.usage(session), 0);
+        let most =
+            if usage.is_full() { 0 } else { self.lacking(session, wave.saturating_sub(starting)) };
         if most == 0 {
             return Some(0);
         }
-        let (mut usage, mut admitted) = (self.usage(session), 0);
-        for Group { plan, .. } in target.pool_for(session.cluster) {
+        let batches =
+            target.pool_for(session.cluster).filter(|(of, _)| !cluster.is_taken_by(&of.plan));
+        let firsts = batches.flat_map(|(_, batch)| batch.up_to(Duration::MAX).take(free + most));
+        for rank in BTreeSet::from_iter(firsts) {
+            let plan = &target.groups[&rank.id].plan;
             if usage.is_full() || admitted == free + most {
                 break;
             }
-            if !cluster.is_taken_by(plan) && usage.admits(plan, false) {
+            if usage.admits(plan, false) {
                 usage.add([plan].into_iter());
                 admitted += 1;
             }
@@ -44,8 +49,8 @@ impl Run {
     }
 
     /// How many more processes a target needs to be done with its other groups before the longest one, or as soon as
-    /// a shared host allows.
-    fn lacking(&self, session: &Session) -> usize {
+    /// a shared host allows. At most `most`.
+    fn lacking(&self, session: &Session, most: usize) -> usize {
         let id = session.target;
         let Some(target) = self.target(id) else { return 0 };
         let mut loads = Vec::new();
@@ -63,28 +68,31 @@ impl Run {
             }
             loads.extend(here);
         }
-        let longest = loads.iter().copied().fold(target.longest_waiting(), Duration::max);
+        let longest = loads.iter().copied().fold(target.pool.longest(), Duration::max);
         // Only one cluster has to wait for the longest. The others can begin their serial groups.
-        let clusters = if target.serial.is_empty() { 1 } else { target.clusters.len().max(1) };
+        let has_serial = target.parallel_groups < target.groups.len();
+        let clusters = if has_serial { target.clusters.len().max(1) } else { 1 };
         let busy = self.busy_time(id, session.cluster);
         let goal =
             longest.div_f64(clusters as f64).max(busy).mul_f64(GOAL_PART).max(MIN_PROCESS_GAIN);
         // A group needs one process, however long it is. So may each of unknown length.
-        let long = target.pool.iter().map(|(time, _)| time.0).take_while(|time| *time > goal);
-        let waiting = target.pool_time.saturating_sub(long.map(|time| time - goal).sum());
+        let long = target.pool.batches().flat_map(|(_, batch)| {
+            batch.up_to(Duration::MAX).map(|rank| rank.expected.0).take_while(|time| *time > goal)
+        });
+        let long = long.take(loads.len() + most);
+        let waiting = target.pool.time().saturating_sub(long.map(|time| time - goal).sum());
         let work = waiting + loads.iter().map(|load| goal.min(*load)).sum::<Duration>();
         let needed = (work.div_duration_f64(goal).ceil() as usize).max(1);
-        (needed + target.guessed.len()).saturating_sub(loads.len())
+        (needed + target.pool.count(|kind| kind.is_guessed)).saturating_sub(loads.len()).min(most)
     }
 
     /// Whether a process should end as soon as it has nothing to do, because its worker is short of memory.
     pub(crate) fn is_too_many(&self, session: &Session, process: &Process) -> bool {
         let Some(load) = self.loads.get(&process.worker) else { return false };
-        let here = session
-            .processes
-            .values()
-            .filter(|peer| peer.worker == process.worker && peer.serves());
         // One more is put up with, or each swing of the reading would end a process and start another.
-        !process.id.number.is_first() && here.count() > load.processes as usize + 1
+        let most = load.processes as usize + 1;
+        let here =
+            session.processes.values().filter(|of| of.worker == process.worker && of.serves());
+        !process.id.number.is_first() && session.processes.len() > most && here.count() > most
     }
 }

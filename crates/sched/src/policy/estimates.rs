@@ -48,7 +48,6 @@ impl Run {
 
     /// How long the serial share of a session should take.
     pub(crate) fn serial_load(&self, session: &Session) -> Duration {
-        let open = self.serial_groups_left(session).into_iter();
-        open.filter_map(|group| self.group(session.target, group)).map(|g| g.plan.expected).sum()
+        self.share_left(session).map(|(_, batch)| batch.time).sum()
     }
 }

@@ -82,9 +82,9 @@ impl Run {
             let free = here.iter().filter(|(_, any)| *any).map(|(finish, _)| *finish).min();
             horizon.free.extend(free.map(|free| (session.id, free)));
         }
-        horizon.level = water_level(heights, state.pool_time);
+        horizon.level = water_level(heights, state.pool.time());
         let first = horizon.free.values().min().copied().unwrap_or_default();
-        horizon.end = horizon.level.max(first + state.longest_waiting());
+        horizon.end = horizon.level.max(first + state.pool.longest());
         horizon
     }
 
@@ -112,8 +112,8 @@ impl Run {
         processes
             .all(|process| process.is_empty() && (process.wants_group() || process.is_released()))
             && horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
-            && state.waiting_up_to(longest).next().is_none()
-            && !self.serial_groups_left(session).is_empty()
+            && state.pool.batches().all(|(_, batch)| batch.up_to(longest).next().is_none())
+            && self.has_share_left(session)
     }
 
     /// The sessions that have left a pool and have to work on it again: their serial share is done, or nobody
@@ -127,8 +127,7 @@ impl Run {
             })
         };
         let sessions = self.sessions.values().filter(|session| session.left_pool);
-        let back =
-            sessions.filter(|other| self.serial_groups_left(other).is_empty() || !has_help(other));
+        let back = sessions.filter(|other| !self.has_share_left(other) || !has_help(other));
         back.map(|session| session.id).collect()
     }
 }

@@ -18,7 +18,7 @@ use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{HEAVY, MIN_BUSY, RAMP_UP_TIME};
+use crate::tuning::{MIN_BUSY, RAMP_UP_TIME};
 
 impl Run {
     /// The other clusters on the host of a cluster.
@@ -49,26 +49,12 @@ impl Run {
         clusters.filter_map(|id| self.clusters.get(&id)?.auto_limit()).max().unwrap_or(1).into()
     }
 
-    /// The weight that runs on the other clusters of a host. Specs that hang on a sick cluster use no CPU, so each
-    /// counts only up to its limit.
-    pub(crate) fn weight_beside(&self, id: ClusterId) -> f64 {
-        let weight = |session: &Session| {
-            let limit = self.clusters.get(&session.cluster)?.auto_limit()?;
-            Some(self.own_usage(session).weight().min(limit.into()))
-        };
-        self.neighbor_sessions(id).filter_map(weight).sum()
-    }
-
-    /// The weight of the heavy groups on the other clusters of a host. One that is overdue may hang, and does not count.
-    pub(crate) fn heavy_beside(&self, id: ClusterId) -> f64 {
-        let processes = self.neighbor_sessions(id).flat_map(|session| session.processes.values());
-        let attempts = processes.flat_map(|process| {
-            let on_time = process.running().iter().filter(|running| !self.is_overdue(running));
-            on_time.map(|running| running.attempt).chain(process.queued())
-        });
+    /// The weight that runs on the other clusters of a host, and that of their heavy groups. Specs that hang on a sick
+    /// cluster use no CPU. So each cluster counts only up to its limit, and an overdue group is not heavy.
+    pub(crate) fn weights_beside(&self, id: ClusterId) -> (f64, f64) {
         let weights =
-            attempts.filter_map(|id| Some(self.target(id.target)?.hints.weight(id.group)));
-        weights.filter(|weight| *weight >= HEAVY).sum()
+            self.neighbor_sessions(id).map(|session| self.own_usage(session).for_others());
+        weights.fold((0.0, 0.0), |sum, own| (sum.0 + own.0, sum.1 + own.1))
     }
 
     pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
@@ -92,10 +78,10 @@ impl Run {
         Some(since + RAMP_UP_TIME).filter(|until| *until > self.now)
     }
 
-    /// The weight that the other clusters of a host leave to this one.
-    pub(crate) fn allowance(&self, id: ClusterId) -> f64 {
+    /// The weight that the other clusters of a host leave to this one, if they run `beside`.
+    pub(crate) fn allowance(&self, id: ClusterId, beside: f64) -> f64 {
         let (budget, clusters) = (self.budget(id), self.neighbors(id).count() + 1);
-        (budget - self.weight_beside(id)).max(budget / clusters as f64)
+        (budget - beside).max(budget / clusters as f64)
     }
 
     /// How many clusters of a host may start processes, including this one.
@@ -118,7 +104,7 @@ impl Run {
         let is_here = |of: &&ClusterId| **of == id || self.neighbors(id).any(|(n, _)| n == **of);
         let work = self.targets.iter().filter(|(of, _)| runs_here(**of)).map(|(_, state)| {
             let here = state.clusters.iter().filter(is_here).count();
-            state.pool_work.mul_f64(here as f64 / state.clusters.len().max(1) as f64)
+            state.pool.work.mul_f64(here as f64 / state.clusters.len().max(1) as f64)
         });
         work.sum::<Duration>().div_f64(self.budget(id))
     }
@@ -127,7 +113,7 @@ impl Run {
     pub(crate) fn host_bound(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
         let (state, busy) = (self.target(target)?, self.busy_time(target, id));
         let is_shared = self.neighbors(id).any(|(other, _)| state.clusters.contains(&other));
-        (is_shared && busy > state.longest_waiting().max(MIN_BUSY)).then_some(busy)
+        (is_shared && busy > state.pool.longest().max(MIN_BUSY)).then_some(busy)
     }
 
     /// Whether a new session should begin with its serial groups, because others keep its host busy.
@@ -138,6 +124,6 @@ impl Run {
         let working =
             self.neighbor_sessions(id).filter(|s| s.target == target && self.is_working(s));
         let processes = working.map(|session| self.slots_for(target, session.cluster)).sum();
-        !state.has_offer_for(id) && state.pool_time <= busy.saturating_mul(processes)
+        !state.has_offer_for(id) && state.pool.time() <= busy.saturating_mul(processes)
     }
 }

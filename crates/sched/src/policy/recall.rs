@@ -9,10 +9,10 @@
 use std::time::Duration;
 
 use multibeam_model::event::Phase;
-use multibeam_model::plan::GroupPlan;
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::division::longest_share;
+use crate::state::pool::Rank;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -56,26 +56,30 @@ impl Run {
     fn saving(&self, session: &Session, more: u32) -> Option<Duration> {
         let first = session.first().filter(|first| can_be_recalled(session, first))?;
         let target = self.target(session.target)?;
-        let waiting: Vec<&GroupPlan> = first
-            .waiting_serial()
-            .filter(|attempt| !target.tried.contains(&attempt.group))
-            .filter_map(|attempt| self.group(attempt.target, attempt.group))
-            .map(|group| &group.plan)
-            .collect();
+        let untried = || self.share_left(session).filter(|(sample, _)| !sample.was_tried());
         let start_up = session.start_up.unwrap_or(ASSUMED_START_UP);
+        let worth = |saved: Duration| {
+            let saved = saved.mul_f64(session.pace.of_serial(start_up));
+            (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
+        };
+        // No share is shorter than an even one, or than the longest group that waits.
+        let all: Duration = untried().map(|(_, batch)| batch.time).sum();
+        let waits = |rank: &Rank| !first.runs(rank.id);
+        let longest =
+            untried().filter_map(|(_, batch)| batch.up_to(Duration::MAX).find(waits)).min();
+        worth(all - longest?.expected.0.max(all / (more + 1)))?;
+        let waiting = first.waiting_serial().map(|attempt| &target.groups[&attempt.group]);
+        let waiting = Vec::from_iter(waiting.filter(|of| !of.was_tried()).map(|of| &of.plan));
         let all: Duration = waiting.iter().map(|plan| plan.expected).sum();
-        let saved = all.saturating_sub(longest_share(waiting.into_iter(), more + 1));
-        let saved = saved.mul_f64(session.pace.of_serial(start_up));
-        (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
+        worth(all.saturating_sub(longest_share(waiting.into_iter(), more + 1)))
     }
 
     /// Whether a cluster is idle while a session has not begun its serial share.
     pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
         self.target(session.target).is_some_and(|target| target.is_watched())
             && session.first().is_some_and(|first| !first.is_told_alone())
-            && !session.share.is_empty()
             && self.free_clusters(session.target) > 0
-            && !self.serial_groups_left(session).is_empty()
+            && self.has_share_left(session)
     }
 
     /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.

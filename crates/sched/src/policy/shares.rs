@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use multibeam_model::plan::GroupPlan;
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
 use super::division::{ClusterLoad, first_share};
@@ -19,34 +18,35 @@ impl Run {
         let Some(target) = self.target(id) else {
             return BTreeSet::new();
         };
-        let state = self.clusters.get(&cluster);
-        let is_held = |group: &&Group| {
-            group.offer.is_none() && !group.shares.is_empty()
-                || state.is_some_and(|state| state.blocks(id, group.plan.id))
+        let is_shared = |group: &Group| group.offer.is_none() && !group.shares.is_empty();
+        let is_blocked = |group: &Group| {
+            self.clusters.get(&cluster).is_some_and(|state| state.blocks(id, group.plan.id))
         };
-        let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
-        let (held, free): (Vec<_>, Vec<_>) =
-            serial.filter(|group| !group.is_done()).partition(is_held);
+        let groups = |is_chosen: &dyn Fn(&Group) -> bool| {
+            let batches = target.batches(&target.serial).filter(|(sample, _)| is_chosen(sample));
+            Vec::from_iter(batches.flat_map(|(_, batch)| batch.ids()).map(|id| &target.groups[&id]))
+        };
         // Twins run together, so one that is not free holds the others back.
-        let held = BTreeSet::from_iter(held.iter().filter_map(|group| group.plan.twin));
-        let wanted =
-            free.into_iter().filter(|of| of.waits_for(cluster) && target.prefers(of, cluster));
-        let plans = wanted.map(|group| &group.plan);
-        let plans =
-            Vec::from_iter(plans.filter(|plan| plan.twin.is_none_or(|twin| !held.contains(&twin))));
-        // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
-        let was_tried = |plan: &GroupPlan| target.tried.contains(&plan.id);
-        let tried =
-            BTreeSet::from_iter(plans.iter().filter(|p| was_tried(p)).filter_map(|p| p.twin));
-        let (own, waiting): (Vec<_>, Vec<_>) = plans.into_iter().partition(|plan| {
-            was_tried(plan) || plan.twin.is_some_and(|twin| tried.contains(&twin))
+        let mut held = groups(&|of| of.plan.twin.is_some());
+        held.retain(|of| is_shared(of) || is_blocked(of));
+        let held = BTreeSet::from_iter(held.iter().map(|of| of.plan.twin));
+        let mut wanted = groups(&|of| {
+            let is_free = !is_shared(of) && !held.contains(&of.plan.twin);
+            is_free && of.waits_for(cluster) && target.prefers(of, cluster)
         });
-        let mut share: BTreeSet<GroupId> = own.iter().map(|plan| plan.id).collect();
+        wanted.retain(|of| !is_blocked(of));
+        // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
+        let tried = wanted.iter().filter(|of| of.was_tried()).filter_map(|of| of.plan.twin);
+        let tried = BTreeSet::from_iter(tried.map(Some));
+        let is_own = |of: &&Group| of.was_tried() || tried.contains(&of.plan.twin);
+        let (own, waiting): (Vec<_>, Vec<_>) = wanted.into_iter().partition(is_own);
+        let mut share = BTreeSet::from_iter(own.iter().map(|of| of.plan.id));
         if waiting.is_empty() {
             return share;
         }
         let mut clusters = self.cluster_loads(id, target, cluster);
-        let mut pool: Vec<Duration> = target.pool.iter().map(|(time, _)| time.0).collect();
+        let mut pool: Vec<Duration> = target.pool.ranks().map(|rank| rank.expected.0).collect();
+        pool.sort_unstable_by(|a, b| b.cmp(a));
         if let Some(busy) = self.host_bound(id, cluster) {
             // The parallel groups take this long wherever they run.
             pool.clear();
@@ -54,7 +54,7 @@ impl Run {
                 clusters[0].serial = busy;
             }
         }
-        share.extend(first_share(waiting.into_iter(), &clusters, &pool));
+        share.extend(first_share(waiting.iter().map(|of| &of.plan), &clusters, &pool));
         share
     }
 
@@ -67,18 +67,18 @@ impl Run {
         share: &BTreeSet<GroupId>,
     ) -> bool {
         let Some(target) = self.target(id) else { return false };
-        let serial = target.serial.iter().filter_map(|id| target.groups.get(id));
-        let (own, rest): (Vec<_>, Vec<_>) =
-            serial.filter(|group| !group.is_done()).partition(|g| share.contains(&g.plan.id));
-        let [own, rest] =
-            [own, rest].map(|all| all.iter().map(|g| g.plan.expected).sum::<Duration>());
+        let own: Duration = share.iter().map(|id| target.groups[id].plan.expected).sum();
+        let rest = target.serial.time().saturating_sub(own);
         let others = &self.cluster_loads(id, target, cluster)[1..];
         let processes: usize = others.iter().map(|other| other.processes.len()).sum();
-        if processes == 0 || target.guessed.len() > 0 || target.has_offer_for(cluster) {
+        if processes == 0
+            || target.pool.count(|kind| kind.is_guessed) > 0
+            || target.has_offer_for(cluster)
+        {
             return false;
         }
-        let even = rest.div_f64(others.len() as f64) + target.pool_time.div_f64(processes as f64);
-        own >= MIN_FILLING && even.max(target.longest_waiting()) <= own.mul_f64(FILLING_TOLERANCE)
+        let even = rest.div_f64(others.len() as f64) + target.pool.time().div_f64(processes as f64);
+        own >= MIN_FILLING && even.max(target.pool.longest()) <= own.mul_f64(FILLING_TOLERANCE)
     }
 
     /// How many processes of a target a cluster can have now.
@@ -137,6 +137,6 @@ impl Run {
     /// Whether the process 1 of a session was started with a group that is done by now, or was taken from it: it
     /// would run that too.
     pub(crate) fn would_repeat(&self, session: &Session) -> bool {
-        self.serial_groups_left(session).len() < session.share.len()
+        self.share_left(session).map(|(_, batch)| batch.len()).sum::<usize>() < session.share.len()
     }
 }

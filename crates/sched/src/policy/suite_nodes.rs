@@ -46,7 +46,7 @@ impl Run {
     /// it gets as long as a target waits for a worker.
     pub(crate) fn gives_up_at(&self, session: &Session) -> Option<Moment> {
         let (stalls, target) = (self.stalls_at(session)?, self.target(session.target)?);
-        let offers = target.tried.iter().filter(|id| target.groups[id].offer.is_some()).count();
+        let offers = target.offers.len();
         let is_idle = session.processes.values().all(Process::is_empty);
         let patience = if offers == 0 { Duration::ZERO } else { self.limits.no_worker };
         // Another cluster has to run the end of the suite.

@@ -38,7 +38,7 @@ impl Run {
         let Some(state) = state else {
             return Vec::new();
         };
-        let (longest, pace) = (state.longest_waiting(), state.pace());
+        let (longest, pace) = (state.pool.longest(), state.pace());
         let is_late = |running: &Running| {
             self.is_overdue(running) && self.remaining(running).mul_f64(pace) > MIN_TAKE_BACK_GAIN
         };
@@ -123,9 +123,8 @@ impl Run {
         // Process 1 cannot run every group.
         self.processes_of(session.target).any(|(of, holder)| {
             let is_near = of.id == session.id || self.is_coming(holder);
-            let queued = holder.prefetched();
-            is_near
-                && queued.is_some_and(|next| self.place(session, process).fits(next.group).is_ok())
+            let queued = holder.prefetched().and_then(|next| self.group(next.target, next.group));
+            is_near && queued.is_some_and(|next| self.place(session, process).fits(next).is_ok())
         })
     }
 

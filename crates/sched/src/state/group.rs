@@ -11,12 +11,13 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_model::plan::GroupPlan;
+use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId};
 
 use super::offers::Offer;
 use super::recovered::RecoveredGroup;
-use crate::tuning::MAX_IDLE_RETURNS;
+use crate::hints::Hints;
+use crate::tuning::{HEAVY, MAX_IDLE_RETURNS};
 
 /// What ends a process from outside, mostly because memory has run out. That says nothing about its spec, and the
 /// last attempt has its worker to itself.
@@ -43,7 +44,23 @@ pub(crate) enum End {
     },
 }
 
-/// One group.
+/// All that decides which processes may take a group, except for a clean-up and a last attempt.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Kind {
+    pub(crate) is_guessed: bool,
+    pub(crate) is_disruptive: bool,
+    /// Whether it weighs less than an ordinary group.
+    pub(crate) is_light: bool,
+    heavy_weight: Option<u64>,
+    limits: (bool, Option<u32>, Vec<u32>),
+    /// Whether it is still offered, and the clusters that have answered.
+    offer: Option<(bool, BTreeSet<ClusterId>)>,
+    live: (bool, BTreeSet<Option<ClusterId>>),
+    lost_on: BTreeSet<ClusterId>,
+    shares: BTreeSet<SessionId>,
+}
+
+/// One group. Each change has to be followed by [`Target::review`](super::target::Target::review).
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) plan: GroupPlan,
@@ -96,6 +113,21 @@ impl Group {
         }
     }
 
+    pub(super) fn kind(&self, hints: &Hints) -> Kind {
+        let (plan, weight) = (&self.plan, hints.weight(self.plan.id));
+        Kind {
+            is_guessed: hints.guessed.contains(&plan.id),
+            is_disruptive: plan.has(BuiltInLimit::Disruptive),
+            is_light: weight < 1.0,
+            heavy_weight: (weight >= HEAVY).then(|| weight.to_bits()),
+            limits: (plan.avoid_first, plan.twin, plan.tag_limits.clone()),
+            offer: self.offer.as_ref().map(|offer| (offer.is_open(), offer.asked.clone())),
+            live: (self.has_next_number(), self.live.iter().map(|live| live.cluster).collect()),
+            lost_on: self.lost_on.clone(),
+            shares: self.shares.clone(),
+        }
+    }
+
     /// Whether the group is sealed or given up.
     pub(crate) fn is_done(&self) -> bool {
         self.end.is_some()
@@ -110,7 +142,7 @@ impl Group {
     pub(crate) fn waits_for(&self, cluster: ClusterId) -> bool {
         self.offer.as_ref().map_or(self.is_waiting(), |offer| {
             let runs_there = self.live.iter().any(|live| live.cluster == Some(cluster));
-            let is_open = !self.is_done() && !offer.skipped.is_empty() && !offer.is_used_up;
+            let is_open = !self.is_done() && offer.is_open();
             is_open && !offer.asked.contains(&cluster) && !runs_there && self.has_next_number()
         })
     }

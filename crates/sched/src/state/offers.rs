@@ -22,6 +22,12 @@ pub(crate) struct Offer {
     pub(crate) is_used_up: bool,
 }
 
+impl Offer {
+    pub(super) fn is_open(&self) -> bool {
+        !self.skipped.is_empty() && !self.is_used_up
+    }
+}
+
 impl Target {
     /// Takes the reports of a sealed attempt. Returns whether the health of a cluster may have changed.
     pub(crate) fn add_result(&mut self, attempt: AttemptId, now: Moment) -> bool {
@@ -50,6 +56,7 @@ impl Target {
         };
         if !group.lost_once.insert(on) || cause.is_evidence() {
             group.lost_on.insert(on);
+            self.has_lost_twin |= group.plan.twin.is_some();
         }
         if cause.is_evidence() {
             self.health.note(on, id, Outcome::Lost, now);
@@ -81,7 +88,7 @@ impl Target {
         }
     }
 
-    /// Puts a group into the pool or takes it out, after it has changed. Ends an offer that nobody is left for.
+    /// Puts a group where it belongs after it has changed. Ends an offer that nobody is left for.
     pub(crate) fn review(&mut self, id: GroupId) {
         let Some(group) = self.groups.get(&id) else { return };
         let waits = match group.offer {
@@ -94,19 +101,24 @@ impl Target {
             let is_lost = !offer.skipped.is_empty() && !group.lost_on.is_empty();
             if is_lost { End::GivenUp { failed: false } } else { End::Sealed }
         });
-        if !group.is_done() && end.is_none() && group.was_tried() {
-            self.tried.insert(id);
-        } else {
-            self.tried.remove(&id);
-        }
-        if waits {
-            self.enqueue(id)
-        } else {
-            self.dequeue(id)
+        let is_open = !group.is_done() && end.is_none();
+        let is_serial = group.plan.serial;
+        set_member(&mut self.offers, id, is_open && group.offer.is_some());
+        set_member(&mut self.retries, id, waits && !is_serial && group.was_lost());
+        let (pool, is_listed) =
+            if is_serial { (&mut self.serial, is_open) } else { (&mut self.pool, waits) };
+        pool.remove(id);
+        if is_listed {
+            let kind = group.kind(&self.hints).into();
+            pool.insert(id, kind, group.plan.expected, self.hints.work(&group.plan));
         }
         if end.is_some() {
             self.set_end(id, end);
             self.ended_offers.push(id);
         }
     }
+}
+
+fn set_member(set: &mut BTreeSet<GroupId>, id: GroupId, is_member: bool) {
+    _ = if is_member { set.insert(id) } else { set.remove(&id) };
 }

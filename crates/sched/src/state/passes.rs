@@ -18,8 +18,8 @@ pub(crate) struct Passes {
     pub(crate) max_news: usize,
     /// The longest time from the last full pass to the next one.
     pub(crate) max_delay: Duration,
-    /// Fixed values for `max_news` and `max_delay`, which otherwise depend on the number of processes.
-    pub(crate) fixed: Option<(usize, Duration)>,
+    /// The least values of `max_news` and `max_delay`, which otherwise depend on the number of processes.
+    pub(crate) least: (usize, Duration),
     /// When the next full pass is due at the latest, if one is.
     pub(crate) due: Option<Moment>,
     /// What changed concerns more than the process that the news is from.
@@ -45,11 +45,6 @@ impl Passes {
         self.news > 0
     }
 
-    /// Defers full passes as if there were many processes.
-    pub(crate) fn defer(&mut self, max_news: usize, max_delay: Duration) {
-        self.fixed = Some((max_news, max_delay));
-    }
-
     /// Somebody waits for what only a full pass can bring.
     pub(crate) fn hurry(&mut self, now: Moment) {
         let soon = now + SHORT_DELAY;
@@ -60,7 +55,8 @@ impl Passes {
     pub(crate) fn restart(&mut self, now: Moment, processes: usize, due: Option<Moment>) {
         self.last = now;
         self.news = 0;
-        (self.max_news, self.max_delay) = self.fixed.unwrap_or_else(|| deferral(processes));
+        let (news, delay) = deferral(processes);
+        (self.max_news, self.max_delay) = (news.max(self.least.0), delay.max(self.least.1));
         self.due = due;
         self.needs_full = false;
     }

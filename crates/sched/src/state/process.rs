@@ -319,21 +319,25 @@ impl Process {
 
     /// Forgets an attempt. Returns whether it had it.
     fn forget(&mut self, attempt: AttemptId) -> bool {
-        let before = self.attempts().len();
+        let stop = |running: &mut Vec<Running>| {
+            running.extract_if(.., |run| run.attempt == attempt).count() > 0
+        };
         match &mut self.stage {
-            Stage::AwaitingInventory { assigned } => assigned.retain(|id| *id != attempt),
-            Stage::Parallel { next, running } => {
-                if *next == Next::Queued(attempt) {
-                    *next = Next::NotAsked;
-                }
-                running.retain(|run| run.attempt != attempt);
+            Stage::AwaitingInventory { assigned } => {
+                assigned.extract_if(.., |id| *id == attempt).count() > 0
             }
-            Stage::Released => {}
+            Stage::Parallel { next, .. } if *next == Next::Queued(attempt) => {
+                *next = Next::NotAsked;
+                true
+            }
+            Stage::Parallel { running, .. } => stop(running),
+            Stage::Released => false,
             Stage::Serial { waiting, running } => {
-                waiting.retain(|id| *id != attempt);
-                running.retain(|run| run.attempt != attempt);
+                stop(running) || {
+                    let at = waiting.iter().position(|id| *id == attempt);
+                    at.and_then(|at| waiting.remove(at)).is_some()
+                }
             }
         }
-        before != self.attempts().len()
     }
 }

@@ -17,7 +17,7 @@ use super::process::Process;
 use super::recovered::{Recovered, Takeover};
 use super::session::Session;
 use super::tallies::Tallies;
-use super::target::{Halt, Target};
+use super::target::{Halt, Sampled, Target};
 use super::unconfirmed::Unconfirmed;
 use crate::RunShape;
 use crate::messages::{Input, Notice, Order, Output};
@@ -115,10 +115,6 @@ impl Run {
         self.targets.get(&target)?.groups.get(&group)
     }
 
-    pub(crate) fn group_mut(&mut self, target: TargetId, group: GroupId) -> Option<&mut Group> {
-        self.targets.get_mut(&target)?.groups.get_mut(&group)
-    }
-
     pub(crate) fn tallies(&mut self, target: TargetId) -> Option<&mut Tallies> {
         self.targets.get_mut(&target)?.tallies.as_mut()
     }
@@ -170,12 +166,17 @@ impl Run {
     }
 
     /// The serial groups of a session that are not done, and were not taken from it.
+    pub(crate) fn share_left(&self, session: &Session) -> impl Iterator<Item = Sampled<'_>> {
+        let (target, id) = (&self.targets[&session.target], session.id);
+        target.batches(&target.serial).filter(move |(sample, _)| sample.shares.contains(&id))
+    }
+
+    pub(crate) fn has_share_left(&self, session: &Session) -> bool {
+        self.share_left(session).next().is_some()
+    }
+
     pub(crate) fn serial_groups_left(&self, session: &Session) -> BTreeSet<GroupId> {
-        let is_open = |id: &&GroupId| {
-            let group = self.group(session.target, **id);
-            group.is_some_and(|group| !group.is_done() && group.shares.contains(&session.id))
-        };
-        session.share.iter().filter(is_open).copied().collect()
+        self.share_left(session).flat_map(|(_, batch)| batch.ids()).collect()
     }
 
     /// Whether the plan of a target with an open session has not come yet.

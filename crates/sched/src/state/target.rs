@@ -1,6 +1,5 @@
 //! One target: its groups, the pool of those that wait, and how it ends.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +10,11 @@ use multibeam_model::plan::{BuiltInLimit, TargetPlan};
 use multibeam_model::{Cause, ClusterId, GroupId, LossCause, Moment, SessionId, TargetId};
 
 use super::group::{End, Group};
-use super::guesses::Guesses;
 use super::health::Health;
 use super::pace::{Lengths, Record};
+use super::pool::{Batch, Pool};
 use super::recovered::RecoveredTarget;
 use super::tallies::Tallies;
-use super::turns::Turns;
 use super::unfinished::Unfinished;
 use crate::TargetShape;
 use crate::hints::Hints;
@@ -47,6 +45,9 @@ pub(crate) enum Exclusion {
     Refused(String),
 }
 
+/// A batch with one of its groups.
+pub(crate) type Sampled<'a> = (&'a Group, &'a Batch);
+
 /// One target.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
@@ -55,23 +56,14 @@ pub(crate) struct Target {
     /// Whether the target's plan has come.
     pub(crate) prepared: bool,
     pub(crate) groups: BTreeMap<GroupId, Group>,
-    /// The serial ones.
-    pub(crate) serial: Vec<GroupId>,
-    /// The parallel groups that wait, longest first.
-    pub(crate) pool: BTreeSet<(Reverse<Duration>, GroupId)>,
-    /// The groups of the pool, ordered by the priorities of the suite.
-    pub(crate) turns: Turns,
+    pub(crate) parallel_groups: usize,
+    /// The parallel groups that wait.
+    pub(crate) pool: Pool,
+    /// The serial groups that are not done.
+    pub(crate) serial: Pool,
     pub(crate) hints: Hints,
-    /// The groups of the pool whose duration is a guess.
-    pub(crate) guessed: Guesses,
     /// The groups of the pool that were lost before.
     pub(crate) retries: BTreeSet<GroupId>,
-    /// How many groups of the pool are disruptive.
-    disruptive: usize,
-    /// How long all of the pool should take.
-    pub(crate) pool_time: Duration,
-    /// The same, with each time multiplied by the weight of its group.
-    pub(crate) pool_work: Duration,
     /// The target's horizon, as of the last full pass.
     pub(crate) horizon: Arc<Horizon>,
     /// Whether a group was asked back and may come at any moment, as of the last full pass.
@@ -94,6 +86,8 @@ pub(crate) struct Target {
     pub(crate) fruitless: BTreeMap<ClusterId, u32>,
     /// Whether the target has groups that no process 1 may run.
     pub(crate) avoids_first: bool,
+    /// Whether a serial group that has a twin was lost.
+    pub(crate) has_lost_twin: bool,
     /// Since when no worker could run it, if none can.
     pub(crate) no_worker_since: Option<Moment>,
     pub(crate) unfinished: Unfinished,
@@ -102,8 +96,8 @@ pub(crate) struct Target {
     pub(crate) health: Health,
     pub(crate) table: Table,
     pub(crate) node_times: NodeTimes,
-    /// The open groups that were skipped or lost on one of these clusters.
-    pub(crate) tried: BTreeSet<GroupId>,
+    /// The open groups that were skipped on one of these clusters.
+    pub(crate) offers: BTreeSet<GroupId>,
     /// The offers that have ended since the coordinator last took its notices.
     pub(crate) ended_offers: Vec<GroupId>,
     pub(crate) ended: Option<Verdict>,
@@ -118,11 +112,14 @@ impl Target {
     /// Takes the target's plan.
     pub(crate) fn prepare(&mut self, plan: TargetPlan, now: Moment) {
         self.prepared = true;
-        for plan in plan.groups {
+        let mut twins: BTreeMap<Option<u32>, usize> = BTreeMap::new();
+        plan.groups.iter().for_each(|plan| *twins.entry(plan.twin).or_default() += 1);
+        for mut plan in plan.groups {
+            plan.twin = plan.twin.filter(|_| twins[&plan.twin] > 1);
             let id = plan.id;
             let past = self.past.groups.get(&id);
             self.avoids_first |= plan.avoid_first;
-            self.serial.extend(plan.serial.then_some(id));
+            self.parallel_groups += usize::from(!plan.serial);
             let group = Group::new(plan, past, self.is_watched());
             if !group.is_done() {
                 self.open_groups += 1;
@@ -160,68 +157,41 @@ impl Target {
         Some(Decision::GiveUp { target, group: id, cause })
     }
 
+    /// Gives a serial group to a session.
+    pub(crate) fn share(&mut self, id: GroupId, session: SessionId) {
+        self.groups.entry(id).and_modify(|group| _ = group.shares.insert(session));
+        self.review(id);
+    }
+
     /// Takes a serial group from a session.
     pub(crate) fn unshare(&mut self, id: GroupId, session: SessionId) {
         self.groups.entry(id).and_modify(|group| _ = group.shares.remove(&session));
         self.review(id);
     }
 
-    /// Puts a waiting parallel group into the pool.
-    pub(super) fn enqueue(&mut self, id: GroupId) {
-        let Some(group) = self.groups.get(&id).filter(|group| !group.plan.serial) else { return };
-        self.retries.extend(group.was_lost().then_some(id));
-        if self.pool.insert((Reverse(group.plan.expected), id)) {
-            self.turns.enqueue(id, group.plan.expected);
-            self.disruptive += usize::from(group.plan.takes_cluster());
-            self.pool_time += group.plan.expected;
-            self.pool_work += self.hints.work(&group.plan);
-            if self.hints.guessed.contains(&id) {
-                self.guessed.enqueue(id, group.plan.expected);
-            }
-        }
+    pub(crate) fn sample(&self, batch: &Batch) -> &Group {
+        &self.groups[&batch.ids().next().expect("no batch is empty")]
     }
 
-    /// Takes a group out of the pool.
-    pub(super) fn dequeue(&mut self, id: GroupId) {
-        self.retries.remove(&id);
-        if let Some(group) = self.groups.get(&id)
-            && self.pool.remove(&(Reverse(group.plan.expected), id))
-        {
-            self.turns.dequeue(id, group.plan.expected);
-            self.guessed.dequeue(id, group.plan.expected);
-            self.disruptive -= usize::from(group.plan.takes_cluster());
-            self.pool_time = self.pool_time.saturating_sub(group.plan.expected);
-            self.pool_work = self.pool_work.saturating_sub(self.hints.work(&group.plan));
-        }
+    /// The batches of the pool or of the serial groups, each with a sample.
+    pub(crate) fn batches<'a>(&'a self, of: &'a Pool) -> impl Iterator<Item = Sampled<'a>> {
+        of.batches().map(|(_, batch)| (self.sample(batch), batch))
+    }
+
+    /// One group of each kind in the pool.
+    pub(crate) fn samples(&self) -> impl Iterator<Item = &Group> {
+        self.batches(&self.pool).map(|(sample, _)| sample)
     }
 
     /// Whether a group waits of which neither the length nor the load is known.
     pub(crate) fn has_unknown_waiting(&self) -> bool {
-        let guessed = self.guessed.up_to(Duration::MAX);
-        let mut groups = guessed.filter_map(|id| self.groups.get(&id));
-        groups.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
-    }
-
-    /// Whether a group is in the pool.
-    pub(crate) fn has_waiting(&self, id: GroupId) -> bool {
-        let group = self.groups.get(&id);
-        group.is_some_and(|group| self.pool.contains(&(Reverse(group.plan.expected), id)))
+        let mut guessed = self.samples().filter(|of| self.hints.guessed.contains(&of.plan.id));
+        guessed.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
     }
 
     /// How many groups of the pool are not disruptive.
     pub(crate) fn ordinary_waiting(&self) -> usize {
-        self.pool.len() - self.disruptive
-    }
-
-    /// The groups of the pool that should take no longer than `most`, longest first.
-    pub(crate) fn waiting_up_to(&self, most: Duration) -> impl Iterator<Item = GroupId> {
-        let from = (Reverse(most), GroupId(0));
-        self.pool.range(from..).map(|(_, group)| *group)
-    }
-
-    /// How long the longest group of the pool should take.
-    pub(crate) fn longest_waiting(&self) -> Duration {
-        self.pool.first().map_or(Duration::ZERO, |(time, _)| time.0)
+        self.pool.count(|kind| !kind.is_disruptive)
     }
 
     /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.

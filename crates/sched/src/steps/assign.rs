@@ -8,6 +8,7 @@ use multibeam_model::{AttemptId, GroupId, ProcessId, TargetId};
 
 use crate::messages::{Order, Output};
 use crate::policy::assignment::Alone;
+use crate::policy::availability::Refusal;
 use crate::state::horizon::Horizon;
 use crate::state::run::Run;
 
@@ -32,11 +33,17 @@ impl Run {
                 .collect();
             // The idle ones first: what they do not take can be queued on busy ones.
             for idle in [true, false] {
+                let mut full = None;
                 for id in &processes {
-                    if self.process(*id).is_some_and(|process| process.is_idle() == idle)
-                        && let Some(group) = self.next_group(*id, &horizon)
-                    {
-                        self.assign(*id, target, group);
+                    let process = self.process(*id).filter(|process| process.is_idle() == idle);
+                    if process.is_none() || full == Some(id.session) {
+                        continue;
+                    }
+                    match self.next_group(*id, &horizon) {
+                        Ok(group) => self.assign(*id, target, group),
+                        // That holds for the other idle processes of the session too.
+                        Err(Some(Refusal::Limit)) if idle => full = Some(id.session),
+                        Err(_) => {}
                     }
                 }
             }

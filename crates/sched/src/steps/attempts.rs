@@ -84,7 +84,7 @@ impl Run {
         // The ledger refuses any other attempt of a group without skips.
         group.live.retain(|_| is_offer);
         if let Some(took) = took {
-            target.guessed.learn(attempt.group, took);
+            target.pool.learn(attempt.group, took);
         }
         target.set_end(attempt.group, (!is_offer).then_some(End::Sealed));
         target.review(attempt.group);
@@ -220,9 +220,9 @@ impl Run {
             // A voided loss may have sealed the group meanwhile, and the process still has this attempt.
             let live = self.live_on(attempt);
             let holder = live.or_else(|| self.holder(attempt));
-            let target = self.targets.get_mut(&attempt.target);
-            let tally = target.and_then(|target| target.tallies.as_mut()?.close(attempt));
-            let Some(group) = self.group_mut(attempt.target, attempt.group) else { continue };
+            let Some(target) = self.targets.get_mut(&attempt.target) else { continue };
+            let tally = target.tallies.as_mut().and_then(|tallies| tallies.close(attempt));
+            let Some(group) = target.groups.get_mut(&attempt.group) else { continue };
             // The number was not used after all, or another one is next.
             if live.is_some() || group.live.is_empty() {
                 group.next = match refusal {
@@ -242,6 +242,7 @@ impl Run {
             } else if let Some(process) = holder {
                 self.requeue(attempt, process);
             }
+            self.targets.entry(attempt.target).and_modify(|target| target.review(attempt.group));
             let Some(holder) = holder else { continue };
             let group = self.group(attempt.target, attempt.group);
             if group.is_some_and(|group| group.plan.serial) {

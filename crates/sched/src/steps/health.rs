@@ -2,7 +2,7 @@
 
 use multibeam_model::link::StopHow;
 use multibeam_model::remark::Finding;
-use multibeam_model::{ClusterId, GroupId, Moment, SessionId, TargetId};
+use multibeam_model::{ClusterId, Moment, SessionId, TargetId};
 
 use crate::messages::Notice;
 use crate::policy::recall::can_be_recalled;
@@ -71,7 +71,7 @@ impl Run {
             }
         }
         if !before.reachable().eq(target.table.reachable()) {
-            target.tried.clone().into_iter().for_each(|group| target.review(group));
+            target.offers.clone().into_iter().for_each(|group| target.review(group));
         }
         target.mark_restricted();
         self.passes.changed |= before != target.table;
@@ -81,30 +81,29 @@ impl Run {
     fn withdraw_share(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let target = &self.targets[&session.target];
-        let is_set_aside = target.table.is_set_aside(session.cluster);
-        let is_outranked =
-            |group: GroupId| !target.prefers(&target.groups[&group], session.cluster);
+        let is_outranked = |of: &Group| !target.prefers(of, session.cluster);
         if let Some(first) = session.first().filter(|first| first.is_told_alone()) {
+            let waits = |id| !first.runs(id);
             // It was started with its groups, so it has to end for them to go elsewhere.
-            if is_set_aside
+            if target.table.is_set_aside(session.cluster)
                 && can_be_recalled(session, first)
-                && first.waiting_serial().any(|next| is_outranked(next.group))
+                && self
+                    .share_left(session)
+                    .any(|(of, all)| is_outranked(of) && all.ids().any(waits))
             {
                 self.stop(first.id, StopHow::Recall, StopReason::Recalled);
             }
             return;
         }
-        let is_late = self.is_late_for_share(session);
-        if session.first().is_some_and(Process::awaits_inventory)
-            || !is_late && !is_set_aside && target.tried.is_disjoint(&session.share)
-        {
+        if session.first().is_some_and(Process::awaits_inventory) {
             return;
         }
+        let is_late = self.is_late_for_share(session);
         // No other cluster can answer an offer for this one.
         let is_owed = |of: &Group| of.offer.is_some() && of.waits_for(session.cluster);
-        let is_withdrawn =
-            |id: &GroupId| is_outranked(*id) || is_late && !is_owed(&target.groups[id]);
-        let withdrawn = self.serial_groups_left(session).into_iter().filter(is_withdrawn);
+        let withdrawn =
+            self.share_left(session).filter(|(of, _)| is_outranked(of) || is_late && !is_owed(of));
+        let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
         let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
         self.passes.changed |= !withdrawn.is_empty();
         if let Some(target) = self.targets.get_mut(&target) {

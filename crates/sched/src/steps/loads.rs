@@ -42,6 +42,9 @@ impl Run {
         let room = loads().find_map(|load| load.room);
         let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
         cluster.room = room;
+        if state != State::Busy {
+            cluster.is_overloaded = state != State::Calm;
+        }
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
         let cluster = worker.cluster;
         self.follow_state(cluster, &state) || has_changed
@@ -56,7 +59,7 @@ impl Run {
         let goes_on = !self.is_disrupted(id)
             && session.is_none_or(|session| has_pool(session.target) && session.serving() > 0);
         let used = session.map_or(0.0, |session| self.own_usage(session).weight());
-        let used = (used + self.weight_beside(id)).ceil() as u32;
+        let used = (used + self.weights_beside(id).0).ceil() as u32;
         let is_known = self.neighbors(id).any(|(_, other)| other.has_warned);
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
         let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {

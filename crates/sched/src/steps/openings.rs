@@ -6,9 +6,7 @@ use std::collections::BinaryHeap;
 use multibeam_model::command::Decision;
 use multibeam_model::event::What;
 use multibeam_model::link::{ProcessOrder, StartProcess};
-use multibeam_model::{
-    ClusterId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId,
-};
+use multibeam_model::{ClusterId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId};
 
 use crate::messages::{Order, Output};
 use crate::state::process::Process;
@@ -66,11 +64,7 @@ impl Run {
         let id = SessionId(self.next_session);
         self.next_session += 1;
         if let Some(state) = self.targets.get_mut(&target) {
-            for group in &share {
-                if let Some(group) = state.groups.get_mut(group) {
-                    group.shares.insert(id);
-                }
-            }
+            share.iter().for_each(|group| state.share(*group, id));
         }
         if let Some(state) = self.clusters.get_mut(&cluster) {
             state.session = Some(id);
@@ -131,19 +125,17 @@ impl Run {
         number: ProcessNumber,
         worker: &WorkerId,
     ) -> Option<(Decision, Order)> {
-        let (now, share) = (self.now, self.serial_groups_left(self.sessions.get(&session)?));
+        let (now, known) = (self.now, self.sessions.get(&session)?);
+        let share = number.is_first().then(|| self.serial_groups_left(known));
         let session = self.sessions.get_mut(&session)?;
         let entry = session.numbers.entry(number).or_default();
         entry.incarnations += 1;
         entry.finished = false;
         let id = ProcessId { session: session.id, number, incarnation: entry.incarnations };
         session.processes.insert(number, Process::new(id, worker.clone(), now));
-        let share: Vec<GroupId> = if number.is_first() {
-            session.share.clone_from(&share);
-            share.into_iter().collect()
-        } else {
-            Vec::new()
-        };
+        let share = Vec::from_iter(
+            share.inspect(|left| session.share.clone_from(left)).unwrap_or_default(),
+        );
         let total = StartProcess::total_for(session.announced, number);
         let start = StartProcess {
             target: session.target,

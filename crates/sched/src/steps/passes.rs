@@ -105,7 +105,7 @@ impl Run {
         let horizon = Arc::clone(&state.horizon);
         if state.pool.is_empty() {
             self.release_if_done(id, &horizon);
-        } else if let Some(group) = self.next_group(id, &horizon) {
+        } else if let Ok(group) = self.next_group(id, &horizon) {
             self.assign(id, target, group);
         }
     }

@@ -113,13 +113,13 @@ impl Run {
             return;
         };
         for session in self.sessions.values().filter(|session| session.target == id) {
-            for group in &session.share {
-                let Some(group) = target.groups.get_mut(group) else { continue };
+            for id in &session.share {
+                let Some(group) = target.groups.get_mut(id) else { continue };
                 // The share still has what the session has skipped, and what a later one has taken from it.
                 let runs_here = group.live.iter().any(|live| live.process.session == session.id);
                 if runs_here || group.waits_for(session.cluster) {
                     group.shares.retain(|_| group.offer.is_some());
-                    group.shares.insert(session.id);
+                    target.share(*id, session.id);
                 }
             }
         }

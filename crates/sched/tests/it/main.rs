@@ -5,6 +5,7 @@ mod clean_ups;
 mod concurrency;
 mod deferred_passes;
 mod giving_up;
+mod growth;
 mod guesses;
 mod health;
 mod life_cycle;

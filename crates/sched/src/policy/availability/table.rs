@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
+use multibeam_model::{ClusterId, Moment, TargetId};
 
 use super::{Refusal, refuse_if};
 use crate::state::group::Group;
 use crate::state::health::Standing;
 use crate::state::process::Process;
 use crate::state::run::Run;
-use crate::state::target::Target;
+use crate::state::target::{Sampled, Target};
 use crate::tuning::PREPARE_LIMIT;
 
 /// A target with one cluster has no rows, and nothing is refused there.
@@ -89,29 +89,23 @@ impl Table {
 
 impl Target {
     /// Whether a cluster may run a parallel group.
-    pub(crate) fn admits(&self, id: GroupId, cluster: ClusterId) -> Result<(), Refusal> {
-        if self.tried.is_empty() && !self.table.is_quarantined(cluster) {
-            return Ok(());
-        }
-        let group = self.groups.get(&id).ok_or(Refusal::NotOffered)?;
+    pub(crate) fn admits(&self, group: &Group, cluster: ClusterId) -> Result<(), Refusal> {
         refuse_if(group.offer.is_some() && !group.waits_for(cluster), Refusal::NotOffered)?;
         refuse_if(!self.prefers(group, cluster), Refusal::Outranked)
     }
 
-    /// The groups of the pool that a cluster may run, longest first.
-    pub(crate) fn pool_for(&self, cluster: ClusterId) -> impl Iterator<Item = &Group> {
-        let admitted = self.pool.iter().filter(move |(_, id)| self.admits(*id, cluster).is_ok());
-        admitted.map(|(_, id)| &self.groups[id])
+    /// The batches of the pool that a cluster may run, each with a sample.
+    pub(crate) fn pool_for(&self, cluster: ClusterId) -> impl Iterator<Item = Sampled<'_>> {
+        self.batches(&self.pool).filter(move |(sample, _)| self.admits(sample, cluster).is_ok())
     }
 
     /// Whether no better cluster can run a group. Serial twins share their filter, so they avoid the same clusters.
     pub(crate) fn prefers(&self, group: &Group, cluster: ClusterId) -> bool {
-        let twin = group.plan.twin;
-        let twins =
-            || self.tried.iter().map(|id| &self.groups[id]).filter(|of| of.plan.twin == twin);
+        let twin = group.plan.twin.filter(|_| self.has_lost_twin);
+        let twins = || self.batches(&self.serial).filter(|(of, _)| of.plan.twin == twin);
         let has_lost = |id| {
             group.lost_on.contains(&id)
-                || twin.is_some() && twins().any(|of| of.lost_on.contains(&id))
+                || twin.is_some() && twins().any(|(of, _)| of.lost_on.contains(&id))
         };
         let rank = |id: ClusterId| (self.table.is_quarantined(id), has_lost(id));
         let has_answered = |id| group.offer.as_ref().is_some_and(|offer| offer.asked.contains(&id));
@@ -121,15 +115,14 @@ impl Target {
 
     /// Whether a group that was skipped or lost waits for this cluster.
     pub(crate) fn has_offer_for(&self, cluster: ClusterId) -> bool {
-        let mut tried = self.tried.iter().map(|id| &self.groups[id]);
-        tried.any(|group| group.waits_for(cluster) && self.prefers(group, cluster))
+        let mut all = self.batches(&self.pool).chain(self.batches(&self.serial));
+        all.any(|(of, _)| of.was_tried() && of.waits_for(cluster) && self.prefers(of, cluster))
     }
 
     pub(crate) fn mark_restricted(&mut self) {
         for id in self.clusters.clone() {
-            let mut waiting = self.tried.iter().filter(|group| self.has_waiting(**group));
             let is_restricted = self.table.is_set_aside(id)
-                || waiting.any(|group| self.admits(*group, id).is_err());
+                || self.samples().any(|sample| self.admits(sample, id).is_err());
             self.table.0.entry(id).and_modify(|row| row.is_restricted = is_restricted);
         }
     }

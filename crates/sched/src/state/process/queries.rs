@@ -1,7 +1,7 @@
 //! What others may know of a process.
 
 use multibeam_model::link::StopHow;
-use multibeam_model::{AttemptId, Moment};
+use multibeam_model::{AttemptId, GroupId, Moment};
 
 use super::{Mode, Next, Process, Progress, Running, Stage, Stop, StopReason};
 
@@ -51,6 +51,10 @@ impl Process {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => running,
             Stage::AwaitingInventory { .. } | Stage::Released => &[],
         }
+    }
+
+    pub(crate) fn runs(&self, group: GroupId) -> bool {
+        self.running().iter().any(|running| running.attempt.group == group)
     }
 
     pub(crate) fn running_mut(&mut self, attempt: AttemptId) -> Option<&mut Running> {

@@ -1,0 +1,180 @@
+//! The work of the scheduler grows with the number of groups, and no faster.
+#![cfg(debug_assertions)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use multibeam_forecast::{Next, Orders};
+use multibeam_model::command::Decision;
+use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::load::Load;
+use multibeam_model::outcome::ProcessEnd;
+use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
+use multibeam_model::{
+    AttemptId, ClusterId, Moment, ProcessId, SessionId, SpecIndex, SpecState, TargetId, WorkerId,
+};
+use multibeam_sched::{Hints, Input, Output, Scheduler, VISITS};
+
+use crate::rig::{Rig, parallel, serial};
+
+const CLUSTERS: [u32; 4] = [0, 1, 2, 3];
+const TARGET: TargetId = TargetId(0);
+
+/// A target on four clusters.
+struct Case {
+    group: fn(u32) -> GroupPlan,
+    /// What a spec does on a cluster.
+    state: fn(ClusterId) -> SpecState,
+    is_auto: bool,
+}
+
+/// Processes that take a millisecond for each step on cluster 0, two on cluster 1, and so on.
+struct World {
+    sched: Scheduler,
+    now: Moment,
+    clusters: BTreeMap<SessionId, ClusterId>,
+    processes: BTreeMap<ProcessId, Orders>,
+    results: BTreeSet<(AttemptId, ClusterId)>,
+}
+
+impl World {
+    fn new(case: &Case, groups: u32) -> Self {
+        let mut sched = Scheduler::new(Rig::new(&[&CLUSTERS], 4).shape, None);
+        let groups = Vec::from_iter((0..groups).map(case.group));
+        let guessed = groups.iter().map(|group| group.id).collect();
+        sched.set_hints(TARGET, Hints { guessed, ..Hints::default() });
+        sched.watch(TARGET, BTreeSet::new(), None);
+        let (now, clusters, processes, results) = Default::default();
+        let mut world = Self { sched, now, clusters, processes, results };
+        for cluster in CLUSTERS.map(ClusterId) {
+            let worker = WorkerId(cluster.to_string());
+            if case.is_auto {
+                let load = Load { processes: 3, ..Load::ASSUMED };
+                world.sched.observe(now, worker.clone(), load, &mut Vec::new());
+            }
+            world.tell(Input::WorkerJoined { worker: worker.clone(), cluster, slots: 3 });
+            world.tell(Input::WorkerPrepared { worker, target: TARGET });
+        }
+        world.tell(Input::TargetPrepared(TargetPlan { target: TARGET, groups }));
+        world
+    }
+
+    fn tell(&mut self, input: Input) {
+        let (mut out, mut orders, mut attempts) = (Vec::new(), Vec::new(), Vec::new());
+        self.sched.handle(self.now, input, &mut out);
+        for output in out {
+            match output {
+                Output::Commit { decisions, then } => {
+                    for decision in decisions {
+                        match decision {
+                            Decision::OpenSession { session, cluster, .. } => {
+                                self.clusters.insert(session, cluster);
+                            }
+                            Decision::Return { attempt } => attempts.push(attempt),
+                            _ => {}
+                        }
+                    }
+                    orders.extend(then);
+                }
+                Output::Send(order) => orders.push(order),
+                _ => {}
+            }
+        }
+        // No process is quick enough to give a group back.
+        orders.retain(|order| !matches!(order.order, ProcessOrder::TakeBack { .. }));
+        for order in orders {
+            self.processes.entry(order.process).or_default().take(order.order);
+        }
+        if !attempts.is_empty() {
+            self.tell(Input::EndsTaken { attempts });
+        }
+    }
+
+    fn step(&mut self, case: &Case, process: ProcessId) {
+        let cluster = self.clusters[&process.session];
+        let next = self.processes.get_mut(&process).unwrap().next(process.number.is_first());
+        let news = match next {
+            Next::Wait => Vec::new(),
+            Next::Ask => vec![ProcessNews::WantsGroup],
+            Next::Skip { attempt, .. } => vec![ProcessNews::NotRun { attempt }],
+            Next::Finish => {
+                self.processes.remove(&process);
+                let (end, last_output) = (ProcessEnd::Exit(0), String::new());
+                vec![ProcessNews::Ended { end, complete: true, last_output }]
+            }
+            Next::Begin { attempt, asks } => {
+                let (spec, state) = (SpecIndex(attempt.group.0), (case.state)(cluster));
+                if state == SpecState::Skipped {
+                    self.sched.note_skip(attempt, spec);
+                }
+                self.results.insert((AttemptId { number: 0, ..attempt }, cluster));
+                let message = String::new();
+                let news = [
+                    Some(ProcessNews::Started { attempt }),
+                    asks.then_some(ProcessNews::WantsGroup),
+                    Some(ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message }),
+                    Some(ProcessNews::Sealed { attempt, failed: state.is_failure() }),
+                ];
+                news.into_iter().flatten().collect()
+            }
+        };
+        news.into_iter().for_each(|news| self.tell(Input::Process { process, news }));
+    }
+}
+
+/// Runs a case with so many groups. Returns the groups that were looked at, and the results.
+fn run(case: &Case, groups: u32) -> (u64, usize) {
+    VISITS.set(0);
+    let mut world = World::new(case, groups);
+    for millisecond in 0..100 * groups {
+        if world.sched.is_over() {
+            return (VISITS.get(), world.results.len());
+        }
+        world.now = world.now + Duration::from_millis(1);
+        let is_due = |id: &&ProcessId| millisecond % (world.clusters[&id.session].0 + 1) == 0;
+        for process in Vec::from_iter(world.processes.keys().filter(is_due).copied()) {
+            world.step(case, process);
+        }
+    }
+    panic!("the run does not end");
+}
+
+#[track_caller]
+fn is_linear(case: &Case, results_per_group: usize) {
+    let [(few, _), (many, results)] = [200, 2_000].map(|groups| run(case, groups));
+    assert_eq!(results, 2_000 * results_per_group);
+    assert!(few > 200 && many < 12 * few, "{few} steps, and {many} for ten times the groups");
+}
+
+#[test]
+fn skips_that_pile_up_for_slow_clusters() {
+    for is_auto in [false, true] {
+        is_linear(
+            &Case { group: |id| parallel(id, 10), state: |_| SpecState::Skipped, is_auto },
+            4,
+        );
+    }
+}
+
+#[test]
+fn serial_groups() {
+    let group = |id| GroupPlan { twin: Some(id), ..serial(id, 10) };
+    is_linear(&Case { group, state: |_| SpecState::Passed, is_auto: false }, 1);
+    is_linear(&Case { group, state: |_| SpecState::Skipped, is_auto: false }, 4);
+}
+
+#[test]
+fn a_cluster_that_is_set_aside_and_waits() {
+    let state =
+        |cluster| if cluster == ClusterId(0) { SpecState::Failed } else { SpecState::Passed };
+    is_linear(&Case { group: |id| parallel(id, 10), state, is_auto: false }, 1);
+}
+
+#[test]
+fn long_groups_that_have_to_run_last() {
+    let group = |id| match id % 5 {
+        0 => GroupPlan { tag_limits: vec![BuiltInLimit::Disruptive as u32], ..parallel(id, 20) },
+        _ => parallel(id, 10),
+    };
+    is_linear(&Case { group, state: |_| SpecState::Passed, is_auto: true }, 1);
+}
