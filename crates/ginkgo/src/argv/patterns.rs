@@ -2,8 +2,13 @@
 
 use super::{ArgvError, MAX_ARGUMENT, too_long};
 
+/// The most texts in one pattern. Go refuses patterns that are nested 1,000 deep, and each text may add two levels.
+const MAX_TEXTS: usize = 400;
+
 /// Patterns for `--ginkgo.skip` that match exactly the specs with these texts (those that filters match).
-/// There are as few patterns as the length of an argument allows.
+///
+/// The texts of a pattern share its anchors. Go then merges the common beginnings of neighbours, and does not try each
+/// text at each position of each spec.
 ///
 /// # Errors
 /// [`ArgvError::TooLong`] if a single text is too long for an argument.
@@ -11,20 +16,25 @@ pub fn skip_exactly<'a>(
     suite_description: &str,
     texts: impl IntoIterator<Item = &'a str>,
 ) -> Result<Vec<String>, ArgvError> {
-    let room = MAX_ARGUMENT - "--ginkgo.skip=".len();
-    let mut patterns: Vec<String> = Vec::new();
-    for text in texts {
-        let pattern = format!("^{}$", quote_meta(&format!("{suite_description} {text}")));
-        if pattern.len() > room {
-            return Err(too_long(&pattern));
+    let suite = quote_meta(suite_description);
+    let room = MAX_ARGUMENT.saturating_sub(format!("--ginkgo.skip=^{suite} (?:)$").len());
+    let mut texts = texts.into_iter().map(quote_meta).peekable();
+    let mut patterns = Vec::new();
+    while let Some(first) = texts.next() {
+        if first.len() > room {
+            return Err(too_long(&format!("^{suite} {first}$")));
         }
-        match patterns.last_mut() {
-            Some(last) if last.len() + 1 + pattern.len() <= room => {
-                last.push('|');
-                last.push_str(&pattern);
-            }
-            _ => patterns.push(pattern),
+        let (mut length, mut together) = (first.len(), vec![first]);
+        while together.len() < MAX_TEXTS
+            && let Some(text) = texts.next_if(|text| length + 1 + text.len() <= room)
+        {
+            length += 1 + text.len();
+            together.push(text);
         }
+        patterns.push(match &together[..] {
+            [only] => format!("^{suite} {only}$"),
+            _ => format!("^{suite} (?:{})$", together.join("|")),
+        });
     }
     Ok(patterns)
 }

@@ -150,6 +150,14 @@ fn a_text_too_long_for_an_argument_is_an_error() {
     assert!(matches!(skip_exactly("s", [long.as_str()]), Err(ArgvError::TooLong { .. })));
 }
 
+#[test]
+fn hundreds_of_texts_share_the_anchors_of_a_pattern() {
+    assert_eq!(skip_exactly("s.", ["a", "b|c", ""]).unwrap(), [r"^s\. (?:a|b\|c|)$"]);
+    let texts = Vec::from_iter((0..5_000).map(|number| number.to_string()));
+    let patterns = skip_exactly("s", texts.iter().map(String::as_str)).unwrap();
+    assert_eq!(patterns.concat().matches('^').count(), 13);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
@@ -159,10 +167,13 @@ proptest! {
     ) {
         let texts: Vec<String> = pieces.iter().map(|(piece, times)| piece.repeat(*times)).collect();
         let patterns = skip_exactly("suite", texts.iter().map(String::as_str)).unwrap();
-        let whole: Vec<String> =
-            texts.iter().map(|text| format!("^suite {}$", quote_meta(text))).collect();
+        let inner = patterns.iter().map(|pattern| {
+            let all = pattern.strip_prefix("^suite ").unwrap().strip_suffix('$').unwrap();
+            all.strip_prefix("(?:").map_or(all, |texts| texts.strip_suffix(')').unwrap())
+        });
+        let whole: Vec<String> = texts.iter().map(|text| quote_meta(text)).collect();
         // Not prop_assert_eq, because it would print megabytes.
-        prop_assert!(patterns.join("|") == whole.join("|"));
+        prop_assert!(Vec::from_iter(inner).join("|") == whole.join("|"));
         for pattern in &patterns {
             prop_assert!(pattern.len() + "--ginkgo.skip=".len() <= MAX_ARGUMENT);
         }

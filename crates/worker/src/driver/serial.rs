@@ -209,6 +209,7 @@ impl Serial {
     }
 
     fn find(&mut self, attempt: AttemptId) -> Option<&mut Share> {
-        self.share.as_mut()?.values_mut().find(|share| share.attempt == attempt)
+        let place = self.map.serial_place(attempt.group)?;
+        self.share.as_mut()?.get_mut(&place).filter(|share| share.attempt == attempt)
     }
 }
