@@ -199,6 +199,15 @@ impl<'a> Order<'a> {
         self.neighbours_among(&arrange(self.groups(&ordered), seed, false))
     }
 
+    /// The first spec of each parallel group if all groups were shuffled with `seed`. `None` if that depends on
+    /// priorities, or on which containers are Ordered.
+    pub(crate) fn without_priorities(&self, seed: i64) -> Option<Vec<&'a SpecHeader>> {
+        let groups = self.groups(&Containers::new());
+        let is_plain = self.containers.is_empty() && groups.iter().all(|of| of.priority == Some(0));
+        let parallel = arrange(groups, seed, true).into_iter().filter(|group| !group.serial);
+        is_plain.then(|| parallel.map(|group| &self.listed[group.first].header).collect())
+    }
+
     fn neighbours_among(&self, groups: &[Group]) -> Neighbours {
         Neighbours::of(groups.iter().flat_map(Group::specs).map(|at| &self.listed[at].header))
     }

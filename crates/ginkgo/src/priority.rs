@@ -14,7 +14,7 @@ use serde::Deserialize;
 use crate::admission::Admission;
 use crate::catalog::SpecIndex;
 use crate::order::Order;
-use crate::probe::{ListedSpec, ProbeOutcome};
+use crate::probe::{ListedSpec, Probe, ProbeOutcome};
 use crate::spec::SpecKey;
 use crate::version::Version;
 
@@ -28,6 +28,12 @@ const FEW_GROUPS: usize = 100;
 /// The most shuffled orders of a suite with few groups. Two groups have the same order in all of them once in
 /// 512 times.
 const ORDERS: usize = 10;
+
+/// From this many groups on, listing all takes longer than another start.
+const MANY_GROUPS: usize = 1_000;
+
+/// How many groups are compared at each end. If half of all have a priority, each is in its place by chance every other time.
+const END_GROUPS: usize = 16;
 
 /// How many more probes with all groups shuffled are needed, each with a new seed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +62,38 @@ pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
         }
     }
     Ok(())
+}
+
+/// The groups at both ends of a large suite, if it is shuffled and has no priorities. Any priority would move other
+/// groups there, so a probe of only these can rule priorities out.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Ends(Vec<(u32, SpecKey)>);
+
+impl Ends {
+    /// `None` if the suite is small, or its order cannot be computed.
+    #[must_use]
+    pub fn expected(first: &ProbeOutcome, seed: i64) -> Option<Self> {
+        let is_worth = first.parallel.len() >= MANY_GROUPS
+            && !first.suite.header.suite_config.randomize_all_specs;
+        let order = is_worth.then(|| Order::of(first).without_priorities(seed))??;
+        let inner = END_GROUPS..order.len() - END_GROUPS;
+        let ends = (0..).zip(order).filter(|(at, _)| !inner.contains(&(*at as usize)));
+        Some(Self(ends.map(|(at, spec)| (at, spec.key())).collect()))
+    }
+
+    /// The probe that lists them.
+    #[must_use]
+    pub fn probe(&self) -> Probe {
+        Probe::only(self.0.iter().map(|(at, _)| *at).collect())
+    }
+
+    /// Whether that probe has found them.
+    #[must_use]
+    pub fn are_in(&self, probe: &ProbeOutcome) -> bool {
+        let found = probe.parallel.iter().filter_map(|group| Some(group.first()?.header.key()));
+        found.eq(self.0.iter().map(|(_, key)| key.clone()))
+    }
 }
 
 /// Takes out of a spec's report what [`infer`] has written there.

@@ -44,6 +44,8 @@ const QUIET_SINCE: Version = Version::new(2, 12, 0);
 pub struct Probe {
     kind: Kind,
     is_hasty: bool,
+    /// The indices of the groups to list, if not all.
+    only: Option<Vec<u32>>,
     phase: Phase,
     parallel: Vec<Vec<ListedSpec>>,
     serial: Vec<ListedSpec>,
@@ -193,6 +195,11 @@ impl Probe {
         Self::new(Kind::Glance)
     }
 
+    /// A hasty probe that lists only the parallel groups with these indices.
+    pub(crate) fn only(indices: Vec<u32>) -> Self {
+        Self { only: Some(indices), ..Self::hasty() }
+    }
+
     /// A probe whose process runs reporting nodes, but does not select any spec.
     pub fn plain() -> Self {
         Self::new(Kind::Plain)
@@ -202,6 +209,7 @@ impl Probe {
         Self {
             kind,
             is_hasty: false,
+            only: None,
             phase: Phase::Starting,
             parallel: Vec::new(),
             serial: Vec::new(),
@@ -324,6 +332,9 @@ impl Probe {
             self.repeated += 1;
         }
         let index = self.parallel.len() - 1;
+        if let Some(only) = &self.only {
+            return Ok(only.get(index).copied().map_or(Answer::Gone, Answer::counter));
+        }
         Ok(Answer::counter(u32::try_from(index).expect("a suite has fewer than 2^32 groups")))
     }
 

@@ -75,6 +75,16 @@ impl Steps<'_> {
 
     /// Adds the priorities that Ginkgo does not report to the first probe. That may need more probes.
     async fn infer_priorities(&self, probes: &mut Vec<ProbeOutcome>) -> Result<(), DiscoverError> {
+        let seed = self.options.seed.wrapping_add(1);
+        if let [first] = &probes[..]
+            && let Some(ends) = priority::Ends::expected(first, seed)
+        {
+            let args = |host: &str| self.options.options.shuffled().quiet_probe(host, seed);
+            let talk = talk(self, "ends.log", ends.probe(), args).await;
+            if talk.and_then(|talk| self.probed(talk)).is_ok_and(|probe| ends.are_in(&probe)) {
+                return Ok(());
+            }
+        }
         while priority::infer(probes).is_err() {
             probes.push(self.shuffled(probes).await?);
         }

@@ -29,6 +29,7 @@ mod idle_waits;
 mod in_cluster;
 mod input;
 mod jobs;
+mod large_selections;
 mod library;
 mod nights;
 mod outputs;

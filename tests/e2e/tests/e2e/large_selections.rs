@@ -1,0 +1,38 @@
+//! Suites with hundreds of selected specs.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, marked};
+
+fn container(specs: impl Iterator<Item = Value>) -> Generated {
+    Generated::new(&[
+        json!({"kind": "Describe", "text": "storage", "children": Vec::from_iter(specs)}),
+    ])
+}
+
+/// The filter of each process 1 needs several patterns.
+#[test]
+fn slow_serial_specs_that_skip_themselves_start_once_on_each_cluster() {
+    let suite = container((0..560).map(|n| marked("Serial", it(&format!("case {n}"), &["skip"]))));
+    suite.run_file(|file| file.target("t", &["a", "b", "c", "d"]));
+    suite.output("run -f run.yaml", 0);
+    assert_eq!(suite.results().target("t")["specs"]["states"], json!({"skipped": 560}));
+    let starts = suite.runs_of("It");
+    let places = starts.iter().map(|run| (run["node"].as_u64(), run["cluster"].as_str()));
+    assert_eq!([starts.len(), BTreeSet::from_iter(places).len()], [4 * 560; 2]);
+}
+
+#[test]
+fn slow_all_specs_are_listed_again_only_if_one_has_a_priority() {
+    let starts = |priority: i32| {
+        let spec = |n| it(&format!("case {n}"), &["pass"]);
+        let one = marked(&format!("SpecPriority={priority}"), spec(1000));
+        let suite = container((0..500).map(spec).chain([one]).chain((500..1000).map(spec)));
+        suite.run_file(|file| file.target("t", &["a"]));
+        suite.output("list -f run.yaml", 0);
+        suite.read("suite/trace").matches("set-up").count()
+    };
+    assert_eq!([0, 1, -1].map(starts), [2, 4, 4]);
+}
