@@ -104,6 +104,8 @@ pub(crate) struct ActiveRun {
     expected: Expected,
     known_failures: KnownFailures,
     measurements: Measurements,
+    /// The start of the last spec of each process that had a note on what it waits for.
+    noted: BTreeMap<ProcessId, Timestamp>,
     forecasts: Forecasts,
     seed: i64,
     holder: String,
@@ -238,6 +240,7 @@ impl ActiveRun {
             expected,
             known_failures,
             measurements: Measurements::default(),
+            noted: BTreeMap::new(),
             forecasts,
             seed,
             holder,

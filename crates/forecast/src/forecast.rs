@@ -1,6 +1,8 @@
 //! How long a run should take, before it begins.
 
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
+use std::thread;
 use std::time::Duration;
 
 use multibeam_model::plan::Planned;
@@ -13,10 +15,13 @@ use crate::play::Takes;
 use crate::scene::{ClusterScenario, Costs, Environment, Scenario};
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
-/// [`GROUPS`] groups are simulated in total, but never fewer than [`FEWEST`].
-const SAMPLES: usize = 40;
-const GROUPS: usize = 20_000;
-const FEWEST: usize = 3;
+/// [`GROUPS`] groups are simulated for it. Fewer than [`FEWEST`] would say nothing, so there is no range then.
+const SAMPLES: usize = 20;
+const GROUPS: usize = 10_000;
+const FEWEST: usize = 5;
+
+/// How many groups may be simulated for each second that a run is expected to take. That is about 1 % of a CPU.
+const GROUPS_PER_SECOND: usize = 100;
 
 /// How much durations differ from run to run if nothing better is known: the standard deviation of their
 /// logarithm. With 0.3, two of three specs are within a third of what was expected.
@@ -47,7 +52,7 @@ pub struct Forecast {
 pub struct TargetForecast {
     /// When it is over, from the start of the run.
     pub expected: Duration,
-    /// Eight of ten runs with varied durations end within this range. It begins no later than the time that
+    /// Eight of ten simulated runs with varied durations end within this range. A slow host can exceed it. It begins no later than the time that
     /// the target would take if suites started and ended instantly.
     pub range: (Duration, Duration),
     /// The lower bound for all schedules on its clusters, without start-up times and other targets.
@@ -139,10 +144,39 @@ impl Environment {
     /// # Errors
     /// The same.
     pub fn forecast(&self, scene: &Scenario) -> Result<Forecast, ForecastError> {
-        let courses = Courses::new(scene, self)?;
-        let targets = scene.targets().map(|(id, _)| of_target(scene, self, id, &courses));
-        let targets = targets.collect::<Result<_, _>>()?;
-        Ok(Forecast { course: courses.course, targets })
+        scene.check()?;
+        let what_if = |(id, change): &(TargetId, Change)| {
+            let (changed, environment) = change(&self.around(scene, *id), self, *id);
+            let course = environment.course(&changed, scene.is_large())?;
+            Ok(course.ends.get(id).copied().unwrap_or_default())
+        };
+        let changes: [Change; 2] = [one_more_cluster, more_processes];
+        let questions =
+            Vec::from_iter(scene.targets().flat_map(|(id, _)| changes.map(|of| (id, of))));
+        let threads = thread::available_parallelism().map_or(1, usize::from);
+        thread::scope(|scope| {
+            let parts = questions.chunks(questions.len().div_ceil(threads).max(1));
+            let parts = Vec::from_iter(
+                parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(what_if)))),
+            );
+            let course = self.planned_course(scene)?;
+            let planned = self.planned_like(scene, &course)?;
+            let ends = parts
+                .into_iter()
+                .flat_map(|part| part.join().unwrap_or_else(|panic| resume_unwind(panic)));
+            let ends: Vec<Duration> = ends.collect::<Result<_, ForecastError>>()?;
+            let targets = planned.into_iter().zip(ends.chunks(changes.len()));
+            let targets =
+                targets.map(|((id, Planned { expected, low, high }), ends)| TargetForecast {
+                    expected,
+                    range: (low, high),
+                    limit: limit_of(scene, id),
+                    critical: critical(&course, id),
+                    with_cluster: ends[0],
+                    with_processes: ends[1],
+                });
+            Ok(Forecast { targets: targets.collect(), course })
+        })
     }
 
     /// [`planned`] in this environment.
@@ -150,8 +184,54 @@ impl Environment {
     /// # Errors
     /// The same.
     pub fn planned(&self, scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-        let courses = Courses::new(scene, self)?;
-        Ok(scene.targets().map(|(id, _)| (id, courses.planned(id))).collect())
+        self.planned_like(scene, &self.planned_course(scene)?)
+    }
+
+    /// [`Self::planned`], if the [`Self::planned_course`] is known.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn planned_like(
+        &self,
+        scene: &Scenario,
+        course: &Course,
+    ) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+        let sample = |seed| {
+            self.play_roughly(scene, &perturbed(scene, self, seed)).ok_or(ForecastError::Endless)
+        };
+        let count = samples(scene.groups(), course.end()) as u64;
+        let samples: Vec<Course> = (0..count).map(sample).collect::<Result<_, _>>()?;
+        // It is not known how long suites take to start.
+        let at_once = Scenario { costs: Costs::NOTHING, ..scene.clone() };
+        let at_once = (count > 0).then(|| self.planned_course(&at_once)).transpose()?;
+        let planned = scene.targets().map(|(id, _)| {
+            let end = |course: &Course| course.ends.get(&id).copied().unwrap_or_default();
+            let (expected, mut ends) = (end(course), Vec::from_iter(samples.iter().map(end)));
+            ends.sort_unstable();
+            let at =
+                |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);
+            let low = at(1).min(expected).min(at_once.as_ref().map_or(limit_of(scene, id), end));
+            (id, Planned { expected, low, high: at(9).max(expected) })
+        });
+        Ok(planned.collect())
+    }
+
+    /// A scenario with only the groups that can delay a target, because they use its clusters or their hosts.
+    fn around(&self, scene: &Scenario, id: TargetId) -> Scenario {
+        let are_near = |one: &ClusterId, other: &ClusterId| {
+            one == other || self.hosts.get(one).is_some_and(|of| self.hosts.get(other) == Some(of))
+        };
+        let mut far = BTreeMap::from_iter(scene.targets());
+        let mut near = Vec::from_iter(far.remove(&id));
+        while let Some(known) = near.pop() {
+            let touches = |of: &ClusterId| known.clusters.iter().any(|own| are_near(own, of));
+            near.extend(
+                far.extract_if(.., |_, of| of.clusters.iter().any(touches)).map(|(_, of)| of),
+            );
+        }
+        let mut around = scene.clone();
+        far.keys().for_each(|id| around.targets[id.0 as usize].plan.groups = Vec::new());
+        around
     }
 
     /// [`planned_course`] in this environment.
@@ -159,100 +239,56 @@ impl Environment {
     /// # Errors
     /// The same.
     pub fn planned_course(&self, scene: &Scenario) -> Result<Course, ForecastError> {
-        check(scene)?;
-        self.play(scene, &Takes::new()).ok_or(ForecastError::Endless)
+        self.course(scene, scene.is_large())
+    }
+
+    fn course(&self, scene: &Scenario, is_rough: bool) -> Result<Course, ForecastError> {
+        scene.check()?;
+        let play = if is_rough { Self::play_roughly } else { Self::play };
+        play(self, scene, &Takes::new()).ok_or(ForecastError::Endless)
     }
 }
 
-/// How many groups [`planned`] simulates, which determines how long a call takes.
+/// How many groups [`planned`] simulates at most, which determines how long a call takes.
 #[must_use]
 pub fn planned_groups(scene: &Scenario) -> usize {
     let groups = scene.groups();
-    groups * (2 + samples(groups))
+    groups * (2 + samples(groups, Duration::MAX))
 }
 
-/// How many runs with varied durations are simulated.
-fn samples(groups: usize) -> usize {
-    SAMPLES.min(GROUPS / groups.max(1)).max(FEWEST)
+/// How many runs with varied durations are simulated, for a run of this size and length.
+fn samples(groups: usize, length: Duration) -> usize {
+    let seconds = usize::try_from(length.as_secs()).unwrap_or(usize::MAX).max(1);
+    let affordable = GROUPS.min(seconds.saturating_mul(GROUPS_PER_SECOND)) / groups.max(1);
+    if affordable < FEWEST { 0 } else { affordable.min(SAMPLES) }
 }
 
-/// The same run with different durations.
-struct Courses {
-    /// Everything takes as long as expected.
-    course: Course,
-    /// Only groups take time. This is a second case, because it is not known how long suites take to start.
-    at_once: Course,
-    /// The durations of the groups differ from the expected ones.
-    samples: Vec<Course>,
-}
-
-// === impl Courses ===
-
-impl Courses {
-    fn new(scene: &Scenario, environment: &Environment) -> Result<Self, ForecastError> {
-        let course = environment.planned_course(scene)?;
-        let sample = |seed| {
-            environment
-                .play(scene, &perturbed(scene, environment, seed))
-                .ok_or(ForecastError::Endless)
-        };
-        let samples = (0..samples(scene.groups()) as u64).map(sample).collect::<Result<_, _>>()?;
-        let at_once = Scenario { costs: Costs::NOTHING, ..scene.clone() };
-        let at_once = environment.planned_course(&at_once)?;
-        Ok(Self { course, at_once, samples })
-    }
-
-    fn planned(&self, id: TargetId) -> Planned {
-        let end = |course: &Course| course.ends.get(&id).copied().unwrap_or_default();
-        let mut ends: Vec<Duration> = self.samples.iter().map(end).collect();
-        ends.sort_unstable();
-        let at = |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or_default();
-        let expected = end(&self.course);
-        let low = at(1).min(expected).min(end(&self.at_once));
-        Planned { expected, low, high: at(9).max(expected) }
-    }
-}
-
-fn check(scene: &Scenario) -> Result<(), ForecastError> {
-    for (id, target) in scene.targets() {
-        let clusters: Vec<_> = clusters_of(scene, id).collect();
-        let target = target.name.clone();
-        if clusters.is_empty() {
-            return Err(ForecastError::NoCluster { target });
+impl Scenario {
+    /// Checks that each target has something to run on.
+    ///
+    /// # Errors
+    /// If one has not.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), ForecastError> {
+        for (id, target) in self.targets() {
+            let clusters: Vec<_> = clusters_of(self, id).collect();
+            let target = target.name.clone();
+            if clusters.is_empty() {
+                return Err(ForecastError::NoCluster { target });
+            }
+            if clusters.iter().all(|cluster| self.slots(cluster) == 0) {
+                let clusters = clusters.iter().map(|cluster| cluster.name.clone()).collect();
+                return Err(ForecastError::NoProcess { target, clusters });
+            }
         }
-        if clusters.iter().all(|cluster| scene.slots(cluster) == 0) {
-            let clusters = clusters.iter().map(|cluster| cluster.name.clone()).collect();
-            return Err(ForecastError::NoProcess { target, clusters });
-        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn clusters_of(scene: &Scenario, target: TargetId) -> impl Iterator<Item = &ClusterScenario> {
     let target = scene.targets.get(target.0 as usize);
     let ids = target.into_iter().flat_map(|target| &target.clusters);
     ids.filter_map(|id| scene.clusters.get(id.0 as usize))
-}
-
-fn of_target(
-    scene: &Scenario,
-    environment: &Environment,
-    id: TargetId,
-    courses: &Courses,
-) -> Result<TargetForecast, ForecastError> {
-    let Planned { expected, low, high } = courses.planned(id);
-    let again = |(scene, environment): (Scenario, Environment)| {
-        let course = environment.planned_course(&scene)?;
-        Ok::<Duration, ForecastError>(course.ends.get(&id).copied().unwrap_or_default())
-    };
-    Ok(TargetForecast {
-        expected,
-        range: (low, high),
-        limit: limit_of(scene, id),
-        critical: critical(&courses.course, id),
-        with_cluster: again(one_more_cluster(scene, environment, id))?,
-        with_processes: again(more_processes(scene, environment, id))?,
-    })
 }
 
 /// The limit of a target on its clusters.
@@ -267,8 +303,7 @@ fn perturbed(scene: &Scenario, environment: &Environment, seed: u64) -> Takes {
     let mut draw = Draw(seed);
     let crowding = Draw(!seed).unit() * MAX_CROWDING;
     let groups = scene.targets().flat_map(|(id, target)| {
-        let shares_host = target.clusters.iter().any(|cluster| environment.shares_host(*cluster));
-        let hints = environment.hints.get(&id).filter(|_| shares_host);
+        let hints = environment.hints.get(&id).filter(|_| environment.is_on_shared_host(target));
         target.plan.groups.iter().map(move |group| {
             let spread = target.spread.get(&group.id).copied().unwrap_or(SPREAD);
             let spread = spread.clamp(*SPREADS.start(), *SPREADS.end());
@@ -279,6 +314,9 @@ fn perturbed(scene: &Scenario, environment: &Environment, seed: u64) -> Takes {
     });
     groups.map(|(key, time, spread)| (key, time.mul_f64(draw.log_normal(spread)))).collect()
 }
+
+/// Makes the scenario of a what-if question about a target.
+type Change = fn(&Scenario, &Environment, TargetId) -> (Scenario, Environment);
 
 fn one_more_cluster(
     scene: &Scenario,

@@ -23,6 +23,9 @@ pub type Takes = BTreeMap<(TargetId, GroupId), Duration>;
 const EVENTS_PER_GROUP: u64 = 100;
 const EVENTS: u64 = 100_000;
 
+/// After how many events, or how much time, a rough simulation makes a full pass.
+const DEFERRAL: (usize, Duration) = (64, Duration::from_secs(10));
+
 /// Something that will happen.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
@@ -51,6 +54,11 @@ impl Environment {
     #[must_use]
     pub fn play(&self, scene: &Scenario, takes: &Takes) -> Option<Course> {
         Play::beginning(scene, self, takes).run()
+    }
+
+    /// [`Self::play`] at a fraction of its cost. The run may end a few percent later.
+    pub(crate) fn play_roughly(&self, scene: &Scenario, takes: &Takes) -> Option<Course> {
+        Play::beginning(scene, self, takes).roughly().run()
     }
 
     /// The scheduler of a simulated run at each of these times, which ascend, until the run is over.
@@ -131,6 +139,12 @@ impl<'a> Play<'a> {
             recorded: None,
             most_events,
         }
+    }
+
+    /// Defers full passes, so that idle processes wait a little longer for a group.
+    pub(crate) fn roughly(mut self) -> Self {
+        self.sched.defer_full_passes(DEFERRAL.0, DEFERRAL.1);
+        self
     }
 
     /// Adds all workers, and the plans of all targets.

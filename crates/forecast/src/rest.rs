@@ -46,6 +46,9 @@ pub fn rest_at(
     steady.freeze_concurrency();
     steady.assume_confirmed();
     let mut play = Play::new(scene, &takes, steady);
+    if scene.is_large() {
+        play = play.roughly();
+    }
     play.now = now;
     play.go_on_from(scheduler)?;
     play.go()?;

@@ -81,6 +81,12 @@ pub struct Costs {
 }
 
 impl Environment {
+    /// Whether a cluster of a target shares its host. The speed of that host is not known before the run.
+    #[must_use]
+    pub fn is_on_shared_host(&self, target: &TargetScenario) -> bool {
+        target.clusters.iter().any(|cluster| self.shares_host(*cluster))
+    }
+
     /// Whether the nodes of another cluster are on the same host.
     pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
         let own = self.hosts.get(&id);
@@ -128,6 +134,11 @@ impl Scenario {
     #[must_use]
     pub fn groups(&self) -> usize {
         self.targets.iter().map(|target| target.plan.groups.len()).sum()
+    }
+
+    /// Whether an exact simulation would take seconds.
+    pub(crate) fn is_large(&self) -> bool {
+        self.groups() >= 2_000
     }
 
     /// The run's shape for the scheduler.

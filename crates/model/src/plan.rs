@@ -60,7 +60,8 @@ pub struct Planned {
     /// The low estimate: one run in ten ends earlier. If the target would take even less with suites that start and end
     /// at once, this is that time. It is zero if and only if the plan [is a guess](Self::is_guess).
     pub low: Duration,
-    /// The high estimate: one run in ten ends later.
+    /// The high estimate: one simulated run in ten ends later. It is `expected` if a run is too large or too short
+    /// for many simulations.
     pub high: Duration,
 }
 

@@ -148,6 +148,17 @@ pub struct RefusedWorker {
     pub reason: String,
 }
 
+// === impl TargetStatus ===
+
+impl TargetStatus {
+    /// Whether a fifth of the specs has ended. Guessed durations give no time left before that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_sample(&self) -> bool {
+        self.done >= self.selected / 5
+    }
+}
+
 // === impl RefusedWorker ===
 
 impl RefusedWorker {

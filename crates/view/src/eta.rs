@@ -26,9 +26,6 @@ const MIN_RANGE: Duration = Duration::from_secs(10);
 /// Specs are on time if their durations add up to this part of what was expected.
 const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
 
-/// One spec in this many has to end before guessed durations give a lower bound.
-const SAMPLE: u32 = 5;
-
 /// The time that some targets still take, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`,
 /// `at least 2m00s`, or `unknown time`. `None` before they begin, and when their last spec has ended.
 #[doc(hidden)]
@@ -92,8 +89,7 @@ fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Durat
     let target = &status.targets[index];
     let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
     let has_waiting = running + (target.done as usize) < target.selected as usize;
-    let outlook =
-        target.outlook.filter(|_| has_waiting && target.done >= target.selected / SAMPLE)?;
+    let outlook = target.outlook.filter(|_| has_waiting && target.has_sample())?;
     Some(outlook.left.mul_f64(RANGE[0]).saturating_sub(between(outlook.at, now)))
 }
 

@@ -142,8 +142,8 @@ impl Narrator {
                 passing(&target_name(status, *target), text.to_owned())
             }
             What::TargetPlanned { target, planned } => {
-                let range = format!("{} to {}", short(planned.low), short(planned.high));
-                let text = format!("estimated time: {} ({range})", short(planned.expected));
+                let expected = short(planned.expected);
+                let text = format!("estimated time: {expected}, longer on a busy host");
                 passing(&target_name(status, *target), text)
             }
             What::SessionOpened { target, cluster, processes, .. } => {

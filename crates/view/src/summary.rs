@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_model::outcome::SpecState;
-use multibeam_model::plan::Planned;
 use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
@@ -161,9 +160,7 @@ fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
             1 => String::new(),
             _ => format!("{}: ", fit(&clean(&target.name), MAX_NAME)),
         };
-        let Planned { expected, low, high } = planned;
-        let [expected, low, high, took] = [expected, low, high, took].map(short);
-        let text = format!("{name}estimated {expected} ({low} to {high}), took {took}");
+        let text = format!("{name}estimated {}, took {}", short(planned.expected), short(took));
         lines.push(Line::of(Role::Dim, &text));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use multibeam_coordinator::plan::{
     is_mostly_guessed, plan_in_run, scene, target_hints, target_spread,
 };
-use multibeam_forecast::{Environment, Scenario};
+use multibeam_forecast::{Course, Environment, Forecast, Scenario};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::Durations;
 use multibeam_model::TargetId;
@@ -87,15 +87,25 @@ pub(super) fn run(
         (TargetId(*index as u32), target_hints(catalog, &durations[index]))
     });
     let environment = Environment { hints: hints.collect(), ..measured };
-    let forecast = environment.forecast(&scenario).or_fail(Exit::INPUT)?;
-    let shortened = scenario_with(&catalogs, &durations_with(true));
-    let without_idle_waits = environment.planned_course(&shortened).or_fail(Exit::INPUT)?.ends;
+    let guessed = catalogs.iter().filter(|(index, own)| is_mostly_guessed(own, &durations[index]));
+    let guessed = Vec::from_iter(guessed.map(|(index, _)| TargetId(*index as u32)));
+    // The text has no times for guesses, and only the text mentions idle waits.
+    let has_times = !args.json && guessed.len() < catalogs.len();
+    let forecast = if has_times || args.json || args.html.is_some() {
+        environment.forecast(&scenario)
+    } else {
+        scenario.check().map(|()| Forecast { course: Course::default(), targets: Vec::new() })
+    };
+    let forecast = forecast.or_fail(Exit::INPUT)?;
+    let shortened = has_times
+        .then(|| environment.planned_course(&scenario_with(&catalogs, &durations_with(true))));
+    let without_idle_waits = shortened.transpose().or_fail(Exit::INPUT)?.unwrap_or_default().ends;
     let shards =
         args.shards.map(|count| each_shard(count, &shared, &catalogs, &environment, scenario_of));
     let shards = shards.transpose()?.unwrap_or_default();
-    let guessed = catalogs.iter().filter(|(index, own)| is_mostly_guessed(own, &durations[index]));
     let planned = PlanView {
-        guessed: guessed.map(|(index, _)| TargetId(*index as u32)).collect(),
+        guessed,
+        environment: &environment,
         run,
         scenario: &scenario,
         forecast: &forecast,

@@ -7,7 +7,9 @@ pub(crate) mod text;
 
 use std::collections::BTreeMap;
 
-use multibeam_forecast::{Bar, Costs, Forecast, Scenario};
+use multibeam_forecast::{
+    Bar, Costs, Environment, Forecast, Scenario, TargetForecast, TargetScenario,
+};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::{Basis, Durations};
 use multibeam_model::run::RunSpec;
@@ -23,7 +25,9 @@ pub(crate) struct PlanView<'a> {
     pub(crate) run: &'a RunSpec,
     /// The run as the forecast sees it.
     pub(crate) scenario: &'a Scenario,
-    /// The forecast.
+    /// What is known of its clusters.
+    pub(crate) environment: &'a Environment,
+    /// The forecast. It is empty if no times are shown.
     pub(crate) forecast: &'a Forecast,
     /// The suites of the targets, by the targets' indices.
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
@@ -67,6 +71,23 @@ impl<'a> PlanView<'a> {
             short(before_suite),
             short(after_suite)
         )
+    }
+
+    /// Whether the high end of a target's range is worth stating. On a shared host, its unknown speed decides.
+    pub(crate) fn has_upper_limit(&self, scenario: &TargetScenario, of: &TargetForecast) -> bool {
+        !self.environment.is_on_shared_host(scenario) && of.range.1 > of.expected
+    }
+
+    /// The expected time of a target, with its range.
+    pub(crate) fn expected(&self, scenario: &TargetScenario, of: &TargetForecast) -> String {
+        let [expected, low, high] = [of.expected, of.range.0, of.range.1].map(short);
+        if self.has_upper_limit(scenario, of) {
+            format!("{expected} ({low} to {high})")
+        } else if self.environment.is_on_shared_host(scenario) {
+            format!("{expected} or more (on a shared host)")
+        } else {
+            format!("{expected} or more")
+        }
     }
 
     /// The name of a bar: its first spec, and how many follow.

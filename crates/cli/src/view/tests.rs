@@ -110,7 +110,7 @@ fn the_summary_holds_the_plan_against_what_it_took() {
     let (target, verdict) = (TargetId(0), Verdict::Passed);
     story.at(756.0).tell(What::TargetEnded { target, verdict, cause: None });
     let text = summary(&story.status(), None, Style::PLAIN);
-    assert!(text.contains("\nestimated 12m05s (10m00s to 14m10s), took 12m31s\n"), "{text}");
+    assert!(text.contains("\nestimated 12m05s, took 12m31s\n"), "{text}");
 }
 
 #[test]

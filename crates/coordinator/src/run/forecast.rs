@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Environment, Scenario, Throughput, planned_groups, rest_at};
+use multibeam_forecast::{Bar, Course, Environment, Scenario, Throughput, rest_at};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::What;
@@ -26,13 +26,13 @@ use crate::plan::{containers, is_mostly_guessed, specs_of, target_hints, target_
 const EVERY: Duration = Duration::from_secs(5);
 
 /// The pause after a forecast is at least this many times as long as the forecast took, so all of them
-/// together take at most 2 % of one CPU.
-const PAUSE: u32 = 50;
+/// together take at most 2 % of one CPU. That allows for copying the scheduler, which is not measured.
+const PAUSE: u32 = 60;
 
 /// Up to this length, a pause is four times as long as that.
 const SHORT_PAUSE: Duration = Duration::from_secs(15);
 
-/// With this many groups, a forecast takes seconds: about 0.15 ms for each group of a large run.
+/// With this many groups, a forecast takes seconds.
 const MANY: usize = 50_000;
 
 /// A forecast to make.
@@ -41,7 +41,7 @@ pub(crate) enum Request {
     /// When each group should run. This is one simulation, so that short runs have it too.
     Course(Arc<Scenario>, Environment),
     /// How long the whole run should take, with a range. This is many simulations.
-    Plan(Arc<Scenario>, Environment),
+    Plan(Arc<Scenario>, Environment, Course),
     /// For the rest of the run.
     Rest {
         /// Its current state.
@@ -49,6 +49,8 @@ pub(crate) enum Request {
         /// The run as it was planned.
         scene: Arc<Scenario>,
         throughput: Throughput,
+        /// The targets to show it for.
+        targets: BTreeSet<TargetId>,
         /// The current time.
         now: Moment,
     },
@@ -58,7 +60,7 @@ pub(crate) enum Request {
 #[derive(Debug)]
 pub(crate) enum Forecast {
     /// When each group should run.
-    Course(Vec<Bar>),
+    Course(Course),
     /// How long each target should take.
     Plan(BTreeMap<TargetId, Planned>),
     /// How long each target will still take.
@@ -81,13 +83,15 @@ pub(super) struct Forecasts {
     /// When the next one is due, and whether a target has received its plan since the last one.
     next: Moment,
     changed: bool,
+    /// When the pauses for all forecasts so far are over.
+    rested: Moment,
 }
 
 /// The forecasts that are made once, in their order.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 enum Once {
     Course,
-    Plan,
+    Plan(Course),
 }
 
 // === impl Request ===
@@ -95,13 +99,15 @@ enum Once {
 impl Request {
     /// How much CPU time it leaves to the work that people and workers wait for.
     pub(crate) fn priority(&self) -> Priority {
-        let groups = match self {
-            Self::Plan(scene, _) => planned_groups(scene),
-            Self::Course(scene, _) | Self::Rest { scene, .. } => scene.groups(),
-        };
-        match groups {
-            0..MANY => Priority::SmallShare,
-            MANY.. => Priority::Leftovers,
+        match self {
+            Self::Course(scene, _) | Self::Plan(scene, ..) | Self::Rest { scene, .. }
+                if scene.groups() >= MANY =>
+            {
+                Priority::Leftovers
+            }
+            // The user waits for these, while the start of the run keeps the host busy.
+            Self::Course(..) | Self::Plan(..) => Priority::Tenth,
+            Self::Rest { .. } => Priority::SmallShare,
         }
     }
 
@@ -109,13 +115,15 @@ impl Request {
     pub(crate) fn play(self) -> Forecast {
         match self {
             Self::Course(scene, environment) => {
-                Forecast::Course(environment.planned_course(&scene).unwrap_or_default().bars)
+                Forecast::Course(environment.planned_course(&scene).unwrap_or_default())
             }
-            Self::Plan(scene, environment) => {
-                Forecast::Plan(environment.planned(&scene).unwrap_or_default())
+            Self::Plan(scene, environment, course) => {
+                Forecast::Plan(environment.planned_like(&scene, &course).unwrap_or_default())
             }
-            Self::Rest { scheduler, scene, throughput, now } => {
-                Forecast::Rest(rest_at(&throughput, &scheduler, &scene, now).unwrap_or_default())
+            Self::Rest { scheduler, scene, throughput, targets, now } => {
+                let mut left = rest_at(&throughput, &scheduler, &scene, now).unwrap_or_default();
+                left.retain(|target, _| targets.contains(target));
+                Forecast::Rest(left)
             }
         }
     }
@@ -139,19 +147,23 @@ impl Forecasts {
             under_way: false,
             next,
             changed: false,
+            rested: next,
         }
     }
 
     /// Takes the next of the forecasts that are made once.
     fn next_once(&mut self) -> Option<Request> {
-        let scene = Arc::clone(&self.scene);
-        Some(match self.once.take()? {
-            Once::Course => {
-                self.once = Some(Once::Plan);
-                Request::Course(scene, self.environment.clone())
-            }
-            Once::Plan => Request::Plan(scene, self.environment.clone()),
+        let (once, scene) = (self.once.take()?, Arc::clone(&self.scene));
+        Some(match once {
+            Once::Course => Request::Course(scene, self.environment.clone()),
+            Once::Plan(course) => Request::Plan(scene, self.environment.clone(), course),
         })
+    }
+
+    /// Sets the pause after a forecast that took so much CPU time.
+    fn pause(&mut self, took: Duration, now: Moment) {
+        self.rested = self.rested.max(now) + took * PAUSE;
+        self.next = now + (took * PAUSE * 4).clamp(EVERY, SHORT_PAUSE);
     }
 
     /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
@@ -220,57 +232,72 @@ impl ActiveRun {
             return None;
         }
         let known = |target: &super::Target| target.catalog.is_some() || target.refused;
-        let due = self.forecasts.changed || now >= self.forecasts.next;
-        // The forecast of the rest comes first: people are watching.
-        let request = if due && self.targets.iter().any(|target| target.catalog.is_some()) {
-            self.forecasts.changed = false;
-            let scheduler = Box::new(self.scheduler.clone());
-            for target in self.target_ids() {
-                self.forecasts.throughput.measure(&scheduler, target, now);
-            }
-            let throughput = self.forecasts.throughput.clone();
-            Request::Rest { scheduler, scene: Arc::clone(&self.forecasts.scene), throughput, now }
-        } else if self.targets.iter().all(known) {
-            self.forecasts.next_once()?
-        } else {
-            return None;
-        };
+        let once = self.targets.iter().all(known).then(|| self.forecasts.next_once()).flatten();
+        let request = once.or_else(|| self.next_rest(now))?;
         self.forecasts.under_way = true;
         Some(request)
+    }
+
+    fn next_rest(&mut self, now: Moment) -> Option<Request> {
+        let Forecasts { changed, next, rested, guessed, .. } = &self.forecasts;
+        // Guesses say nothing about the time left before some specs have ended.
+        let shown = (0..).map(TargetId).zip(&self.status.targets);
+        let shown =
+            shown.filter(|(id, of)| of.prepared && (!guessed.contains(id) || of.has_sample()));
+        let targets = BTreeSet::from_iter(shown.map(|(id, _)| id));
+        if now < *rested || now < *next && !changed || targets.is_empty() {
+            return None;
+        }
+        self.forecasts.changed = false;
+        let scheduler = Box::new(self.scheduler.clone());
+        for target in self.target_ids() {
+            self.forecasts.throughput.measure(&scheduler, target, now);
+        }
+        let (scene, throughput) =
+            (Arc::clone(&self.forecasts.scene), self.forecasts.throughput.clone());
+        Some(Request::Rest { scheduler, scene, throughput, targets, now })
     }
 
     /// Takes a forecast and the CPU time that it took; `None` if it failed.
     pub(crate) fn forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
         self.forecasts.under_way = false;
         let (forecast, took) = forecast.unzip();
-        // What is made only once needs no pause, however long it takes.
-        if !matches!(forecast, Some(Forecast::Course(_) | Forecast::Plan(_))) {
-            let pause = took.unwrap_or_default() * PAUSE;
-            self.forecasts.next = now + (pause * 4).clamp(EVERY, SHORT_PAUSE).max(pause);
-        }
+        self.forecasts.pause(took.unwrap_or_default(), now);
         // No event may follow the end of the run.
         match forecast.filter(|_| !self.has_shown_end()) {
-            Some(Forecast::Course(bars)) => self.forecasts.bars = bars,
-            Some(Forecast::Plan(mut targets)) => {
-                // A refused target has no plan, and no forecast.
-                let known = |id: TargetId| self.targets.get(id.0 as usize)?.catalog.as_ref();
-                targets.retain(|id, _| known(*id).is_some());
-                for (id, planned) in &mut targets {
-                    *planned = planned.guessed(self.forecasts.guessed.contains(id));
-                }
-                let run = |target, planned| Command::Plan { run: self.id.clone(), target, planned };
-                let records = targets.iter().map(|(id, planned)| run(*id, *planned)).collect();
-                self.effect(Effect { records, ..Effect::default() });
-                for (target, planned) in targets {
-                    self.show(What::TargetPlanned { target, planned });
+            Some(Forecast::Course(course)) => {
+                self.forecasts.bars.clone_from(&course.bars);
+                // Guesses need no range.
+                if course.ends.keys().all(|id| self.forecasts.guessed.contains(id)) {
+                    let planned = |end| Planned { expected: end, low: end, high: end };
+                    self.show_plan(
+                        course.ends.iter().map(|(id, end)| (*id, planned(*end))).collect(),
+                    );
+                } else {
+                    self.forecasts.once = Some(Once::Plan(course));
                 }
             }
+            Some(Forecast::Plan(targets)) => self.show_plan(targets),
             Some(Forecast::Rest(targets)) => {
                 for (target, left) in targets {
                     self.show(What::Outlook { target, left });
                 }
             }
             None => {}
+        }
+    }
+
+    fn show_plan(&mut self, mut targets: BTreeMap<TargetId, Planned>) {
+        // A refused target has no plan, and no forecast.
+        targets.retain(|id, _| self.catalog_of(*id).is_some());
+        for (id, planned) in &mut targets {
+            *planned = planned.guessed(self.forecasts.guessed.contains(id));
+        }
+        let run = |target, planned| Command::Plan { run: self.id.clone(), target, planned };
+        let records = targets.iter().map(|(id, planned)| run(*id, *planned)).collect();
+        self.effect(Effect { records, ..Effect::default() });
+        for (target, planned) in targets {
+            self.show(What::TargetPlanned { target, planned });
         }
     }
 }
@@ -303,24 +330,29 @@ mod tests {
     }
 
     #[test]
-    fn the_timeline_does_not_wait_for_the_range() {
-        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
-        let made: Vec<_> =
-            std::iter::from_fn(|| forecasts.next_once()).map(Request::play).collect();
-        let [Forecast::Course(bars), Forecast::Plan(targets)] = &made[..] else {
-            panic!("{made:?}")
+    fn only_a_new_run_is_forecast_from_its_beginning() {
+        let first = |recovered| {
+            Forecasts::new(scene_of(3), Environment::default(), recovered)
+                .next_once()
+                .map(Request::play)
         };
-        assert_eq!((bars.len(), targets.len()), (3, 1));
-        assert!(
-            Forecasts::new(scene_of(3), Environment::default(), true).next_once().is_none(),
-            "only a part is left"
-        );
+        assert!(matches!(first(false), Some(Forecast::Course(course)) if course.bars.len() == 3));
+        assert!(first(true).is_none(), "only a part is left");
+    }
+
+    #[test]
+    fn each_forecast_is_paid_for_with_a_pause() {
+        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
+        let at = |secs| Moment::default() + Duration::from_secs(secs);
+        forecasts.pause(Duration::from_millis(100), at(1));
+        forecasts.pause(Duration::from_secs(2), at(3));
+        assert_eq!(forecasts.rested, at(127), "60 times 2.1 s after the first");
     }
 
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
-        let plan_of = |groups| Request::Plan(Arc::new(scene_of(groups)), Environment::default());
-        assert_eq!(plan_of(446).priority(), Priority::SmallShare);
-        assert_eq!(plan_of(10_000).priority(), Priority::Leftovers);
+        let course = |groups| Request::Course(Arc::new(scene_of(groups)), Environment::default());
+        assert_eq!(course(5_000).priority(), Priority::Tenth);
+        assert_eq!(course(50_000).priority(), Priority::Leftovers);
     }
 }

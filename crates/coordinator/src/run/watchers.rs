@@ -25,9 +25,16 @@ impl ActiveRun {
             Remark::Warning { .. } => {}
             Remark::WaitingIfLate(wait) if !self.is_late(&wait) => {}
             Remark::Waiting(wait) | Remark::WaitingIfLate(wait) => {
-                let runs = wait.attempt.target == target
-                    && status.running(wait.process, wait.attempt).is_some();
-                if runs && status.note_of(wait.process) != wait.note {
+                let running = status.running(wait.process, wait.attempt);
+                let Some(since) = running.map(|spec| spec.since) else { return };
+                if wait.attempt.target != target || status.note_of(wait.process) == wait.note {
+                    return;
+                }
+                // Under overload every pod is slow, so one note on a spec is enough.
+                let is_repeat =
+                    !wait.note.is_empty() && self.noted.insert(wait.process, since) == Some(since);
+                let session = self.sessions.get(&wait.process.session);
+                if !(is_repeat && session.is_some_and(|of| self.scheduler.is_overloaded(of.1))) {
                     self.show(What::SpecWaiting(wait));
                 }
             }

@@ -1,5 +1,5 @@
 use multibeam_model::GroupId;
-use multibeam_model::load::{Capacity, Load};
+use multibeam_model::load::{Capacity, HostId, Load};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
 use multibeam_sched::Hints;
@@ -150,4 +150,37 @@ fn processes_start_slowly_beside_many_specs_of_unknown_load() {
         [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[15]);
     // Real runs on two processors needed 25 to 38 s for 16 processes.
     assert!((25..=38).contains(&small) && large < 5, "{small}, {large}");
+}
+
+#[test]
+fn large_and_short_runs_get_fewer_simulations() {
+    let count = |groups, secs| samples(groups, Duration::from_secs(secs));
+    assert_eq!([count(446, 700), count(2_000, 7_000), count(5_000, 7_000)], [20, 5, 0]);
+    assert_eq!([count(10, 0), count(446, 30), count(446, 10)], [10, 6, 0]);
+}
+
+#[test]
+fn a_rough_simulation_of_a_large_run_is_close_to_the_exact_one() {
+    let groups = Vec::from_iter((0..2_000).map(|id| (id % 20 == 0, 1 + id * 7 % 30)));
+    let scene = Scenario { costs: Costs::default(), ..scene(&[&[8], &[8]], &groups) };
+    let exact = play(&scene, &Takes::new()).unwrap().end();
+    let planned = planned(&scene).unwrap()[&TargetId(0)];
+    assert!(planned.expected.abs_diff(exact) < exact / 20, "{planned:?}, {exact:?}");
+}
+
+#[test]
+fn a_question_about_a_target_is_simulated_with_its_neighbours_only() {
+    let mut scene = scene(&[&[1], &[1], &[1], &[1]], &[(false, 10)]);
+    let on = |clusters: &[u32]| TargetScenario {
+        clusters: clusters.iter().copied().map(ClusterId).collect(),
+        ..scene.targets[0].clone()
+    };
+    scene.targets = vec![on(&[0]), on(&[3]), on(&[2]), on(&[0, 1])];
+    let hosts = [1, 2].map(|id| (ClusterId(id), HostId("shared".to_owned()))).into();
+    let environment = Environment { hosts, ..Environment::default() };
+    let groups = |id| {
+        let around = environment.around(&scene, TargetId(id));
+        Vec::from_iter(around.targets.iter().map(|target| target.plan.groups.len()))
+    };
+    assert_eq!([groups(0), groups(1)], [[1, 0, 1, 1], [0, 1, 0, 0]]);
 }

@@ -62,12 +62,7 @@ fn planned(planned: Option<PlannedJson>) -> String {
     if planned.is_guess() {
         return planned.actual_seconds.map(time).unwrap_or_default();
     }
-    let expected = format!(
-        "estimated {} ({} to {})",
-        time(planned.expected_seconds),
-        time(planned.low_seconds),
-        time(planned.high_seconds)
-    );
+    let expected = format!("estimated {}", time(planned.expected_seconds));
     match planned.actual_seconds {
         Some(actual) => format!("{}, {expected}", time(actual)),
         None => expected,

@@ -72,6 +72,13 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
         cluster.server.objects(|objects| objects.put("/api/v1/nodes/one", node.clone()));
         args.push(format!("--kubeconfig={}", cluster.kubeconfig.display()));
     }
+    let plan = |clusters: usize| {
+        let kubeconfigs = &args[args.len() - clusters..];
+        let words = ["plan", &args[1]].into_iter().chain(kubeconfigs.iter().map(String::as_str));
+        scratch.run(words).expect(0).stdout
+    };
+    assert!(plan(2).contains(" or more (on a shared host)\n"));
+    assert!(!plan(1).contains(" or more"));
     // No parallel spec ends before the gate opens.
     let run = scratch.start(args);
     run.wait_for_output("serial specs, one at a time");

@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 
 use maud::{Markup, html};
-use multibeam_forecast::{Bar as Execution, ClusterScenario, MORE_PROCESSES, TargetForecast};
+use multibeam_forecast::{
+    Bar as Execution, ClusterScenario, MORE_PROCESSES, TargetForecast, TargetScenario,
+};
 use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visible};
 
 use super::{NO_TIME, PlanView};
@@ -14,11 +16,11 @@ pub(crate) fn page(planned: &PlanView<'_>) -> String {
     let (mut targets, mut guessed) = (Vec::new(), Vec::new());
     for ((id, scenario), target) in planned.scenario.targets().zip(&planned.forecast.targets) {
         let kind = if planned.guessed.contains(&id) { &mut guessed } else { &mut targets };
-        kind.push((scenario.name.as_str(), target));
+        kind.push((scenario, target));
     }
     let times = html! {
-        @if !targets.is_empty() { (figures(&targets)) }
-        @for (name, _) in &guessed { p { "The time of " (visible(name)) " is " (NO_TIME) "." } }
+        @if !targets.is_empty() { (figures(planned, &targets)) }
+        @for (of, _) in &guessed { p { "The time of " (visible(&of.name)) " is " (NO_TIME) "." } }
     };
     let page = Page::new(&format!("Plan of {}", planned.run.name))
         .introduction(html! { p { (planned.assumptions()) } })
@@ -31,16 +33,15 @@ pub(crate) fn page(planned: &PlanView<'_>) -> String {
         .render()
 }
 
-fn figures(targets: &[(&str, &TargetForecast)]) -> Markup {
+fn figures(planned: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
     let more = format!("With {MORE_PROCESSES} more processes on each");
     let columns = ["Expected", "Best case", "With one more cluster", &more].map(Column::Number);
     let columns = [&[Column::Text("Target")], &columns[..]].concat();
     let rows = html! {
-        @for (name, target) in targets {
-            @let (low, high) = target.range;
+        @for (scenario, target) in targets {
             tr {
-                th.short scope="row" { (visible(name)) }
-                td.number { (short(target.expected)) " (" (short(low)) " to " (short(high)) ")" }
+                th.short scope="row" { (visible(&scenario.name)) }
+                td.number { (planned.expected(scenario, target)) }
                 td.number { (short(target.limit)) }
                 td.number { (short(target.with_cluster)) }
                 td.number { (short(target.with_processes)) }
@@ -90,19 +91,19 @@ fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
 }
 
 /// The specs that decide when a target ends.
-fn critical(planned: &PlanView<'_>, targets: &[(&str, &TargetForecast)]) -> Markup {
+fn critical(planned: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
     let cluster = |bar: &Execution| {
         planned.scenario.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
     };
     let rows = html! {
-        @for (name, target) in targets {
+        @for (scenario, target) in targets {
             @for bar in &target.critical {
                 tr {
                     th scope="row" { (visible(&planned.name(bar))) }
                     td.number { (short(bar.length())) }
                     td.number { (short(bar.from)) }
                     td.short { (visible(cluster(bar))) @if bar.serial { ", alone" } }
-                    td { (visible(name)) }
+                    td { (visible(&scenario.name)) }
                 }
             }
         }

@@ -7,7 +7,7 @@
 //!   "assumptions": "…",
 //!   "durations": {"same-labels": 380, "table": 22},
 //!   "targets": [{
-//!     "name": "v1.36", "expectedSeconds": 523.2, "lowSeconds": 510.0, "highSeconds": 560.0,
+//!     "name": "v1.36", "expectedSeconds": 523.2, "lowSeconds": 510.0, "highSeconds": 560.0, "hasUpperLimit": true,
 //!     "limitSeconds": 515.1, "ratio": 1.016,
 //!     "oneMoreClusterSeconds": 395.8, "moreProcessesSeconds": 415.9,
 //!     "criticalPath": [{"spec": "…", "cluster": "a", "process": 3, "serial": false,
@@ -58,6 +58,8 @@ struct Target<'a> {
     expected_seconds: f64,
     low_seconds: f64,
     high_seconds: f64,
+    /// Whether a real run can be expected to end by then.
+    has_upper_limit: bool,
     limit_seconds: f64,
     ratio: f64,
     one_more_cluster_seconds: f64,
@@ -104,6 +106,7 @@ pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<
                 expected_seconds: secs(target.expected),
                 low_seconds: secs(target.range.0),
                 high_seconds: secs(target.range.1),
+                has_upper_limit: planned.has_upper_limit(scenario, target),
                 limit_seconds: secs(target.limit),
                 ratio: target.ratio(),
                 one_more_cluster_seconds: secs(target.with_cluster),

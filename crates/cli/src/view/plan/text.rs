@@ -22,12 +22,14 @@ pub(crate) fn write(
     style: Style,
     width: usize,
 ) -> io::Result<()> {
-    for ((id, scenario), target) in planned.scenario.targets().zip(&planned.forecast.targets) {
+    for (id, scenario) in planned.scenario.targets() {
         let name = Line::of(Role::Bold, &scenario.name);
         writeln!(out, "{}", name.paint(style))?;
         if planned.guessed.contains(&id) {
             writeln!(out, "  {:<12}{NO_TIME}", "expected")?;
         } else {
+            let target = &planned.forecast.targets[id.0 as usize];
+            writeln!(out, "  {:<12}{}", "expected", planned.expected(scenario, target))?;
             for line in figures(planned, target, planned.without_idle_waits.get(&id), width) {
                 writeln!(out, "{}", line.paint(style))?;
             }
@@ -73,12 +75,10 @@ fn figures(
     without_idle_waits: Option<&Duration>,
     width: usize,
 ) -> Vec<Line> {
-    let (low, high) = target.range;
     let mut lines = Vec::new();
     let mut say = |label: &str, text: String| {
         lines.push(Line::of(Role::Plain, &format!("  {label:<12}")).with(Role::Plain, &text));
     };
-    say("expected", format!("{} ({} to {})", short(target.expected), short(low), short(high)));
     let ratio = target.ratio();
     say(
         "best case",

@@ -3,6 +3,7 @@
 use multibeam_ginkgo::sample;
 use multibeam_model::command::{Change, Command, Decision, Report};
 use multibeam_model::event::What;
+use multibeam_model::load::Load;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::TargetStatus;
 use multibeam_model::{ClusterId, LossCause, SpecIndex, SpecState};
@@ -166,4 +167,47 @@ async fn a_loss_is_shown_when_the_ledger_has_it_and_a_void_one_never() {
     assert_eq!(summary(&mut hub), (0, 1, 1, vec!["a".to_owned()]));
     performed(&mut hub, Vec::new(), answers, &bench);
     assert_eq!(summary(&mut hub), (0, 1, 1, vec!["a".to_owned()]), "and only once");
+}
+
+#[tokio::test]
+async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for() {
+    let shown = |pod_wait| {
+        let (mut hub, bench) = (hub(), Bench::new());
+        go_on(&mut hub, &bench);
+        connect(&mut hub, "a-1", "a");
+        let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::ASSUMED };
+        hub.handle(ToHub::Measured { worker: worker("a-1"), load });
+        let (session, cluster, attempt) = (PROCESS.session, ClusterId(0), attempt(0, 1));
+        let opened = What::SessionOpened { session, target: TARGET, cluster, processes: 1 };
+        let started = What::SpecStarted { attempt, process: PROCESS, cluster, spec: "a".into() };
+        performed(&mut hub, vec![opened, started], Vec::new(), &bench);
+        let mut events = watch(&mut hub, "r").events;
+        for note in ["pod 1", "pod 2", "", "pod 3"] {
+            let note = Waiting { process: PROCESS, attempt, note: note.into() };
+            hub.with_run(&"r".into(), |run| run.show_remark(TARGET, Remark::Waiting(note)));
+        }
+        let notes = std::iter::from_fn(|| events.try_recv().ok()).map(|event| match event.what {
+            What::SpecWaiting(wait) => wait.note,
+            other => panic!("{other:?}"),
+        });
+        Vec::from_iter(notes)
+    };
+    assert_eq!(shown(0), ["pod 1", "pod 2", "", "pod 3"]);
+    assert_eq!(shown(20), ["pod 1", ""]);
+}
+
+#[tokio::test]
+async fn guessed_durations_give_no_time_left_before_some_specs_have_ended() {
+    let is_forecast = |done| {
+        let (mut hub, bench) = (hub(), Bench::new());
+        go_on(&mut hub, &bench);
+        let (expected, work, since) = Default::default();
+        let (target, selected, total, serial) = (TARGET, 100, 100, 0);
+        let prepared =
+            What::TargetPrepared { target, selected, total, serial, done, expected, work, since };
+        performed(&mut hub, vec![prepared], Vec::new(), &bench);
+        let now = hub.clock.now();
+        hub.runs.get_mut(&RunId("r".into())).unwrap().next_forecast(now).is_some()
+    };
+    assert_eq!([19, 20].map(is_forecast), [false, true]);
 }
