@@ -39,15 +39,13 @@ pub fn skip_exactly<'a>(
     Ok(patterns)
 }
 
-/// Go's `regexp.QuoteMeta`, with two additions. A zero byte becomes an escape, because arguments cannot
-/// contain it. U+FFFD becomes a pattern for any character, because JSON has it in place of each invalid
-/// byte of a text.
+/// Go's `regexp.QuoteMeta`. A zero byte becomes an escape, because arguments cannot contain it. JSON has U+FFFD in
+/// place of each invalid byte of a text, and Go matches such a byte with that character.
 pub fn quote_meta(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
     for character in text.chars() {
         match character {
             '\0' => out.push_str(r"\x00"),
-            '\u{fffd}' => out.push_str("(?s:.)"),
             '\\' | '.' | '+' | '*' | '?' | '(' | ')' | '|' | '[' | ']' | '{' | '}' | '^' | '$' => {
                 out.push('\\');
                 out.push(character);

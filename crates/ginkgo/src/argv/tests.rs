@@ -142,6 +142,7 @@ fn quotes_like_go() {
     );
     assert_eq!(quote_meta("ü\n\t\"'"), "ü\n\t\"'");
     assert_eq!(quote_meta("\0"), r"\x00");
+    assert_eq!(quote_meta("a\u{fffd}"), "a\u{fffd}", "it must not match a valid character");
 }
 
 #[test]
