@@ -84,9 +84,9 @@ impl<'a> PlanView<'a> {
         if self.has_upper_limit(scenario, of) {
             format!("{expected} ({low} to {high})")
         } else if self.environment.is_on_shared_host(scenario) {
-            format!("{expected} or more (on a shared host)")
+            format!("{expected} (no upper limit on a shared host)")
         } else {
-            format!("{expected} or more")
+            expected
         }
     }
 

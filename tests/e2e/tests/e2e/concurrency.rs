@@ -77,8 +77,8 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
         let words = ["plan", &args[1]].into_iter().chain(kubeconfigs.iter().map(String::as_str));
         scratch.run(words).expect(0).stdout
     };
-    assert!(plan(2).contains(" or more (on a shared host)\n"));
-    assert!(!plan(1).contains(" or more"));
+    assert!(plan(2).contains(" (no upper limit on a shared host)\n"));
+    assert!(!plan(1).contains("no upper limit"));
     // No parallel spec ends before the gate opens.
     let run = scratch.start(args);
     run.wait_for_output("serial specs, one at a time");
