@@ -92,7 +92,8 @@ impl World {
 
     fn step(&mut self, case: &Case, process: ProcessId) {
         let cluster = self.clusters[&process.session];
-        let next = self.processes.get_mut(&process).unwrap().next(process.number.is_first());
+        let orders = self.processes.get_mut(&process).expect("it has not ended");
+        let next = orders.next(process.number.is_first());
         let news = match next {
             Next::Wait => Vec::new(),
             Next::Ask => vec![ProcessNews::WantsGroup],
