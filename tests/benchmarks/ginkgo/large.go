@@ -42,9 +42,6 @@ suite: {binary: ./skips.test}
 targets: [{name: skips, processes: %d, clusters: [{name: "c${cluster.index}", count: %d}]}]
 `
 
-// largeSelection leaves 5,337 specs of Kubernetes v1.36.2. Many of them change the hosts of their nodes, so it is only planned.
-var largeSelection = []string{"--focus=.", `--skip=\[Disruptive\]|\[Feature:`}
-
 // timedCommand is a row of a table of costs.
 type timedCommand struct {
 	name       string
@@ -81,8 +78,8 @@ func skippingSpecs(o options, scratch string) error {
 	return printCosts(rows, 0, o.rounds, scratch)
 }
 
-// plans compares `plan` with `list`: for the conformance specs on the first cluster, and for a large selection with a
-// target for each cluster. The first round only fills the cache.
+// plans compares `plan` with `list`: for the conformance specs on the first cluster, and for the suite's default selection
+// with a target for each cluster. That must never be run there. The first round only fills the cache.
 func plans(o options, scratch string) error {
 	kubeconfigs := strings.Split(o.kubeconfig, ",")
 	text := "apiVersion: multibeam.dev/v1\nkind: Run\ntargets:\n"
@@ -98,7 +95,7 @@ func plans(o options, scratch string) error {
 			name := filepath.Base(program) + " " + verb
 			rows = append(rows,
 				timedCommand{name + ": conformance", nil, []string{program, verb, "--kubeconfig", kubeconfigs[0], "--registry", o.kubernetes}},
-				timedCommand{name + ": large", nil, slices.Concat([]string{program, verb, "-f", "large.yaml"}, largeSelection)})
+				timedCommand{name + ": large", nil, []string{program, verb, "-f", "large.yaml"}})
 		}
 	}
 	return printCosts(rows, 1, o.rounds, scratch)

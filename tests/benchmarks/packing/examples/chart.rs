@@ -11,9 +11,10 @@ use plotters::prelude::{
 };
 
 /// For each series: the heading of its table, its kind, a description, and by how much its durations were divided.
-const SERIES: [(&str, &str, &str, f64); 2] = [
-    ("## Conformance runs", "real", "all clusters on one 2-CPU host", 1.0),
+const SERIES: [(&str, &str, &str, f64); 3] = [
+    ("### The faster host", "faster host", "real clusters on its 2 CPUs", 1.0),
     ("## Scaling", "replayed", "as if each cluster had its own CPUs", 10.0),
+    ("### The slower host", "slower host", "real clusters on its 2 CPUs", 1.0),
 ];
 
 /// The clusters and the seconds of each row of a runner, in the section with this heading.
@@ -25,7 +26,7 @@ fn rows(page: &str, heading: &str, runner: &str) -> Vec<(f64, f64)> {
         let seconds = time.strip_suffix(" s").filter(|_| name == runner)?.replace(',', "");
         Some((clusters.parse().ok()?, seconds.parse().ok()?))
     };
-    section.take_while(|line| !line.starts_with("## ")).filter_map(point).collect()
+    section.take_while(|line| !line.starts_with('#')).filter_map(point).collect()
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -36,14 +37,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     area.fill(&WHITE)?;
     let font = ("sans-serif", 16).into_font();
     let mut chart = ChartBuilder::on(&area)
-        .caption("Time of a Kubernetes conformance run", ("sans-serif", 22))
+        .caption("Time of a Kubernetes conformance run (each point is one run)", ("sans-serif", 22))
         .margin(12)
         .x_label_area_size(44)
         .y_label_area_size(52)
-        .build_cartesian_2d(0.7..8.7, 0.0..32.0)?;
+        .build_cartesian_2d(0.7..8.7, 0.0..38.0)?;
     let whole = |value: &f64| format!("{value:.0}");
     let mut mesh = chart.configure_mesh();
-    mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(7).label_style(font.clone());
+    mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(8).label_style(font.clone());
     mesh.x_label_formatter(&whole).y_label_formatter(&whole);
     mesh.max_light_lines(0).disable_x_mesh().draw()?;
     for ((heading, kind, name, scale), color) in SERIES.into_iter().zip(COLOURS) {
@@ -55,7 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (line, text) = (color.stroke_width(2), font.color(&color));
         chart.draw_series(DashedLineSeries::new([(0.7, baseline), (8.7, baseline)], 6, 5, line))?;
         let words = format!("ginkgo --procs=16 on one cluster, {kind}: {baseline:.1} min");
-        let at_baseline = EmptyElement::at((4.9, baseline));
+        let at_baseline = EmptyElement::at((4.4, baseline));
         chart.draw_series([at_baseline + Text::new(words, (0, -17), text.clone())])?;
         let points = minutes("multibeam run");
         chart
@@ -69,7 +70,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }))?;
     }
     let mut legend = chart.configure_series_labels();
-    legend.position(SeriesLabelPosition::Coordinate(250, 150)).label_font(font);
+    legend.position(SeriesLabelPosition::Coordinate(300, 165)).label_font(font);
     legend.background_style(WHITE).draw()?;
     area.present()?;
     Ok(())
