@@ -141,8 +141,8 @@ impl Scheduler {
     #[doc(hidden)]
     #[must_use]
     pub fn is_saturated(&self, target: TargetId) -> bool {
-        let sessions = self.run.sessions.values().filter(|session| session.target == target);
-        sessions
+        self.run
+            .sessions_of(target)
             .filter(|session| session.serving() > 0)
             .map(|session| self.run.usage(session))
             .any(|usage| usage.weight() > 0.0 && !usage.is_light())
@@ -153,7 +153,7 @@ impl Scheduler {
     #[must_use]
     pub fn is_overloaded(&self, id: ClusterId) -> bool {
         let others = self.run.neighbors(id).map(|(_, cluster)| cluster);
-        others.chain(self.run.clusters.get(&id)).any(|cluster| cluster.is_overloaded)
+        others.chain(self.run.clusters.get(&id)).any(|of| of.limit.overloaded_since.is_some())
     }
 
     /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.

@@ -31,8 +31,7 @@ impl Cluster {
 impl Run {
     /// Whether it is the turn of the disruptive groups in a session.
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
-        let Some(target) = self.target(session.target) else { return false };
-        let mut waiting = target.pool_for(session.cluster);
+        let mut waiting = self.targets[&session.target].pool_for(session.cluster);
         // Groups that process 1 cannot run may be waiting for its slot.
         session.only_first()
             && waiting.all(|(group, _)| group.plan.takes_cluster() || group.plan.avoid_first)

@@ -24,7 +24,6 @@ use std::time::Duration;
 
 use multibeam_model::{GroupId, ProcessId, TargetId, WorkerId};
 
-use super::availability::Refusal;
 use crate::state::group::Kind;
 use crate::state::horizon::Horizon;
 use crate::state::pool::Rank;
@@ -41,26 +40,21 @@ pub(crate) enum Alone {
 }
 
 impl Run {
-    /// The group to assign to a process now. Without one, why the process may have none at all, if that is so.
-    pub(crate) fn next_group(
-        &self,
-        id: ProcessId,
-        horizon: &Horizon,
-    ) -> Result<GroupId, Option<Refusal>> {
-        let (session, process) =
-            self.sessions.get(&id.session).zip(self.process(id)).ok_or(None)?;
+    /// The group to assign to a process now.
+    pub(crate) fn next_group(&self, id: ProcessId, horizon: &Horizon) -> Option<GroupId> {
+        let (session, process) = self.sessions.get(&id.session).zip(self.process(id))?;
         let target = &self.targets[&session.target];
         let is_busy = !process.running().is_empty();
         // With more than one process another one could begin it earlier.
         let is_overdue =
             || horizon.processes > 1 && process.running().iter().any(|run| self.is_overdue(run));
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
-            return Err(None);
+            return None;
         }
         let place = self.place(session, process);
-        let usage = place.open()?;
+        let usage = place.open().ok()?;
         // Everything in the horizon counts from when it was found.
-        let now = horizon.age(self.now).div_f64(target.pace());
+        let now = horizon.age(self.now).div_f64(target.pace);
         let load = now + self.load(process);
         let longest = if horizon.others_finish_earlier(session.id, load, now) {
             horizon.longest_group(session.id, load)
@@ -72,12 +66,12 @@ impl Run {
             .batches()
             .filter(|(_, batch)| place.takes_kind(&usage, target.sample(batch), is_busy).is_ok());
         let fitting = Vec::from_iter(fitting);
-        let is_free = |rank: &Rank| place.takes_single(rank.id).is_ok();
+        let is_free = |rank: &Rank| place.takes_single(&target.groups[&rank.id]).is_ok();
         let first = |most: Duration, is_wanted: fn(&Kind) -> bool| {
             let wanted = fitting.iter().filter(|(kind, _)| is_wanted(kind));
             wanted.filter_map(|(_, batch)| batch.up_to(most).find(is_free)).min()
         };
-        let mut group = first(longest, |_| true).ok_or(None)?;
+        let mut group = first(longest, |_| true)?;
         let (expected, left) = (group.expected.0, horizon.longest_group(session.id, load));
         let can_wait = || expected < left.max(self.busy_time(session.target, session.cluster)) / 4;
         if usage.is_light() && can_wait() {
@@ -85,7 +79,7 @@ impl Run {
         }
         match first(longest, |kind| kind.is_guessed).filter(|_| expected < left / 2) {
             // It would wait behind what runs, and nothing else may overtake it.
-            Some(guessed) if is_busy && guessed != group => return Err(None),
+            Some(guessed) if is_busy && guessed != group => return None,
             found => group = found.unwrap_or(group),
         }
         let turn = target.pool.turn_of(group.id);
@@ -97,19 +91,16 @@ impl Run {
             let is_in_turn = target.pool.is_last_turn(group.id) || horizon.processes == 1;
             group.expected.0 <= horizon.longest_prefetch(session.id, load) && is_in_turn
         };
-        (!is_busy || may_queue()).then_some(group.id).ok_or(None)
+        (!is_busy || may_queue()).then_some(group.id)
     }
 
     // === groups that run alone ===
 
     /// The groups of a target that wait for an attempt that has to run alone.
     pub(crate) fn groups_to_run_alone(&self, target: TargetId) -> Vec<GroupId> {
-        let attempts = self.limits.attempts;
-        let state = self.target(target).filter(|target| target.is_open());
-        let retries = state.into_iter().flat_map(|target| target.retries.iter().copied());
-        let runs_alone =
-            |id: &GroupId| self.group(target, *id).is_some_and(|group| group.runs_alone(attempts));
-        retries.filter(runs_alone).collect()
+        let state = &self.targets[&target];
+        let runs_alone = |id: &GroupId| state.groups[id].runs_alone(self.limits.attempts);
+        state.retries.iter().copied().filter(|id| state.is_open() && runs_alone(id)).collect()
     }
 
     /// Where a group can run alone, now or later.
@@ -137,9 +128,9 @@ impl Run {
     /// The workers that are reserved for groups of a target that do not wait any more, or that cannot run
     /// there any more.
     pub(crate) fn stale_reservations(&self, target: TargetId) -> Vec<WorkerId> {
+        let state = &self.targets[&target];
         let is_stale = |id: &WorkerId, group: GroupId| {
-            let state = self.target(target);
-            let waits = state.is_some_and(|state| state.is_open() && state.pool.contains(group));
+            let waits = state.is_open() && state.pool.contains(group);
             let mut here = self.processes_of(target).filter(|(_, process)| process.worker == *id);
             !waits
                 || !here.any(|(session, process)| self.place(session, process).takes_alone(group))
@@ -154,8 +145,6 @@ impl Run {
     /// Whether nothing runs on a worker, and nothing is about to.
     fn is_idle(&self, worker: &WorkerId) -> bool {
         let mut here = self.processes().filter(|(_, process)| process.worker == *worker);
-        here.all(|(_, process)| {
-            process.is_empty() && (process.wants_group() || process.is_released())
-        })
+        here.all(|(_, process)| process.has_nothing_to_do())
     }
 }

@@ -8,7 +8,6 @@ pub(crate) mod table;
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
 use super::concurrency::Usage;
-use crate::state::cluster::Worker;
 use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -74,7 +73,7 @@ impl<'a> Place<'a> {
     /// What runs on the cluster, if the process may be assigned a group now.
     pub(crate) fn open(self) -> Result<Usage<'a>, Refusal> {
         let Self { run, session, process } = self;
-        let is_auto = run.clusters.get(&session.cluster).is_some_and(|of| of.auto.is_some());
+        let is_auto = run.clusters[&session.cluster].auto.is_some();
         refuse_if(!process.wants_group() || is_auto && !process.is_empty(), Refusal::ProcessBusy)?;
         self.in_service()?;
         refuse_if(session.left_pool, Refusal::LeftPool)?;
@@ -99,8 +98,8 @@ impl<'a> Place<'a> {
 
     /// Whether an [open](Self::open) process that runs nothing may be assigned a group now.
     pub(crate) fn takes(self, usage: &Usage<'_>, id: GroupId) -> Result<(), Refusal> {
-        self.takes_kind(usage, &self.target().groups[&id], false)?;
-        self.takes_single(id)
+        let group = &self.target().groups[&id];
+        self.takes_kind(usage, group, false).and_then(|()| self.takes_single(group))
     }
 
     /// Whether the process could run a group once nothing else runs on its worker.
@@ -133,10 +132,11 @@ impl<'a> Place<'a> {
     }
 
     /// The rest of [`Self::takes`].
-    pub(crate) fn takes_single(self, id: GroupId) -> Result<(), Refusal> {
+    pub(crate) fn takes_single(self, group: &Group) -> Result<(), Refusal> {
         let Self { run, session, .. } = self;
-        refuse_if(run.clusters[&session.cluster].blocks(session.target, id), Refusal::CleaningUp)?;
-        refuse_if(self.target().groups[&id].runs_alone(run.limits.attempts), Refusal::RunsAlone)
+        let is_blocked = run.clusters[&session.cluster].blocks(session.target, group.plan.id);
+        refuse_if(is_blocked, Refusal::CleaningUp)?;
+        refuse_if(group.runs_alone(run.limits.attempts), Refusal::RunsAlone)
     }
 
     /// Whether the others can leave any group of the pool to the process.
@@ -144,17 +144,17 @@ impl<'a> Place<'a> {
         self.target().table.takes_any(self.session.cluster) && !self.is_stalled()
     }
 
+    /// Whether the process asks for a group. One whose before-suite failed may never do so, and counts too.
+    pub(crate) fn asks(self) -> bool {
+        let Self { run, session, process } = self;
+        let is_excluded = || run.is_excluded(session.target, session.cluster);
+        process.wants_group() || process.is_skipping() || is_excluded()
+    }
+
     /// Whether the process has nothing to do, and is released as soon as no group can come its way.
     pub(crate) fn is_waiting(self) -> bool {
-        let Self { run, session, process } = self;
-        // One whose before-suite failed may never ask for a group.
-        let asks = process.wants_group()
-            || process.is_skipping()
-            || run.is_excluded(session.target, session.cluster);
-        asks && process.is_empty()
-            && !process.is_released()
-            && process.stopping().is_none()
-            && !process.awaits_inventory()
+        let is_free = !self.process.is_released() && self.process.stopping().is_none();
+        self.asks() && is_free && self.process.is_empty() && !self.process.awaits_inventory()
     }
 
     /// Whether a waiting process may still get a group.
@@ -169,11 +169,10 @@ impl<'a> Place<'a> {
             return false;
         }
         let may_come = |group| reserved == Some((target, group)) || !run.is_reserved(target, group);
-        run.target(target).filter(|state| state.is_open()).is_some_and(|state| {
-            let mut batches = state.batches(&state.pool);
-            batches.any(|(of, batch)| self.fits(of).is_ok() && batch.ids().any(may_come))
-                || run.may_get_back(session, process)
-        })
+        let mut batches = self.target().batches(&self.target().pool);
+        self.target().is_open()
+            && (batches.any(|(of, batch)| self.fits(of).is_ok() && batch.ids().any(may_come))
+                || run.may_get_back(session, process))
     }
 }
 
@@ -189,21 +188,9 @@ impl Run {
             && !self.is_excluded(target, cluster)
     }
 
-    /// The workers of a cluster that can run a target's suite.
-    pub(crate) fn prepared_workers(
-        &self,
-        id: TargetId,
-        on: ClusterId,
-    ) -> impl Iterator<Item = &Worker> {
-        let workers = self.clusters.get(&on).into_iter().flat_map(|cluster| &cluster.workers);
-        workers
-            .filter_map(|name| self.workers.get(name))
-            .filter(move |of| of.prepared.contains(&id))
-    }
-
     /// Whether the target of a session has not stopped, and still uses its cluster.
     pub(crate) fn goes_on_in(&self, session: &Session) -> bool {
-        self.target(session.target).is_some_and(|target| target.halt().is_none())
+        self.targets[&session.target].halt().is_none()
             && !self.is_excluded(session.target, session.cluster)
     }
 

@@ -62,15 +62,9 @@ impl Run {
 
     /// The most processes that a target can use on a cluster, with the workers that are there or expected.
     pub(crate) fn most_processes(&self, target: TargetId, id: ClusterId) -> u32 {
-        let Some((target, cluster)) = self.target(target).zip(self.clusters.get(&id)) else {
-            return 0;
-        };
-        let slots = cluster.workers.iter().filter_map(|id| {
-            if self.loads.contains_key(id) {
-                Some(MAX_PROCESSES)
-            } else {
-                Some(self.workers.get(id)?.slots)
-            }
+        let (target, cluster) = (&self.targets[&target], &self.clusters[&id]);
+        let slots = self.workers_on(id).map(|(id, worker)| {
+            if self.loads.contains_key(id) { MAX_PROCESSES } else { worker.slots }
         });
         let slots = slots.fold(0, u32::saturating_add);
         let groups = u32::try_from(target.parallel_groups).unwrap_or(u32::MAX);
@@ -80,13 +74,9 @@ impl Run {
 
     /// The workers of a cluster that can take another process of a target, with how many each.
     pub(crate) fn free_slots(&self, target: TargetId, id: ClusterId) -> Vec<(u32, WorkerId)> {
-        let Some(cluster) = self.clusters.get(&id) else {
-            return Vec::new();
-        };
-        let workers = || cluster.workers.iter().filter_map(|id| Some((id, self.workers.get(id)?)));
         let here = || self.processes_on(id).filter(|process| process.takes_slot());
         // Most of the time every slot is taken. Then the workers need not be asked one by one.
-        let slots: usize = workers().map(|(_, worker)| worker.slots as usize).sum();
+        let slots: usize = self.workers_on(id).map(|(_, worker)| worker.slots as usize).sum();
         if here().filter(|process| !process.awaits_inventory()).count() >= slots {
             return Vec::new();
         }
@@ -101,7 +91,7 @@ impl Run {
             let can = worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0;
             (can && !worker.is_leaving).then(|| (free, id.clone()))
         };
-        workers().filter_map(free).collect()
+        self.workers_on(id).filter_map(free).collect()
     }
 
     /// The worker of a cluster with the most free slots for a target.
@@ -127,9 +117,7 @@ impl Run {
     pub(crate) fn unclaimed(&self, target: TargetId, id: ClusterId) -> usize {
         let ordinary = self.unclaimed_of(target, id, |plan| !plan.takes_cluster());
         // One process runs all disruptive groups.
-        let has_disruptive =
-            self.target(target).is_some_and(|state| state.pool.len() > state.ordinary_waiting());
-        if ordinary > 0 || !has_disruptive {
+        if ordinary > 0 || self.targets[&target].pool.count(|kind| kind.is_disruptive) == 0 {
             return ordinary;
         }
         self.unclaimed_of(target, id, |_| true).min(1)
@@ -142,9 +130,7 @@ impl Run {
         id: ClusterId,
         counts: fn(&GroupPlan) -> bool,
     ) -> usize {
-        let (Some(state), Some(cluster)) = (self.target(target), self.clusters.get(&id)) else {
-            return 0;
-        };
+        let (state, cluster) = (&self.targets[&target], &self.clusters[&id]);
         let has_left = |session: &Session| session.target == target && session.left_pool;
         if state.pool.is_empty() || self.session_on(id).is_some_and(has_left) {
             return 0;

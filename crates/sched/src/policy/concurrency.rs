@@ -18,14 +18,13 @@ use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::state::target::Target;
 use crate::tuning::HEAVY;
 
 /// What runs on a cluster, and what the limits are.
 #[derive(Clone, Debug)]
 pub(crate) struct Usage<'a> {
     rules: &'a [TagLimit],
-    cluster: Option<&'a Cluster>,
+    cluster: &'a Cluster,
     /// Whether a group has the cluster to itself.
     is_taken: bool,
     /// How many processes get groups.
@@ -88,20 +87,16 @@ impl Usage<'_> {
             sum.heavy > 0.0 && weight >= HEAVY && sum.heavy + weight > sum.limit / 2.0
         };
         !self.is_taken
-            && (self.busy == 0 || !self.would_take(plan))
+            && (self.busy == 0 || !self.cluster.is_taken_by(plan))
             && !self.weights.as_ref().is_some_and(is_too_heavy)
             && if queued { !plan.is_limited() } else { !plan.tag_limits.iter().any(full) }
-    }
-
-    fn would_take(&self, plan: &GroupPlan) -> bool {
-        self.cluster.is_some_and(|cluster| cluster.is_taken_by(plan))
     }
 
     /// Counts one more busy process, which has these groups.
     pub(crate) fn add<'p>(&mut self, plans: impl Iterator<Item = &'p GroupPlan>) {
         self.busy += 1;
         for plan in plans {
-            self.is_taken |= self.would_take(plan);
+            self.is_taken |= self.cluster.is_taken_by(plan);
             for rule in &plan.tag_limits {
                 if let Some(count) = self.tagged.get_mut(*rule as usize) {
                     *count += 1;
@@ -159,7 +154,7 @@ impl Run {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
         let tagged = vec![0; rules.len()];
-        let cluster = self.clusters.get(&session.cluster);
+        let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
         let mut usage = Usage {
             rules,
             cluster,
@@ -168,9 +163,6 @@ impl Run {
             busy: 0,
             tagged,
             weights: None,
-        };
-        let (Some(cluster), Some(target)) = (cluster, self.target(session.target)) else {
-            return usage;
         };
         if let Some(bounds) = cluster.auto {
             let limit = cluster.limit.current(bounds);
@@ -210,10 +202,9 @@ impl Run {
     /// How many processes of a session get groups.
     pub(crate) fn process_limit(&self, session: &Session) -> u32 {
         let usage = self.on_host(session, self.count_usage(session, false));
-        let is_one_by_one =
-            |target: &Target| !target.pool.is_empty() && target.ordinary_waiting() == 0;
+        let target = &self.targets[&session.target];
         match usage.weights {
-            _ if self.target(session.target).is_some_and(is_one_by_one) => 1,
+            _ if !target.pool.is_empty() && target.ordinary_waiting() == 0 => 1,
             Some(_) if usage.is_full() => usage.busy,
             _ => usage.most_busy,
         }

@@ -18,8 +18,7 @@ use crate::tuning::{GOAL_PART, MIN_PROCESS_GAIN, SMALL_WAVE};
 impl Run {
     /// How many more processes a session should start now; `None` if its number of processes is fixed.
     pub(crate) fn demand(&self, session: &Session) -> Option<usize> {
-        let (cluster, target) =
-            (self.clusters.get(&session.cluster)?, self.target(session.target)?);
+        let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
         let limit = cluster.auto_limit()?;
         let wave = if cluster.limit.has_fallen() { SMALL_WAVE } else { limit } as usize;
         let wave = wave.div_ceil(self.starting_clusters(session.cluster));
@@ -51,11 +50,9 @@ impl Run {
     /// How many more processes a target needs to be done with its other groups before the longest one, or as soon as
     /// a shared host allows. At most `most`.
     fn lacking(&self, session: &Session, most: usize) -> usize {
-        let id = session.target;
-        let Some(target) = self.target(id) else { return 0 };
+        let (id, target) = (session.target, &self.targets[&session.target]);
         let mut loads = Vec::new();
-        let others = self.sessions.values().filter(|other| other.target == id && !other.left_pool);
-        for other in others {
+        for other in self.sessions_of(id).filter(|other| !other.left_pool) {
             let serving = other.processes.values().filter(|process| process.serves());
             let mut here = Vec::from_iter(serving.map(|process| self.load(process)));
             if other.id != session.id {

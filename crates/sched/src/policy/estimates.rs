@@ -11,12 +11,11 @@ use multibeam_model::TargetId;
 use crate::state::process::{Process, Running};
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::state::target::Target;
 
 impl Run {
     /// How many times longer than expected the groups of a target take.
     pub(crate) fn pace(&self, target: TargetId) -> f64 {
-        self.target(target).map_or(1.0, Target::pace)
+        self.target(target).map_or(1.0, |target| target.pace)
     }
 
     /// Whether an attempt takes longer than expected.

@@ -53,19 +53,15 @@ impl Run {
     /// What the clusters of a target have before them.
     pub(crate) fn horizon(&self, target: TargetId) -> Horizon {
         let mut horizon = Horizon { at: self.now, ..Horizon::default() };
-        let Some(state) = self.target(target) else {
-            return horizon;
-        };
+        let state = &self.targets[&target];
         horizon.processes =
             self.processes_of(target).filter(|(_, process)| process.serves()).count();
         let mut heights = Vec::new();
-        let sessions = self.sessions.values().filter(|session| session.target == target);
-        for session in sessions.filter(|session| self.works_on_pool(session)) {
+        for session in self.sessions_of(target).filter(|session| self.works_on_pool(session)) {
             let serial = self.serial_load(session);
             horizon.serial.insert(session.id, serial);
             let mut here = Vec::new();
-            let cluster = self.clusters.get(&session.cluster);
-            let is_clean = cluster.is_none_or(|cluster| cluster.cleaning.is_empty());
+            let is_clean = self.clusters[&session.cluster].cleaning.is_empty();
             for process in session.processes.values().filter(|process| process.serves()) {
                 let finish = serial + self.load(process);
                 let worker = self.workers.get(&process.worker);
@@ -104,13 +100,10 @@ impl Run {
         if session.left_pool {
             return true;
         }
-        let mut processes = session.processes.values();
-        let Some(state) = self.target(session.target).filter(|state| !state.pool.is_empty()) else {
-            return false;
-        };
+        let (mut processes, state) = (session.processes.values(), &self.targets[&session.target]);
         let longest = horizon.longest_group(session.id, Duration::ZERO);
-        processes
-            .all(|process| process.is_empty() && (process.wants_group() || process.is_released()))
+        !state.pool.is_empty()
+            && processes.all(Process::has_nothing_to_do)
             && horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
             && state.pool.batches().all(|(_, batch)| batch.up_to(longest).next().is_none())
             && self.has_share_left(session)
@@ -120,11 +113,7 @@ impl Run {
     /// else works on it.
     pub(crate) fn back_to_pool(&self) -> Vec<SessionId> {
         let has_help = |left: &Session| {
-            self.sessions.values().any(|session| {
-                session.target == left.target
-                    && self.works_on_pool(session)
-                    && session.processes.values().any(Process::serves)
-            })
+            self.sessions_of(left.target).any(|of| self.works_on_pool(of) && of.serving() > 0)
         };
         let sessions = self.sessions.values().filter(|session| session.left_pool);
         let back = sessions.filter(|other| !self.has_share_left(other) || !has_help(other));

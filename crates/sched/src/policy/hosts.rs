@@ -39,7 +39,7 @@ impl Run {
     fn is_working(&self, session: &Session) -> bool {
         self.works_on_pool(session)
             && session.processes.values().any(Process::serves)
-            && self.target(session.target).is_some_and(|t| !t.table.is_set_aside(session.cluster))
+            && !self.targets[&session.target].table.is_set_aside(session.cluster)
     }
 
     /// The weight that may run on the host of a cluster.
@@ -118,9 +118,8 @@ impl Run {
 
     /// Whether a new session should begin with its serial groups, because others keep its host busy.
     pub(crate) fn begins_with_serial(&self, target: TargetId, id: ClusterId) -> bool {
-        let Some((state, busy)) = self.target(target).zip(self.host_bound(target, id)) else {
-            return false;
-        };
+        let Some(busy) = self.host_bound(target, id) else { return false };
+        let state = &self.targets[&target];
         let working =
             self.neighbor_sessions(id).filter(|s| s.target == target && self.is_working(s));
         let processes = working.map(|session| self.slots_for(target, session.cluster)).sum();

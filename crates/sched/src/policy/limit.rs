@@ -59,7 +59,7 @@ pub(crate) struct Limit {
     /// Whether the last change lowered the limit, and the cluster has not been calm since.
     fell: bool,
     /// When the cluster became overloaded, if it has not been calm since.
-    overloaded_since: Option<Moment>,
+    pub(crate) overloaded_since: Option<Moment>,
     /// How many groups have begun and finished since the limit was set.
     groups: u32,
     /// How many of the finished groups timed out.
@@ -164,6 +164,14 @@ impl Limit {
         self.fell
     }
 
+    pub(crate) fn note_state(&mut self, now: Moment, state: &State) {
+        self.overloaded_since = match state {
+            State::Overloaded { .. } => self.overloaded_since.or(Some(now)),
+            State::Busy => self.overloaded_since,
+            State::Calm => None,
+        };
+    }
+
     /// Adapts the limit to the cluster's state, while specs with a total weight of `used` run. Returns what
     /// shows the overload, if that has lasted and has made the limit unusually low.
     pub(crate) fn adapt_to_load<'a>(
@@ -190,11 +198,7 @@ impl Limit {
         if next != limit {
             self.set(now, limit, next, bounds);
         }
-        self.overloaded_since = match state {
-            State::Overloaded { .. } => self.overloaded_since.or(Some(now)),
-            State::Busy => self.overloaded_since,
-            State::Calm => None,
-        };
+        self.note_state(now, state);
         let has_lasted =
             self.overloaded_since.is_some_and(|since| now.since(since) >= WARNING_DELAY);
         match state {

@@ -25,23 +25,19 @@ impl Run {
         if free == 0 {
             return None;
         }
-        let sessions = self.sessions.values().filter(|session| session.target == target);
-        let shares =
-            sessions.filter_map(|session| Some((self.saving(session, free)?, session.first()?.id)));
-        shares.max().map(|(_, process)| process)
+        let saving = |session| Some((self.saving(session, free)?, session.first()?.id));
+        self.sessions_of(target).filter_map(saving).max().map(|(_, process)| process)
     }
 
     /// How many clusters could open a session for a target at once and have no work for one. None while a
     /// recall is in progress or results are unconfirmed: what comes of those has to be known first.
     pub(crate) fn free_clusters(&self, target: TargetId) -> u32 {
-        let mut sessions = self.sessions.values().filter(|session| session.target == target);
-        let recalled = sessions.any(|session| session.first().is_some_and(Process::is_recalled));
+        let recalled =
+            self.sessions_of(target).filter_map(Session::first).any(Process::is_recalled);
         if recalled || self.unconfirmed.concerns(target) {
             return 0;
         }
-        let Some(state) = self.target(target) else {
-            return 0;
-        };
+        let state = &self.targets[&target];
         let is_free = |id: &&ClusterId| {
             self.clusters.get(id).is_some_and(|cluster| cluster.session.is_none())
                 && self.serves(target, **id)
@@ -76,7 +72,7 @@ impl Run {
 
     /// Whether a cluster is idle while a session has not begun its serial share.
     pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
-        self.target(session.target).is_some_and(|target| target.is_watched())
+        self.targets[&session.target].is_watched()
             && session.first().is_some_and(|first| !first.is_told_alone())
             && self.free_clusters(session.target) > 0
             && self.has_share_left(session)

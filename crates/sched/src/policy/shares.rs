@@ -15,30 +15,22 @@ use crate::tuning::{FILLING_TOLERANCE, MIN_FILLING};
 impl Run {
     /// The serial groups that a new session of a target on a cluster takes.
     pub(crate) fn share_for(&self, id: TargetId, cluster: ClusterId) -> BTreeSet<GroupId> {
-        let Some(target) = self.target(id) else {
-            return BTreeSet::new();
-        };
-        let is_shared = |group: &Group| group.offer.is_none() && !group.shares.is_empty();
-        let is_blocked = |group: &Group| {
-            self.clusters.get(&cluster).is_some_and(|state| state.blocks(id, group.plan.id))
-        };
-        let groups = |is_chosen: &dyn Fn(&Group) -> bool| {
-            let batches = target.batches(&target.serial).filter(|(sample, _)| is_chosen(sample));
-            Vec::from_iter(batches.flat_map(|(_, batch)| batch.ids()).map(|id| &target.groups[&id]))
-        };
-        // Twins run together, so one that is not free holds the others back.
-        let mut held = groups(&|of| of.plan.twin.is_some());
-        held.retain(|of| is_shared(of) || is_blocked(of));
-        let held = BTreeSet::from_iter(held.iter().map(|of| of.plan.twin));
-        let mut wanted = groups(&|of| {
-            let is_free = !is_shared(of) && !held.contains(&of.plan.twin);
-            is_free && of.waits_for(cluster) && target.prefers(of, cluster)
-        });
-        wanted.retain(|of| !is_blocked(of));
+        let target = &self.targets[&id];
+        let is_shared = |of: &Group| of.offer.is_none() && !of.shares.is_empty();
+        let is_taken = |of: &Group| is_shared(of) || self.clusters[&cluster].blocks(id, of.plan.id);
+        let is_wanted = |of: &Group| of.waits_for(cluster) && target.prefers(of, cluster);
+        // Twins run together, so one that is taken holds the others back.
+        let twins = target.serial_groups(|of| of.plan.twin.is_some());
+        let held =
+            BTreeSet::from_iter(twins.filter(|of| is_taken(of)).filter_map(|of| of.plan.twin));
+        let is_held = |of: &Group| of.plan.twin.is_some_and(|twin| held.contains(&twin));
+        let wanted = target.serial_groups(|of| !is_shared(of) && !is_held(of) && is_wanted(of));
+        let wanted = Vec::from_iter(wanted.filter(|of| !is_taken(of)));
         // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
         let tried = wanted.iter().filter(|of| of.was_tried()).filter_map(|of| of.plan.twin);
-        let tried = BTreeSet::from_iter(tried.map(Some));
-        let is_own = |of: &&Group| of.was_tried() || tried.contains(&of.plan.twin);
+        let tried = BTreeSet::from_iter(tried);
+        let is_own =
+            |of: &&Group| of.was_tried() || of.plan.twin.is_some_and(|of| tried.contains(&of));
         let (own, waiting): (Vec<_>, Vec<_>) = wanted.into_iter().partition(is_own);
         let mut share = BTreeSet::from_iter(own.iter().map(|of| of.plan.id));
         if waiting.is_empty() {
@@ -66,7 +58,7 @@ impl Run {
         cluster: ClusterId,
         share: &BTreeSet<GroupId>,
     ) -> bool {
-        let Some(target) = self.target(id) else { return false };
+        let target = &self.targets[&id];
         let own: Duration = share.iter().map(|id| target.groups[id].plan.expected).sum();
         let rest = target.serial.time().saturating_sub(own);
         let others = &self.cluster_loads(id, target, cluster)[1..];
@@ -83,7 +75,8 @@ impl Run {
 
     /// How many processes of a target a cluster can have now.
     pub(crate) fn slots_for(&self, id: TargetId, cluster: ClusterId) -> u32 {
-        let slots: u32 = self.prepared_workers(id, cluster).map(|worker| worker.slots).sum();
+        let prepared = self.workers_on(cluster).filter(|(_, worker)| worker.prepared.contains(&id));
+        let slots: u32 = prepared.map(|(_, worker)| worker.slots).sum();
         slots.min(self.limits.concurrency.per_cluster.unwrap_or(u32::MAX))
     }
 
@@ -128,7 +121,7 @@ impl Run {
     fn is_expected(&self, id: TargetId, cluster: ClusterId, other: ClusterId) -> bool {
         let is_new = |on| self.clusters.get(&on).is_none_or(|of| !of.served.contains_key(&id));
         let is_first_round = is_new(cluster) && is_new(other);
-        let works = self.sessions.values().any(|s| s.target == id && s.cluster == other);
+        let works = self.sessions_of(id).any(|session| session.cluster == other);
         let is_free = self.clusters.get(&other).is_some_and(|c| c.session.is_none());
         let can = is_free && self.worker_with_room(id, other).is_some();
         self.serves(id, other) && (is_first_round || works || can)

@@ -34,11 +34,11 @@ impl Run {
         target: TargetId,
         horizon: &Horizon,
     ) -> Vec<(ProcessId, AttemptId)> {
-        let state = self.target(target).filter(|state| state.is_open() && horizon.processes > 1);
-        let Some(state) = state else {
+        let state = &self.targets[&target];
+        if !state.is_open() || horizon.processes <= 1 {
             return Vec::new();
-        };
-        let (longest, pace) = (state.pool.longest(), state.pace());
+        }
+        let (longest, pace) = (state.pool.longest(), state.pace);
         let is_late = |running: &Running| {
             self.is_overdue(running) && self.remaining(running).mul_f64(pace) > MIN_TAKE_BACK_GAIN
         };
@@ -46,10 +46,7 @@ impl Run {
         self.processes_of(target)
             .filter(|(_, holder)| holder.running().iter().any(is_late))
             .filter_map(|(_, holder)| Some((holder.id, can_ask_back(holder)?)))
-            .filter(|(_, attempt)| {
-                let group = self.group(target, attempt.group);
-                group.is_some_and(|group| group.plan.expected > least)
-            })
+            .filter(|(_, attempt)| state.groups[&attempt.group].plan.expected > least)
             .collect()
     }
 
@@ -96,7 +93,7 @@ impl Run {
     ) -> Option<usize> {
         let (session, process) = (self.sessions.get(&taker.session)?, self.process(taker)?);
         let own = horizon.finish(session.id, Duration::ZERO);
-        let pace = self.target(target)?.pace();
+        let pace = self.target(target)?.pace;
         let is_worth = |entry: &Prefetched| {
             entry.finish.saturating_sub(own).mul_f64(pace) > MIN_TAKE_BACK_GAIN
         };
@@ -116,7 +113,7 @@ impl Run {
     /// Whether a group may yet come back for a process: one of its own session, which has to wait for that
     /// anyway, or one that was asked for.
     pub(crate) fn may_get_back(&self, session: &Session, process: &Process) -> bool {
-        let coming = self.target(session.target).is_some_and(|target| target.awaits_return);
+        let coming = self.targets[&session.target].awaits_return;
         if !process.id.number.is_first() || !(session.has_prefetched || coming) {
             return session.has_prefetched || coming;
         }

@@ -36,8 +36,6 @@ pub(crate) struct Cluster {
     pub(crate) room: Option<Capacity>,
     /// The machine that has all its nodes, if there is one.
     pub(crate) host: Option<HostId>,
-    /// Whether a reading has shown overload, and none has been calm since.
-    pub(crate) is_overloaded: bool,
     /// Whether users were warned that it is overloaded.
     pub(crate) has_warned: bool,
 }

@@ -139,7 +139,8 @@ impl Pool {
         let container = self.containers.get(&id).and_then(|of| self.members.get_mut(of));
         let Some((longest, members)) = container.filter(|of| of.0 < Some(took)) else { return };
         *longest = Some(took);
-        for id in members.clone() {
+        let is_guess = |id: &GroupId| self.entries.get(id).is_some_and(|of| of.0.is_guessed);
+        for id in Vec::from_iter(members.iter().copied().filter(is_guess)) {
             if let Some((kind, time, work)) = self.remove(id) {
                 self.insert(id, kind, time, work);
             }

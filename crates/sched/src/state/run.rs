@@ -100,6 +100,11 @@ impl Run {
         self.targets.get(&id)
     }
 
+    /// A target that is known to exist, such as that of a session or of a live attempt.
+    pub(crate) fn target_mut(&mut self, id: TargetId) -> &mut Target {
+        self.targets.get_mut(&id).expect("the run has this target")
+    }
+
     pub(crate) fn unprepared(&mut self, id: TargetId) -> Option<&mut Target> {
         self.targets.get_mut(&id).filter(|target| !target.prepared)
     }
@@ -142,6 +147,15 @@ impl Run {
         target: TargetId,
     ) -> impl Iterator<Item = (&Session, &Process)> {
         self.processes().filter(move |(session, _)| session.target == target)
+    }
+
+    pub(crate) fn sessions_of(&self, target: TargetId) -> impl Iterator<Item = &Session> {
+        self.sessions.values().filter(move |session| session.target == target)
+    }
+
+    pub(crate) fn workers_on(&self, id: ClusterId) -> impl Iterator<Item = (&WorkerId, &Worker)> {
+        let ids = self.clusters.get(&id).into_iter().flat_map(|cluster| &cluster.workers);
+        ids.filter_map(|id| self.workers.get_key_value(id))
     }
 
     /// The session that is open on a cluster.

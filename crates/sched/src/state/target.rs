@@ -72,8 +72,8 @@ pub(crate) struct Target {
     record: Record,
     /// How long groups took compared with what was expected, by their length.
     pub(crate) lengths: Lengths,
-    /// See [`Target::pace`]. It is asked for far more often than it changes.
-    pace: f64,
+    /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.
+    pub(crate) pace: f64,
     /// How many groups are neither sealed nor given up.
     pub(crate) open_groups: usize,
     /// How and why the target stops, if it does.
@@ -121,9 +121,7 @@ impl Target {
             self.avoids_first |= plan.avoid_first;
             self.parallel_groups += usize::from(!plan.serial);
             let group = Group::new(plan, past, self.is_watched());
-            if !group.is_done() {
-                self.open_groups += 1;
-            }
+            self.open_groups += usize::from(!group.is_done());
             self.groups.insert(id, group);
         }
         self.replay(now);
@@ -178,6 +176,15 @@ impl Target {
         of.batches().map(|(_, batch)| (self.sample(batch), batch))
     }
 
+    /// The serial groups that are not done, of the kinds whose sample is chosen.
+    pub(crate) fn serial_groups(
+        &self,
+        is_chosen: impl Fn(&Group) -> bool,
+    ) -> impl Iterator<Item = &Group> {
+        let batches = self.batches(&self.serial).filter(move |(sample, _)| is_chosen(sample));
+        batches.flat_map(|(_, batch)| batch.ids()).map(|id| &self.groups[&id])
+    }
+
     /// One group of each kind in the pool.
     pub(crate) fn samples(&self) -> impl Iterator<Item = &Group> {
         self.batches(&self.pool).map(|(sample, _)| sample)
@@ -185,18 +192,13 @@ impl Target {
 
     /// Whether a group waits of which neither the length nor the load is known.
     pub(crate) fn has_unknown_waiting(&self) -> bool {
-        let mut guessed = self.samples().filter(|of| self.hints.guessed.contains(&of.plan.id));
-        guessed.any(|group| group.plan.has(BuiltInLimit::UnknownLoad))
+        let mut guessed = self.pool.batches().filter(|(kind, _)| kind.is_guessed);
+        guessed.any(|(_, batch)| self.sample(batch).plan.has(BuiltInLimit::UnknownLoad))
     }
 
     /// How many groups of the pool are not disruptive.
     pub(crate) fn ordinary_waiting(&self) -> usize {
         self.pool.count(|kind| !kind.is_disruptive)
-    }
-
-    /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.
-    pub(crate) fn pace(&self) -> f64 {
-        self.pace
     }
 
     /// Counts the actual and expected time of a finished group.

@@ -8,7 +8,6 @@ use multibeam_model::{AttemptId, GroupId, ProcessId, TargetId};
 
 use crate::messages::{Order, Output};
 use crate::policy::assignment::Alone;
-use crate::policy::availability::Refusal;
 use crate::state::horizon::Horizon;
 use crate::state::run::Run;
 
@@ -19,18 +18,9 @@ impl Run {
             self.assign_alone(target);
             // What is assigned from here on only moves from the pool to a process, so the horizon stays.
             let horizon = Arc::new(self.horizon(target));
-            if let Some(state) = self.targets.get_mut(&target) {
-                state.horizon = Arc::clone(&horizon);
-            }
-            let processes: Vec<ProcessId> = self
-                .processes_of(target)
-                .filter(|(session, process)| {
-                    process.wants_group()
-                        || process.is_skipping()
-                        || self.is_excluded(target, session.cluster)
-                })
-                .map(|(_, process)| process.id)
-                .collect();
+            self.target_mut(target).horizon = Arc::clone(&horizon);
+            let asking = self.processes_of(target).filter(|(on, of)| self.place(on, of).asks());
+            let processes = Vec::from_iter(asking.map(|(_, process)| process.id));
             // The idle ones first: what they do not take can be queued on busy ones.
             for idle in [true, false] {
                 let mut full = None;
@@ -39,11 +29,10 @@ impl Run {
                     if process.is_none() || full == Some(id.session) {
                         continue;
                     }
-                    match self.next_group(*id, &horizon) {
-                        Ok(group) => self.assign(*id, target, group),
-                        // That holds for the other idle processes of the session too.
-                        Err(Some(Refusal::Limit)) if idle => full = Some(id.session),
-                        Err(_) => {}
+                    if let Some(group) = self.next_group(*id, &horizon) {
+                        self.assign(*id, target, group);
+                    } else if idle && self.usage(&self.sessions[&id.session]).is_full() {
+                        full = Some(id.session);
                     }
                 }
             }
@@ -109,9 +98,7 @@ impl Run {
         }
         // Noted once, so that not every process has to look for what may come back.
         let awaits_return = self.processes_of(target).any(|(_, holder)| self.is_coming(holder));
-        if let Some(state) = self.targets.get_mut(&target) {
-            state.awaits_return = awaits_return;
-        }
+        self.target_mut(target).awaits_return = awaits_return;
         for session in self.sessions.values_mut().filter(|session| session.target == target) {
             let mut holders = session.processes.values();
             session.has_prefetched = holders.any(|holder| holder.prefetched().is_some());

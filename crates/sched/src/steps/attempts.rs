@@ -106,19 +106,16 @@ impl Run {
         };
         self.detach(attempt, process, true);
         self.passes.needs_full = true;
-        let attempts = self.limits.attempts;
-        let Some(target) = self.targets.get_mut(&attempt.target) else {
-            return;
-        };
+        let (attempts, now) = (self.limits.attempts, self.now);
+        let cluster = self.sessions.get(&process.session).map(|session| session.cluster);
+        let target = self.target_mut(attempt.target);
         let stops = target.halt().is_some();
-        let Some(group) = target.groups.get_mut(&attempt.group) else {
-            return;
-        };
+        let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         let mut decisions = vec![Decision::Lose { attempt, cause: cause.clone() }];
         // A target that stops leaves the group as it is, so that a resumed run can try it again.
         let given_up = group.lose(attempt.number, cause.clone(), attempts) && !stops;
-        if let Some(session) = self.sessions.get(&process.session) {
-            target.add_loss(attempt.group, session.cluster, &cause, self.now);
+        if let Some(cluster) = cluster {
+            target.add_loss(attempt.group, cluster, &cause, now);
         }
         if given_up {
             decisions.extend(target.give_up(attempt.target, attempt.group, cause.clone()));
@@ -157,9 +154,7 @@ impl Run {
         }
         let session = self.sessions.get(&process.session).filter(|_| !asked_back);
         let progress = session.map(|session| session.progress);
-        let Some(target) = self.targets.get_mut(&attempt.target) else {
-            return;
-        };
+        let target = self.target_mut(attempt.target);
         let stops = target.halt().is_some();
         // An earlier attempt may have sealed it after all.
         let group = target.groups.get_mut(&attempt.group).filter(|group| !group.is_done());
@@ -291,9 +286,7 @@ impl Run {
         let mut running = *process.running().iter().find(|run| run.attempt == attempt)?;
         running.timed_out |= process.is_hung(attempt);
         let took = self.now.since(running.since);
-        if let Some(target) = self.targets.get_mut(&attempt.target) {
-            target.add_group(took, running.expected);
-        }
+        self.target_mut(attempt.target).add_group(took, running.expected);
         let session = self.sessions.get_mut(&id.session)?;
         session.pace.add_group(serial, took, running.expected);
         if !serial {
@@ -311,7 +304,7 @@ impl Run {
         if group.is_some_and(|group| group.plan.has(BuiltInLimit::Disruptive)) {
             return;
         }
-        if self.clusters.get(&session.cluster).is_some_and(|cluster| cluster.auto.is_some()) {
+        if self.clusters[&session.cluster].auto.is_some() {
             // Late specs say less than the readings: a cluster that is far away is always late.
             if finished.timed_out {
                 self.follow_state(session.cluster, &State::after_timeout());

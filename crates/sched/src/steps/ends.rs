@@ -23,7 +23,7 @@ impl Run {
         complete: bool,
         last_output: &str,
     ) {
-        let cluster = self.sessions.get(&id.session).map(|session| session.cluster);
+        let Some(cluster) = self.sessions.get(&id.session).map(|of| of.cluster) else { return };
         // Its worker reports a crash as a failure, and also a kill after the last spec.
         let is_reported = self.process(id).is_some_and(|process| match end {
             ProcessEnd::Exit(_) => true,
@@ -59,9 +59,7 @@ impl Run {
             let cause = match process.stopping() {
                 _ if process.is_hung(running.attempt) => hung_for(running),
                 Some(Stop { why: StopReason::ClusterGivenUp, .. }) => {
-                    let cluster = cluster.and_then(|id| self.clusters.get(&id));
-                    let cluster = cluster.map(|cluster| cluster.name.clone()).unwrap_or_default();
-                    LossCause::ClusterLost { cluster }
+                    LossCause::ClusterLost { cluster: self.clusters[&cluster].name.clone() }
                 }
                 Some(Stop {
                     how: StopHow::Kill,
@@ -86,11 +84,9 @@ impl Run {
         if end != ProcessEnd::LeaseExpired {
             self.judge_end(&process, complete, last_output);
         }
-        if let Some(cluster) = cluster {
-            let lost: Vec<AttemptId> = process.running().iter().map(|run| run.attempt).collect();
-            if has_crashed || !lost.is_empty() {
-                self.clean_up(id, cluster, &lost, Some(process.worker));
-            }
+        let lost: Vec<AttemptId> = process.running().iter().map(|run| run.attempt).collect();
+        if has_crashed || !lost.is_empty() {
+            self.clean_up(id, cluster, &lost, Some(process.worker));
         }
     }
 
@@ -184,12 +180,10 @@ impl Run {
 
     /// A worker that holds a cluster for this run, because it has prepared a target or has processes.
     fn cleaner(&self, cluster: ClusterId) -> Option<WorkerId> {
-        let is_prepared =
-            |id: &WorkerId| self.workers.get(id).is_some_and(|worker| !worker.prepared.is_empty());
         let has_processes =
             |id: &WorkerId| self.processes_on(cluster).any(|process| process.worker == *id);
-        let mut workers = self.clusters.get(&cluster)?.workers.iter();
-        workers.find(|id| is_prepared(id) || has_processes(id)).cloned()
+        let mut workers = self.workers_on(cluster);
+        workers.find(|(id, of)| !of.prepared.is_empty() || has_processes(id)).map(|of| of.0.clone())
     }
 
     /// Records that a worker is gone, and its processes have ended in this way.
@@ -203,14 +197,12 @@ impl Run {
             }
         }
         let here = self.processes().filter(|(_, process)| process.worker == *id);
-        let gone: Vec<ProcessId> = here.map(|(_, process)| process.id).collect();
-        for id in gone {
-            let cluster = self.sessions.get(&id.session).map(|session| session.cluster);
+        for (cluster, id) in Vec::from_iter(here.map(|(on, process)| (on.cluster, process.id))) {
             let Some(process) = self.remove(id, end, false) else {
                 continue;
             };
             // News may have been lost with the worker, so any of its attempts may have begun.
-            if let Some(cluster) = cluster.filter(|_| !process.attempts().is_empty()) {
+            if !process.attempts().is_empty() {
                 self.clean_up(id, cluster, &process.attempts(), None);
             }
             let cannot_have_begun = |attempt: &AttemptId| {

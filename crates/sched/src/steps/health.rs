@@ -16,8 +16,7 @@ impl Run {
     pub(super) fn judge_health(&mut self) {
         let watched = self.targets.iter().filter(|(_, of)| of.is_watched() && of.is_open());
         for id in Vec::from_iter(watched.map(|(id, _)| *id)) {
-            let sessions = self.sessions.values().filter(|session| session.target == id);
-            let sessions = Vec::from_iter(sessions.map(|session| session.id));
+            let sessions = Vec::from_iter(self.sessions_of(id).map(|session| session.id));
             sessions.iter().for_each(|session| self.watch_before_suite(*session));
             self.update_table(id);
             for session in sessions {
@@ -106,8 +105,6 @@ impl Run {
         let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
         let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
         self.passes.changed |= !withdrawn.is_empty();
-        if let Some(target) = self.targets.get_mut(&target) {
-            withdrawn.into_iter().for_each(|group| target.unshare(group, id));
-        }
+        withdrawn.into_iter().for_each(|group| self.target_mut(target).unshare(group, id));
     }
 }

@@ -42,9 +42,6 @@ impl Run {
         let room = loads().find_map(|load| load.room);
         let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
         cluster.room = room;
-        if state != State::Busy {
-            cluster.is_overloaded = state != State::Calm;
-        }
         let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
         let cluster = worker.cluster;
         self.follow_state(cluster, &state) || has_changed
@@ -63,6 +60,7 @@ impl Run {
         let is_known = self.neighbors(id).any(|(_, other)| other.has_warned);
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
         let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {
+            cluster.limit.note_state(self.now, state);
             return false;
         };
         let before = cluster.limit.current(bounds);

@@ -16,11 +16,8 @@ use crate::state::session::Session;
 impl Run {
     /// Gives each free cluster a session of the target that was served longest ago there.
     pub(super) fn open_sessions(&mut self) {
-        let ids: Vec<ClusterId> = self.clusters.keys().copied().collect();
-        for cluster in ids {
-            let Some(state) = self.clusters.get(&cluster) else {
-                continue;
-            };
+        for cluster in Vec::from_iter(self.clusters.keys().copied()) {
+            let state = &self.clusters[&cluster];
             if state.session.is_some() || !state.is_usable() {
                 continue;
             }
@@ -63,9 +60,7 @@ impl Run {
         let groups = if left_pool { 0 } else { groups };
         let id = SessionId(self.next_session);
         self.next_session += 1;
-        if let Some(state) = self.targets.get_mut(&target) {
-            share.iter().for_each(|group| state.share(*group, id));
-        }
+        share.iter().for_each(|group| self.target_mut(target).share(*group, id));
         if let Some(state) = self.clusters.get_mut(&cluster) {
             state.session = Some(id);
             state.served.insert(target, id);
@@ -82,10 +77,9 @@ impl Run {
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
         let mut then = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {
-            if let Some((decision, order)) = self.new_process(id, number, worker) {
-                decisions.push(decision);
-                then.push(order);
-            }
+            let (decision, order) = self.new_process(id, number, worker);
+            decisions.push(decision);
+            then.push(order);
         }
         self.out.push(Output::Commit { decisions, then });
         self.emit(What::SessionOpened { session: id, target, cluster, processes });
@@ -97,25 +91,15 @@ impl Run {
     pub(super) fn add_processes(&mut self) {
         for id in self.session_ids() {
             while let Some((number, worker)) = self.process_to_add(id) {
-                if !self.start(id, number, &worker) {
-                    break;
-                }
+                self.start(id, number, &worker);
             }
         }
     }
 
-    /// Starts a process in an open session. Returns whether there is such a session.
-    pub(super) fn start(
-        &mut self,
-        session: SessionId,
-        number: ProcessNumber,
-        worker: &WorkerId,
-    ) -> bool {
-        let Some((decision, order)) = self.new_process(session, number, worker) else {
-            return false;
-        };
+    /// Starts a process in an open session.
+    pub(super) fn start(&mut self, session: SessionId, number: ProcessNumber, worker: &WorkerId) {
+        let (decision, order) = self.new_process(session, number, worker);
         self.out.push(Output::Commit { decisions: vec![decision], then: vec![order] });
-        true
     }
 
     /// Adds a process to a session: the decision and the order that start it.
@@ -124,15 +108,14 @@ impl Run {
         session: SessionId,
         number: ProcessNumber,
         worker: &WorkerId,
-    ) -> Option<(Decision, Order)> {
-        let (now, known) = (self.now, self.sessions.get(&session)?);
-        let share = number.is_first().then(|| self.serial_groups_left(known));
-        let session = self.sessions.get_mut(&session)?;
+    ) -> (Decision, Order) {
+        let share = number.is_first().then(|| self.serial_groups_left(&self.sessions[&session]));
+        let session = self.sessions.get_mut(&session).expect("the session is open");
         let entry = session.numbers.entry(number).or_default();
         entry.incarnations += 1;
         entry.finished = false;
         let id = ProcessId { session: session.id, number, incarnation: entry.incarnations };
-        session.processes.insert(number, Process::new(id, worker.clone(), now));
+        session.processes.insert(number, Process::new(id, worker.clone(), self.now));
         let share = Vec::from_iter(
             share.inspect(|left| session.share.clone_from(left)).unwrap_or_default(),
         );
@@ -145,7 +128,7 @@ impl Run {
         };
         let decision = Decision::StartProcess { process: id, worker: worker.clone(), total, share };
         let order = ProcessOrder::Start(start);
-        Some((decision, Order { worker: worker.clone(), process: id, order }))
+        (decision, Order { worker: worker.clone(), process: id, order })
     }
 }
 

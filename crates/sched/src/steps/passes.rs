@@ -99,13 +99,11 @@ impl Run {
         let Some(target) = self.sessions.get(&id.session).map(|session| session.target) else {
             return;
         };
-        let Some(state) = self.target(target) else {
-            return;
-        };
+        let state = &self.targets[&target];
         let horizon = Arc::clone(&state.horizon);
         if state.pool.is_empty() {
             self.release_if_done(id, &horizon);
-        } else if let Ok(group) = self.next_group(id, &horizon) {
+        } else if let Some(group) = self.next_group(id, &horizon) {
             self.assign(id, target, group);
         }
     }

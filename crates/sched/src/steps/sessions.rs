@@ -44,9 +44,7 @@ impl Run {
     /// Process 1 is the only one left. As soon as it has no parallel group to wait for it is told so, with its
     /// serial attempts.
     fn go_serial(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get(&id) else {
-            return;
-        };
+        let session = &self.sessions[&id];
         let is_killed =
             |process: &Process| process.stopping().is_some_and(|stop| stop.how == StopHow::Kill);
         let first = session.first().filter(|first| !first.is_told_alone() && !is_killed(first));
@@ -73,9 +71,7 @@ impl Run {
         let mut decisions = Vec::new();
         if runs {
             let share = self.serial_groups_left(session);
-            let Some(state) = self.clusters.get(&cluster) else {
-                return;
-            };
+            let state = &self.clusters[&cluster];
             let is_blocked = share.iter().any(|group| state.blocks(target, *group));
             let has_numbers =
                 share.iter().all(|group| self.targets[&target].groups[group].has_next_number());
@@ -124,15 +120,13 @@ impl Run {
 
     /// A session without processes: a new process 1 does what is left, or the session closes.
     fn restart_or_close(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get(&id) else {
-            return;
-        };
+        let session = &self.sessions[&id];
         let (target, cluster) = (session.target, session.cluster);
         let share = self.serial_groups_left(session);
         let first = session.numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
         let has_work = !share.is_empty() || self.unclaimed(target, cluster) > 0;
-        let state = self.clusters.get(&cluster).filter(|cluster| !cluster.given_up);
-        if let Some(state) = state
+        let state = &self.clusters[&cluster];
+        if !state.given_up
             && session.before_suite == BeforeSuite::Done
             && !first.finished
             && !session.closing
@@ -145,10 +139,8 @@ impl Run {
                 // It waits, and so does the session.
                 return;
             }
-            if self.start(id, ProcessNumber::FIRST, &worker) {
-                self.set_phase(id, Phase::Parallel);
-                return;
-            }
+            self.start(id, ProcessNumber::FIRST, &worker);
+            return self.set_phase(id, Phase::Parallel);
         }
         self.close(id);
     }
@@ -162,21 +154,20 @@ impl Run {
         if let Some(cluster) = self.clusters.get_mut(&session.cluster) {
             cluster.session.take_if(|open| *open == id);
         }
-        if let Some(target) = self.targets.get_mut(&session.target) {
-            session.share.iter().for_each(|group| target.unshare(*group, id));
-            if session.numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
-                target.unfinished.completed.insert(session.cluster);
-            }
-            // Count the sessions in a row whose processes ended without getting anything done.
-            let fruitless = target.fruitless.entry(session.cluster).or_default();
-            if session.progress > 0 {
-                *fruitless = 0;
-            } else if session.useless_ends > 0 {
-                *fruitless += 1;
-            }
-            if let Some(exclusion) = exclusion(&session, *fruitless) {
-                target.excluded.entry(session.cluster).or_insert(exclusion);
-            }
+        let target = self.target_mut(session.target);
+        session.share.iter().for_each(|group| target.unshare(*group, id));
+        if session.numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
+            target.unfinished.completed.insert(session.cluster);
+        }
+        // Count the sessions in a row whose processes ended without getting anything done.
+        let fruitless = target.fruitless.entry(session.cluster).or_default();
+        if session.progress > 0 {
+            *fruitless = 0;
+        } else if session.useless_ends > 0 {
+            *fruitless += 1;
+        }
+        if let Some(exclusion) = exclusion(&session, *fruitless) {
+            target.excluded.entry(session.cluster).or_insert(exclusion);
         }
         if lost && session.has_failed_node {
             let name = &self.clusters[&session.cluster].name;

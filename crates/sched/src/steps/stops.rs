@@ -39,17 +39,13 @@ impl Run {
 
     /// Whether any process of a session may have to stop.
     fn may_be_over(&self, session: &Session) -> bool {
-        let cluster = self.clusters.get(&session.cluster);
-        session.is_lost()
-            || cluster.is_none_or(|cluster| cluster.given_up)
-            || !self.goes_on_in(session)
+        session.is_lost() || self.clusters[&session.cluster].given_up || !self.goes_on_in(session)
     }
 
     /// How and why a process has to stop, if it has to.
     fn due_stop(&self, session: &Session, process: &Process) -> Option<(StopHow, StopReason)> {
-        let target = self.target(session.target)?;
-        let cluster = self.clusters.get(&session.cluster)?;
-        if cluster.given_up {
+        let target = &self.targets[&session.target];
+        if self.clusters[&session.cluster].given_up {
             return Some((StopHow::Kill, StopReason::ClusterGivenUp));
         }
         // An interrupt would cut the after-suite short, or fail a spec that has nothing to do with the loss.

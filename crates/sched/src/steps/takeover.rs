@@ -49,16 +49,14 @@ impl Run {
 
     fn reopen(&mut self, id: SessionId, past: RecoveredSession) {
         let (target, cluster) = (past.target, past.cluster);
-        let Some(state) = self.clusters.get_mut(&cluster) else {
-            return;
-        };
+        let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
+        let Some(state) = state else { return };
         state.session = Some(id);
         let first = past.processes.iter().rfind(|(id, _)| id.number.is_first());
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);
         session.announced = past.processes.values().map(|p| p.total).min().unwrap_or_default();
-        session.is_repeat =
-            self.targets.get(&target).is_some_and(|of| of.unfinished.completed.contains(&cluster));
+        session.is_repeat = self.targets[&target].unfinished.completed.contains(&cluster);
         session.has_run_spec = true;
         if past.before_suite_done {
             session.before_suite = BeforeSuite::Done;

@@ -34,7 +34,7 @@ impl Run {
             target.unfinished.clusters.contains(&cluster)
                 || target.unfinished.is_needed
                     && !self.awaits_last_session(id)
-                    && self.sessions.values().all(|session| session.target != id)
+                    && self.sessions_of(id).next().is_none()
         })
     }
 
@@ -53,18 +53,15 @@ impl Run {
     /// there is merely no worker.
     pub(super) fn give_up_targets(&mut self) {
         for id in self.targets.keys().copied().collect::<Vec<_>>() {
-            let Some(target) =
-                self.target(id).filter(|target| target.goes_on() && !target.is_finished())
-            else {
+            let target = &self.targets[&id];
+            if !target.goes_on() || target.is_finished() {
                 continue;
-            };
+            }
             let cause = self.no_cluster_left(target);
             let is_disrupted = || target.clusters.iter().any(|cluster| self.is_disrupted(*cluster));
             let has_worker = cause.is_none() && (self.has_worker(id, target) || is_disrupted());
             let (now, limit) = (self.now, self.limits.no_worker);
-            let Some(target) = self.targets.get_mut(&id) else {
-                continue;
-            };
+            let target = self.target_mut(id);
             if let Some(cause) = cause {
                 // What still runs is stopped for the reason why its cluster is out.
                 target.stop(Halt::Drain, cause);

@@ -17,6 +17,7 @@ use multibeam_model::event::What;
 use multibeam_model::link::StopHow;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId};
 
+use crate::messages::Output;
 use crate::state::process::{Process, Running, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -126,22 +127,14 @@ impl Run {
 
     fn give_up_clusters(&mut self) {
         let limit = self.limits.cluster_unready;
-        let is_due = |since: Moment| since + limit <= self.now;
-        let due: Vec<ClusterId> = self
-            .clusters
-            .iter()
-            .filter(|(_, cluster)| !cluster.given_up && cluster.unready_since.is_some_and(is_due))
-            .map(|(&id, _)| id)
-            .collect();
-        for id in due {
-            let Some(cluster) = self.clusters.get_mut(&id) else {
-                continue;
-            };
-            cluster.given_up = true;
-            cluster.cleaning.clear();
-            let (name, secs) = (&cluster.name, limit.as_secs());
-            let reason = format!("the API server of {name} did not answer for {secs} s");
-            self.emit(What::ClusterGivenUp { cluster: id, reason });
+        for (&id, cluster) in self.clusters.iter_mut().filter(|(_, cluster)| !cluster.given_up) {
+            if cluster.unready_since.is_some_and(|since| since + limit <= self.now) {
+                cluster.given_up = true;
+                cluster.cleaning.clear();
+                let (name, secs) = (&cluster.name, limit.as_secs());
+                let reason = format!("the API server of {name} did not answer for {secs} s");
+                self.out.push(Output::Event(What::ClusterGivenUp { cluster: id, reason }));
+            }
         }
     }
 }

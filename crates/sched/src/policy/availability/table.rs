@@ -150,10 +150,10 @@ impl Run {
         let Some(state) = self.clusters.get(&cluster) else {
             return Row { reach: Reach::Never, ..Row::default() };
         };
-        let is_prepared = self.prepared_workers(id, cluster).next().is_some();
+        let workers = || self.workers_on(cluster).map(|(_, worker)| worker);
+        let is_prepared = workers().any(|worker| worker.prepared.contains(&id));
         let preparing = (!is_prepared).then(|| {
-            let workers = state.workers.iter().filter_map(|worker| self.workers.get(worker));
-            let able = workers.filter(|worker| !worker.refused.contains(&id));
+            let able = workers().filter(|worker| !worker.refused.contains(&id));
             able.map(|worker| worker.since + PREPARE_LIMIT).filter(|until| now < *until).max()
         });
         let absence = preparing.map(|preparing| {

@@ -158,6 +158,11 @@ impl Process {
         self.serves() && self.wants_group() && self.is_empty()
     }
 
+    /// Whether the process has no attempt, and is not starting either.
+    pub(crate) fn has_nothing_to_do(&self) -> bool {
+        self.is_empty() && (self.wants_group() || self.is_released())
+    }
+
     /// Whether the process takes a slot of its worker. A process 1 that only waits for the others does not, so that it
     /// can take turns with another process on a worker with one slot.
     pub(crate) fn takes_slot(&self) -> bool {
