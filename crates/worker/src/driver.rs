@@ -43,6 +43,7 @@ use multibeam_model::command::Report;
 use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StopHow};
 use multibeam_model::{AttemptId, GroupId, ProcessId, SpecState};
 
+pub(crate) use convert::is_own_failure;
 use convert::{state_for, state_of};
 use deadline::Deadline;
 use descriptions::Descriptions;

@@ -19,6 +19,7 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
+use multibeam_text::with_causes;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument as _;
@@ -79,7 +80,8 @@ pub(super) async fn run(
         Ok(started) => started,
         Err(error) => {
             let end = ProcessEnd::NotStarted;
-            let ended = ProcessNews::Ended { end, complete: false, last_output: error.to_string() };
+            let ended =
+                ProcessNews::Ended { end, complete: false, last_output: with_causes(&error) };
             return tell(&context, ended).await;
         }
     };
@@ -195,6 +197,7 @@ impl Shell {
                 biased;
                 Some(incoming) = started.requests.recv() => {
                     let Some(incoming) = self.polls.filter(incoming) else { continue };
+                    let Some(incoming) = self.take_forced_report(incoming).await else { continue };
                     match &incoming.request {
                         Request::DidRun(report) => self.observe(report),
                         Request::SuiteWillBegin(_) => self.begin(),
@@ -339,7 +342,7 @@ impl Shell {
         match done {
             Ok(Done::Input(input)) => Some(input),
             Ok(Done::GraceOver) => {
-                self.control.kill().await;
+                self.end_grace().await;
                 None
             }
             Ok(Done::CannotShip(message)) => {

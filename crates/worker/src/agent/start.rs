@@ -1,6 +1,5 @@
 //! Starts a suite process, with its server, arguments, and environment.
 
-use std::error::Error as _;
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
@@ -96,7 +95,7 @@ pub(super) enum StartError {
     Write(PathBuf, #[source] io::Error),
     #[error(transparent)]
     Arguments(#[from] ArgvError),
-    #[error("{0}{cause}", cause = .0.source().map(|cause| format!(": {cause}")).unwrap_or_default())]
+    #[error(transparent)]
     Spawn(#[from] process::SpawnError),
     #[error("it was stopped before it began")]
     Stopped,

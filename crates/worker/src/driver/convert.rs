@@ -50,6 +50,6 @@ pub(super) fn may_be_the_cluster(state: SpecState) -> bool {
 }
 
 /// Whether a spec has failed for another reason than an interrupt.
-pub(super) fn is_own_failure(spec: &spec::SpecHeader) -> bool {
+pub(crate) fn is_own_failure(spec: &spec::SpecHeader) -> bool {
     spec.state.is_failure() && spec.state != spec::SpecState::Interrupted
 }

@@ -80,6 +80,23 @@ fn a_failed_step_counts_although_the_next_one_is_killed() {
     a_failed_step_outlives_its_attempt("kill");
 }
 
+/// On the first cluster that gets the spec, its clean-up hangs and ignores the interrupt.
+#[test]
+fn slow_a_spec_whose_clean_up_hangs_is_tried_again_only_if_it_has_not_failed() {
+    for (does, status, state, runs) in [("fail", 1, "failed", 1), ("pass", 0, "passed", 2)] {
+        let nodes = [it("keeps its data", &[does, "pass"]), node("AfterEach", &["stall", "pass"])];
+        let suite = Generated::new(&[in_order(&[nodes.into()])]);
+        suite.run_file(|file| {
+            let file = file.target("t", &["a", "b"]).set(&["specTimeout", "default"], "3s");
+            file.set(&["limits", "grace"], "1s")
+        });
+        let output = suite.output("run -f run.yaml", status);
+        assert_eq!(states(&suite), json!({state: 1}), "{output}");
+        assert_eq!(suite.runs_of("It").len(), runs, "{output}");
+        assert_eq!(suite.results().read("t/junit_01.xml").contains("node 2 fails"), does == "fail");
+    }
+}
+
 #[test]
 fn slow_a_stalled_before_suite_is_undone() {
     let before = marked("Cleans", node("BeforeSuite", &["meet=a,b+on=b:hang"]));

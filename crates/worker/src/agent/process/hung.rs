@@ -2,6 +2,9 @@
 //!
 //! The coordinator orders that, but it judges by news that may be old. So the worker keeps the time of the running spec too,
 //! and interrupts it only when it has itself seen it run for longer than its limit.
+//!
+//! Ginkgo reports a spec after its clean-up, so a kill would drop a failure that came before the hang. Further interrupts
+//! make it skip the clean-up. The process is killed when that report comes, which counts only if it has such a failure.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -12,8 +15,9 @@ use multibeam_rt::clock::Stopwatch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::Shell;
-use crate::driver::{Driver, Input, Ticket};
+use crate::driver::{Driver, Input, Ticket, is_own_failure};
 use crate::guard::wire::Signal;
+use crate::suite::server::Incoming;
 
 /// How often the time of the running spec is looked at.
 const TICK: Duration = Duration::from_millis(500);
@@ -23,6 +27,9 @@ const PROGRESS_REPORT_TIME: Duration = Duration::from_secs(2);
 
 /// How long a signal may take to arrive. A spec that ends meanwhile is held, or the signal could hit the next one.
 const SIGNAL_TIME: Duration = Duration::from_secs(1);
+
+/// How long the report of a spec may take after its grace period. Ginkgo needs up to two more interrupts for it.
+const LAST_REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// The time of the spec that a process runs.
 #[derive(Debug)]
@@ -41,6 +48,10 @@ enum Stage {
     /// The spec was asked for its progress after it had run for this long.
     Asked(Duration),
     Interrupted(Instant),
+    /// The spec has ended within its grace period.
+    Ended,
+    /// It has not, and is interrupted again at each tick.
+    Forced,
 }
 
 /// When to look at the running spec. All processes tick at the same moments, so the worker wakes up only once for them.
@@ -70,8 +81,11 @@ impl HungWatch {
             self.waits_with = Some(ticket);
             match self.stage {
                 Stage::Asked(_) => self.stage = Stage::Suspected,
-                Stage::Interrupted(at) => sleep_until(at + SIGNAL_TIME).await,
-                Stage::Normal | Stage::Suspected => {}
+                Stage::Interrupted(at) => {
+                    sleep_until(at + SIGNAL_TIME).await;
+                    self.stage = Stage::Ended;
+                }
+                Stage::Normal | Stage::Suspected | Stage::Ended | Stage::Forced => {}
             }
         }
     }
@@ -100,23 +114,48 @@ impl HungWatch {
                 self.stage = Stage::Interrupted(Instant::now());
                 Some(Signal::Interrupt)
             }
+            Stage::Forced => Some(Signal::Interrupt),
             _ => None,
         }
     }
 }
 
 impl Shell {
-    /// Sends the signal that is due. When that is the interrupt, the driver has to know.
+    /// Sends the signal that is due. When that is the first interrupt, the driver has to know.
     pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
         let target = &self.context.target;
         let signal = self.hung.due(|| target.limit_of(driver.running_spec()?))?;
-        if signal == Signal::Progress {
+        if signal == Signal::Progress || self.hung.stage == Stage::Forced {
             self.control.signal(signal).await;
             return None;
         }
         self.interrupt();
         self.kill_after(self.context.target.limits.grace);
         Some(Input::Order(ProcessOrder::Stop(StopHow::Hung)))
+    }
+
+    /// Kills a process whose grace period is over, unless its hung spec still has to be reported.
+    pub(super) async fn end_grace(&mut self) {
+        if let Stage::Interrupted(_) = self.hung.stage {
+            self.hung.stage = Stage::Forced;
+            self.kill_after(LAST_REPORT_TIME);
+        } else {
+            self.control.kill().await;
+        }
+    }
+
+    /// Kills a process that was forced to report its spec. Returns the request, unless the spec has only hung.
+    pub(super) async fn take_forced_report(&mut self, incoming: Incoming) -> Option<Incoming> {
+        if let (Stage::Forced, Request::DidRun(report)) = (self.hung.stage, &incoming.request) {
+            self.control.kill().await;
+            if !is_own_failure(&report.header) {
+                // Without an answer, the process cannot go on before it dies.
+                let ticket = self.ticket();
+                self.replies.insert(ticket, incoming.reply);
+                return None;
+            }
+        }
+        Some(incoming)
     }
 }
 
