@@ -192,7 +192,7 @@ impl Probe {
     /// A quiet probe that lists nothing. Its process only says how many specs it has, and comes to its usual end.
     #[doc(hidden)]
     pub fn glance() -> Self {
-        Self::new(Kind::Glance)
+        Self { only: Some(Vec::new()), ..Self::new(Kind::Glance) }
     }
 
     /// A hasty probe that lists only the parallel groups with these indices.
@@ -317,13 +317,17 @@ impl Probe {
 
     fn counter(&mut self) -> Result<Answer, ProbeError> {
         self.phase = Phase::Parallel;
-        if self.kind == Kind::Glance {
-            // An error ends Ginkgo's loop, before its serial specs too.
-            return Ok(Answer::Gone);
-        }
         // If a connection breaks, the request is repeated and must get the same index. No group is empty,
         // so if the last one still is, this is a repeated request.
-        if self.parallel.last().is_none_or(|group| !group.is_empty()) {
+        let is_repeated = self.parallel.last().is_some_and(Vec::is_empty);
+        let listed = self.parallel.len() - usize::from(is_repeated);
+        let index = match &self.only {
+            Some(only) => only.get(listed).copied(),
+            None => Some(u32::try_from(listed).expect("a suite has fewer than 2^32 groups")),
+        };
+        // An error ends Ginkgo's loop, before its serial specs too.
+        let Some(index) = index else { return Ok(Answer::Gone) };
+        if !is_repeated {
             self.parallel.push(Vec::new());
             self.repeated = 0;
         } else if self.repeated == REPEATS {
@@ -331,11 +335,7 @@ impl Probe {
         } else {
             self.repeated += 1;
         }
-        let index = self.parallel.len() - 1;
-        if let Some(only) = &self.only {
-            return Ok(only.get(index).copied().map_or(Answer::Gone, Answer::counter));
-        }
-        Ok(Answer::counter(u32::try_from(index).expect("a suite has fewer than 2^32 groups")))
+        Ok(Answer::counter(index))
     }
 
     fn did_run(&mut self, report: SpecReport) -> Result<(), ProbeError> {
