@@ -12,7 +12,7 @@ use crate::bound::limit_on;
 use crate::course::{Bar, Course};
 use crate::draw::Draw;
 use crate::play::Takes;
-use crate::scene::{ClusterScenario, Costs, Environment, Scenario};
+use crate::scene::{ClusterScenario, Costs, Environment, Scenario, TargetScenario};
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
 /// [`GROUPS`] groups are simulated for it. Fewer than [`FEWEST`] would say nothing, so there is no range then.
@@ -52,8 +52,8 @@ pub struct Forecast {
 pub struct TargetForecast {
     /// When it is over, from the start of the run.
     pub expected: Duration,
-    /// Eight of ten simulated runs with varied durations end within this range. A slow host can exceed it. It begins no later than the time that
-    /// the target would take if suites started and ended instantly.
+    /// Eight of ten simulated runs with varied durations end within this range. A slow host can exceed it. It
+    /// begins no later than the time that the target would take if suites started and ended instantly.
     pub range: (Duration, Duration),
     /// The lower bound for all schedules on its clusters, without start-up times and other targets.
     pub limit: Duration,
@@ -146,7 +146,7 @@ impl Environment {
     pub fn forecast(&self, scene: &Scenario) -> Result<Forecast, ForecastError> {
         scene.check()?;
         let what_if = |(id, change): &(TargetId, Change)| {
-            let (changed, environment) = change(&self.around(scene, *id), self, *id);
+            let (changed, environment) = change(self.around(scene, *id), self.clone(), *id);
             let course = environment.course(&changed, scene.is_large())?;
             Ok(course.ends.get(id).copied().unwrap_or_default())
         };
@@ -216,6 +216,12 @@ impl Environment {
         Ok(planned.collect())
     }
 
+    /// Whether the high end of a target's range is worth stating. On a shared host, its unknown speed decides.
+    #[must_use]
+    pub fn has_upper_limit(&self, target: &TargetScenario, forecast: &TargetForecast) -> bool {
+        !self.is_on_shared_host(target) && forecast.range.1 > forecast.expected
+    }
+
     /// A scenario with only the groups that can delay a target, because they use its clusters or their hosts.
     fn around(&self, scene: &Scenario, id: TargetId) -> Scenario {
         let are_near = |one: &ClusterId, other: &ClusterId| {
@@ -239,11 +245,11 @@ impl Environment {
     /// # Errors
     /// The same.
     pub fn planned_course(&self, scene: &Scenario) -> Result<Course, ForecastError> {
+        scene.check()?;
         self.course(scene, scene.is_large())
     }
 
     fn course(&self, scene: &Scenario, is_rough: bool) -> Result<Course, ForecastError> {
-        scene.check()?;
         let play = if is_rough { Self::play_roughly } else { Self::play };
         play(self, scene, &Takes::new()).ok_or(ForecastError::Endless)
     }
@@ -316,20 +322,19 @@ fn perturbed(scene: &Scenario, environment: &Environment, seed: u64) -> Takes {
 }
 
 /// Makes the scenario of a what-if question about a target.
-type Change = fn(&Scenario, &Environment, TargetId) -> (Scenario, Environment);
+type Change = fn(Scenario, Environment, TargetId) -> (Scenario, Environment);
 
 fn one_more_cluster(
-    scene: &Scenario,
-    environment: &Environment,
+    mut scene: Scenario,
+    mut environment: Environment,
     id: TargetId,
 ) -> (Scenario, Environment) {
-    let (mut more, mut environment) = (scene.clone(), environment.clone());
-    let Some(target) = more.targets.get_mut(id.0 as usize) else { return (more, environment) };
+    let target = &scene.targets[id.0 as usize];
     let own = scene.clusters().filter(|(id, _)| target.clusters.contains(id));
     if let Some((like, largest)) = own.max_by_key(|(_, cluster)| cluster.slots()) {
         let new = ClusterId(u32::try_from(scene.clusters.len()).unwrap_or(u32::MAX));
-        target.clusters.push(new);
-        more.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
+        scene.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
+        scene.targets[id.0 as usize].clusters.push(new);
         if let Some(load) = environment.loads.get(&like).copied() {
             environment.loads.insert(new, load);
         }
@@ -339,18 +344,16 @@ fn one_more_cluster(
             environment.hosts.insert(new, host);
         }
     }
-    (more, environment)
+    (scene, environment)
 }
 
 /// With `processes: auto`, this is as if there was memory for more.
 fn more_processes(
-    scene: &Scenario,
-    environment: &Environment,
+    mut scene: Scenario,
+    mut environment: Environment,
     id: TargetId,
 ) -> (Scenario, Environment) {
-    let (mut scene, mut environment) = (scene.clone(), environment.clone());
-    let ids = scene.targets.get(id.0 as usize).map(|t| t.clusters.clone()).unwrap_or_default();
-    for id in ids {
+    for &id in &scene.targets[id.0 as usize].clusters {
         let cluster = scene.clusters.get_mut(id.0 as usize);
         if let Some(slots) = cluster.and_then(|cluster| cluster.workers.first_mut()) {
             *slots += MORE_PROCESSES;

@@ -73,15 +73,10 @@ impl<'a> PlanView<'a> {
         )
     }
 
-    /// Whether the high end of a target's range is worth stating. On a shared host, its unknown speed decides.
-    pub(crate) fn has_upper_limit(&self, scenario: &TargetScenario, of: &TargetForecast) -> bool {
-        !self.environment.is_on_shared_host(scenario) && of.range.1 > of.expected
-    }
-
     /// The expected time of a target, with its range.
     pub(crate) fn expected(&self, scenario: &TargetScenario, of: &TargetForecast) -> String {
         let [expected, low, high] = [of.expected, of.range.0, of.range.1].map(short);
-        if self.has_upper_limit(scenario, of) {
+        if self.environment.has_upper_limit(scenario, of) {
             format!("{expected} ({low} to {high})")
         } else if self.environment.is_on_shared_host(scenario) {
             format!("{expected} (no upper limit on a shared host)")

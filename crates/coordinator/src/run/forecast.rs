@@ -25,11 +25,11 @@ use crate::plan::{containers, is_mostly_guessed, specs_of, target_hints, target_
 /// How often the rest of a run is forecast.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// The pause after a forecast is at least this many times as long as the forecast took, so all of them
-/// together take at most 2 % of one CPU. That allows for copying the scheduler, which is not measured.
-const PAUSE: u32 = 60;
+/// The pause after a simulation is at least this many times as long as it took, so they use 1 % of a CPU. The range of
+/// the plan has another 1 % of the run's expected time, and needs no pause.
+const PAUSE: u32 = 100;
 
-/// Up to this length, a pause is four times as long as that.
+/// Up to this length, the pause between two forecasts of the rest is twice as long as that.
 const SHORT_PAUSE: Duration = Duration::from_secs(15);
 
 /// With this many groups, a forecast takes seconds.
@@ -80,11 +80,8 @@ pub(super) struct Forecasts {
     guessed: BTreeSet<TargetId>,
     throughput: Throughput,
     under_way: bool,
-    /// When the next one is due, and whether a target has received its plan since the last one.
+    /// When the next forecast of the rest is due.
     next: Moment,
-    changed: bool,
-    /// When the pauses for all forecasts so far are over.
-    rested: Moment,
 }
 
 /// The forecasts that are made once, in their order.
@@ -146,8 +143,6 @@ impl Forecasts {
             throughput: Throughput::default(),
             under_way: false,
             next,
-            changed: false,
-            rested: next,
         }
     }
 
@@ -160,10 +155,25 @@ impl Forecasts {
         })
     }
 
-    /// Sets the pause after a forecast that took so much CPU time.
-    fn pause(&mut self, took: Duration, now: Moment) {
-        self.rested = self.rested.max(now) + took * PAUSE;
-        self.next = now + (took * PAUSE * 4).clamp(EVERY, SHORT_PAUSE);
+    /// Takes a forecast that took so much CPU time, and sets what follows it. Returns what there is to show.
+    fn done(&mut self, forecast: Forecast, took: Duration, now: Moment) -> Option<Forecast> {
+        let pause = took * PAUSE;
+        match forecast {
+            Forecast::Course(course) => {
+                self.next = now + pause;
+                self.bars.clone_from(&course.bars);
+                if !course.ends.keys().all(|id| self.guessed.contains(id)) {
+                    self.once = Some(Once::Plan(course));
+                    return None;
+                }
+                // Guesses need no range.
+                let planned = |(id, end)| (id, Planned { expected: end, low: end, high: end });
+                return Some(Forecast::Plan(course.ends.into_iter().map(planned).collect()));
+            }
+            Forecast::Plan(_) => {}
+            Forecast::Rest(_) => self.next = now + (pause * 2).clamp(EVERY, SHORT_PAUSE).max(pause),
+        }
+        Some(forecast)
     }
 
     /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
@@ -183,7 +193,6 @@ impl Forecasts {
         plan: &TargetPlan,
         spread: BTreeMap<multibeam_model::GroupId, f64>,
     ) {
-        self.changed = true;
         let scene = Arc::make_mut(&mut self.scene);
         if let Some(target) = scene.targets.get_mut(plan.target.0 as usize) {
             target.plan = plan.clone();
@@ -239,16 +248,15 @@ impl ActiveRun {
     }
 
     fn next_rest(&mut self, now: Moment) -> Option<Request> {
-        let Forecasts { changed, next, rested, guessed, .. } = &self.forecasts;
+        let Forecasts { next, guessed, .. } = &self.forecasts;
         // Guesses say nothing about the time left before some specs have ended.
         let shown = (0..).map(TargetId).zip(&self.status.targets);
         let shown =
             shown.filter(|(id, of)| of.prepared && (!guessed.contains(id) || of.has_sample()));
         let targets = BTreeSet::from_iter(shown.map(|(id, _)| id));
-        if now < *rested || now < *next && !changed || targets.is_empty() {
+        if now < *next || targets.is_empty() {
             return None;
         }
-        self.forecasts.changed = false;
         let scheduler = Box::new(self.scheduler.clone());
         for target in self.target_ids() {
             self.forecasts.throughput.measure(&scheduler, target, now);
@@ -261,29 +269,17 @@ impl ActiveRun {
     /// Takes a forecast and the CPU time that it took; `None` if it failed.
     pub(crate) fn forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
         self.forecasts.under_way = false;
-        let (forecast, took) = forecast.unzip();
-        self.forecasts.pause(took.unwrap_or_default(), now);
+        let (forecast, took) =
+            forecast.unwrap_or((Forecast::Rest(BTreeMap::new()), Duration::ZERO));
         // No event may follow the end of the run.
-        match forecast.filter(|_| !self.has_shown_end()) {
-            Some(Forecast::Course(course)) => {
-                self.forecasts.bars.clone_from(&course.bars);
-                // Guesses need no range.
-                if course.ends.keys().all(|id| self.forecasts.guessed.contains(id)) {
-                    let planned = |end| Planned { expected: end, low: end, high: end };
-                    self.show_plan(
-                        course.ends.iter().map(|(id, end)| (*id, planned(*end))).collect(),
-                    );
-                } else {
-                    self.forecasts.once = Some(Once::Plan(course));
-                }
-            }
+        match self.forecasts.done(forecast, took, now).filter(|_| !self.has_shown_end()) {
             Some(Forecast::Plan(targets)) => self.show_plan(targets),
             Some(Forecast::Rest(targets)) => {
                 for (target, left) in targets {
                     self.show(What::Outlook { target, left });
                 }
             }
-            None => {}
+            Some(Forecast::Course(_)) | None => {}
         }
     }
 
@@ -329,30 +325,64 @@ mod tests {
         Scenario { targets, clusters: vec![ClusterScenario::new("c", 2)], costs, concurrency }
     }
 
-    #[test]
-    fn only_a_new_run_is_forecast_from_its_beginning() {
-        let first = |recovered| {
-            Forecasts::new(scene_of(3), Environment::default(), recovered)
-                .next_once()
-                .map(Request::play)
+    fn at(secs: u64) -> Moment {
+        Moment::default() + Duration::from_secs(secs)
+    }
+
+    /// Makes the forecasts that are made once, each in 10 ms. Returns what each has to show.
+    fn make_once(forecasts: &mut Forecasts) -> Vec<Option<Forecast>> {
+        let next = || {
+            let forecast = forecasts.next_once()?.play();
+            Some(forecasts.done(forecast, Duration::from_millis(10), at(0)))
         };
-        assert!(matches!(first(false), Some(Forecast::Course(course)) if course.bars.len() == 3));
-        assert!(first(true).is_none(), "only a part is left");
+        std::iter::from_fn(next).collect()
     }
 
     #[test]
-    fn each_forecast_is_paid_for_with_a_pause() {
+    fn the_timeline_does_not_wait_for_the_range() {
         let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
-        let at = |secs| Moment::default() + Duration::from_secs(secs);
-        forecasts.pause(Duration::from_millis(100), at(1));
-        forecasts.pause(Duration::from_secs(2), at(3));
-        assert_eq!(forecasts.rested, at(127), "60 times 2.1 s after the first");
+        let course = forecasts.next_once().unwrap().play();
+        assert!(forecasts.done(course, Duration::ZERO, at(0)).is_none());
+        assert_eq!(forecasts.bars.len(), 3);
+        let made = make_once(&mut forecasts);
+        let [Some(Forecast::Plan(targets))] = &made[..] else { panic!("{made:?}") };
+        assert!(targets[&TargetId(0)].low < targets[&TargetId(0)].high);
+        let mut recovered = Forecasts::new(scene_of(3), Environment::default(), true);
+        assert!(recovered.next_once().is_none(), "only a part is left");
+    }
+
+    #[test]
+    fn guesses_are_simulated_once() {
+        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
+        forecasts.guessed.insert(TargetId(0));
+        let made = make_once(&mut forecasts);
+        assert!(matches!(&made[..], [Some(Forecast::Plan(of))] if of.len() == 1), "{made:?}");
+    }
+
+    #[test]
+    fn each_simulation_is_paid_for_with_a_pause_but_the_range_delays_no_time_left() {
+        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
+        assert_eq!(make_once(&mut forecasts).len(), 2);
+        forecasts.done(Forecast::Plan(BTreeMap::new()), Duration::from_secs(1), at(0));
+        assert_eq!(forecasts.next, at(1));
+        let next = [1, 50, 100, 2_000].map(|millis| {
+            forecasts.done(Forecast::Rest(BTreeMap::new()), Duration::from_millis(millis), at(0));
+            forecasts.next
+        });
+        assert_eq!(next, [5, 10, 15, 200].map(at));
     }
 
     #[test]
     fn only_forecasts_that_take_seconds_get_the_leftovers() {
-        let course = |groups| Request::Course(Arc::new(scene_of(groups)), Environment::default());
-        assert_eq!(course(5_000).priority(), Priority::Tenth);
-        assert_eq!(course(50_000).priority(), Priority::Leftovers);
+        let priorities = |groups| {
+            let scene = Arc::new(scene_of(groups));
+            let scheduler = Box::new(Scheduler::new(scene.shape(), None));
+            let (throughput, targets, now) = Default::default();
+            let course = Request::Course(Arc::clone(&scene), Environment::default());
+            [course, Request::Rest { scheduler, scene, throughput, targets, now }]
+                .map(|request| request.priority())
+        };
+        assert_eq!(priorities(5_000), [Priority::Tenth, Priority::SmallShare]);
+        assert_eq!(priorities(50_000), [Priority::Leftovers; 2]);
     }
 }

@@ -106,7 +106,7 @@ pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<
                 expected_seconds: secs(target.expected),
                 low_seconds: secs(target.range.0),
                 high_seconds: secs(target.range.1),
-                has_upper_limit: planned.has_upper_limit(scenario, target),
+                has_upper_limit: planned.environment.has_upper_limit(scenario, target),
                 limit_seconds: secs(target.limit),
                 ratio: target.ratio(),
                 one_more_cluster_seconds: secs(target.with_cluster),

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, MORE_PROCESSES, TargetForecast};
-use multibeam_model::ClusterId;
+use multibeam_forecast::{Bar, MORE_PROCESSES};
+use multibeam_model::{ClusterId, TargetId};
 
 use super::{NO_TIME, PlanView, Row, shards};
 use crate::terminal::{Line, Role, Style, clean, count, fit_apart, short};
@@ -28,9 +28,7 @@ pub(crate) fn write(
         if planned.guessed.contains(&id) {
             writeln!(out, "  {:<12}{NO_TIME}", "expected")?;
         } else {
-            let target = &planned.forecast.targets[id.0 as usize];
-            writeln!(out, "  {:<12}{}", "expected", planned.expected(scenario, target))?;
-            for line in figures(planned, target, planned.without_idle_waits.get(&id), width) {
+            for line in figures(planned, id, width) {
                 writeln!(out, "{}", line.paint(style))?;
             }
         }
@@ -69,16 +67,13 @@ pub(crate) fn write(
     shards::write(out, planned.shards, planned.forecast.course.end())
 }
 
-fn figures(
-    planned: &PlanView<'_>,
-    target: &TargetForecast,
-    without_idle_waits: Option<&Duration>,
-    width: usize,
-) -> Vec<Line> {
+fn figures(planned: &PlanView<'_>, id: TargetId, width: usize) -> Vec<Line> {
+    let target = &planned.forecast.targets[id.0 as usize];
     let mut lines = Vec::new();
     let mut say = |label: &str, text: String| {
         lines.push(Line::of(Role::Plain, &format!("  {label:<12}")).with(Role::Plain, &text));
     };
+    say("expected", planned.expected(&planned.scenario.targets[id.0 as usize], target));
     let ratio = target.ratio();
     say(
         "best case",
@@ -91,7 +86,8 @@ fn figures(
     say("clusters", format!("with one more: {}", gain(target.with_cluster)));
     let more = gain(target.with_processes);
     say("processes", format!("with {MORE_PROCESSES} more on each cluster: {more}"));
-    if let Some(then) = without_idle_waits.filter(|then| **then < target.expected) {
+    if let Some(then) = planned.without_idle_waits.get(&id).filter(|then| **then < target.expected)
+    {
         say("idle waits", format!("with --skip-idle-waits: {}, but not certifiable", gain(*then)));
     }
     let path = &target.critical;
