@@ -144,6 +144,16 @@ fn a_hung_spec_is_stopped_and_not_tried_again() {
 }
 
 #[test]
+fn a_spec_that_hangs_after_its_failure_is_cleaned_up_after() {
+    let mut rig = with_a_time_limit();
+    rig.wait(60);
+    rig.news("s1p1", ProcessNews::Sealed { attempt: crate::rig::attempt("g0#1"), failed: true });
+    rig.skip();
+    rig.died("s1p1");
+    assert!(rig.take().iter().any(|order| order == "clean up s1p1"));
+}
+
+#[test]
 fn a_hung_spec_has_begun_whatever_its_process_reports() {
     let mut rig = with_a_time_limit();
     rig.wait(60);
