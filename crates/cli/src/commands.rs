@@ -41,6 +41,7 @@ mod worker;
 use std::path::{Path, PathBuf};
 
 use crate::args::added::Added;
+use multibeam_runner::runs::find::note_failed_start;
 use multibeam_runner::runs::scrub::{scrub, scrub_tree};
 use multibeam_switching::Tool;
 
@@ -70,6 +71,7 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
     let searches = matches!(command, Command::Grid(_) | Command::History(_));
     let clean = if searches { scrub_tree } else { scrub };
     opened(&command).into_iter().for_each(|path| clean(path, &notices()));
+    takes_newest(&command).into_iter().for_each(|results| note_failed_start(results, &notices()));
     let (level, service) = match &command {
         Command::Coordinator(_) => ("info", "multibeam-coordinator"),
         Command::Aggregator(args) if args.command.is_none() => ("info", "multibeam-aggregator"),
@@ -117,6 +119,24 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
         Command::Coordinator(args) => runtime::run(log, coordinator::run(args)),
         Command::Aggregator(args) => runtime::run(log, aggregator::run(*args)),
         Command::Worker(args) => runtime::run(log, worker::run(args, added.registry)),
+    }
+}
+
+/// The results directory of a command that is to show or use the newest run there.
+fn takes_newest(command: &Command) -> Option<&Path> {
+    fn here(location: &RunLocation) -> Option<&Path> {
+        location.endpoint.is_none().then(|| location.results())
+    }
+    match command {
+        Command::Status(args) if args.run.is_none() => here(&args.location),
+        Command::Logs(args) if args.run.is_none() => here(&args.location),
+        Command::Results(args) if args.run.is_none() => here(&args.location),
+        Command::Attach(args) if args.run.is_none() => here(&args.location),
+        Command::Report(args) if args.runs.is_empty() => Some(&args.results),
+        Command::Compare(args) if args.runs.is_empty() => Some(&args.results),
+        Command::Export(args) if args.run.is_none() => Some(&args.results),
+        Command::Bundle(args) if args.runs.is_empty() => Some(&args.results),
+        _ => None,
     }
 }
 

@@ -77,7 +77,7 @@ fn results_of(file: &Path) -> Option<PathBuf> {
 }
 
 /// Whether a file keeps its content for the run after a first read. Standard input and pipes do not.
-fn can_be_read_twice(file: &Path) -> bool {
+pub(crate) fn can_be_read_twice(file: &Path) -> bool {
     file != Path::new("-") && file.is_file()
 }
 

@@ -7,6 +7,7 @@
 //! Only [`load`] looks at files, and nothing reads a clock: the current time is an argument. The same results give the same
 //! grid, in whatever order they come.
 
+mod archived;
 mod compat;
 mod digest;
 mod gate;

@@ -9,6 +9,7 @@ use multibeam_model::Timestamp;
 use multibeam_reader::order::{self, Slot};
 use multibeam_reader::{Place, PlaceKind, ReadError, Reason, Run, Warning, recorded};
 
+use crate::archived;
 use crate::results::{Column, End, Filled, Import, Results, Sign};
 use crate::stored::{FileMark, Stored};
 
@@ -58,14 +59,18 @@ pub fn load(
                 !old.undated.contains(&key)
             }
             None => {
-                let run = read(place, places.len() == 1, now)?;
-                let (has_time, before) = (run.started.is_some(), warnings.len());
+                let runs = read(place, places.len() == 1, now)?;
+                let (has_time, before) =
+                    (runs.iter().all(|run| run.started.is_some()), warnings.len());
                 // Its process may die or be resumed while these files stay as they are.
-                let may_change = run.targets.iter().any(|target| target.recorded.is_some())
-                    && run.targets.iter().all(|target| {
+                let targets = || runs.iter().flat_map(|run| &run.targets);
+                let may_change = targets().any(|target| target.recorded.is_some())
+                    && targets().all(|target| {
                         matches!(End::from(&target.end), End::Running | End::Incomplete(_))
                     });
-                warnings.extend(new.results.add_run(run, &place.path.to_string_lossy()));
+                for run in runs {
+                    warnings.extend(new.results.add_run(run, &place.path.to_string_lossy()));
+                }
                 // It is read again, so that its warnings come each time.
                 marks = marks.filter(|_| warnings.len() == before && !may_change);
                 is_same &= marks.is_none();
@@ -90,14 +95,19 @@ pub fn load(
     Ok(Loaded { results: new.results, warnings })
 }
 
-fn read(place: &Place, is_alone: bool, now: Timestamp) -> Result<Run, ReadError> {
-    match recorded::read(place, now) {
+fn read(place: &Place, is_alone: bool, now: Timestamp) -> Result<Vec<Run>, ReadError> {
+    let read = match archived::runs(place, now) {
+        Ok(Some(runs)) => return Ok(runs),
+        Ok(None) => recorded::read(place, now),
+        Err(error) => Err(error),
+    };
+    Ok(vec![match read {
         Ok(run) if is_alone && !matches!(place.kind, PlaceKind::Own | PlaceKind::Build) => {
-            run.whole()
+            run.whole()?
         }
-        Err(error) if !is_alone => Ok(place.unreadable(error, now)),
-        read => read,
-    }
+        Err(error) if !is_alone => place.unreadable(error, now),
+        read => read?,
+    }])
 }
 
 fn mark(file: &Path) -> Option<FileMark> {

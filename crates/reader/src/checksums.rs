@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::layout::{RUN_JSON, is_plain_name};
 use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, RESULTS};
+use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 
 use crate::error::{FileError, ReadError};
@@ -95,6 +96,24 @@ impl fmt::Display for Checksums {
 #[must_use]
 pub fn had_summary(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
+}
+
+/// A JSON file that a run need not have, unless it has a checksum.
+pub(crate) fn read_json<T: DeserializeOwned>(
+    run: &Path,
+    name: &str,
+) -> Result<Option<T>, ReadError> {
+    let (path, checksums) = (run.join(name), Checksums::read(run)?);
+    if !path.is_file() {
+        return if checksums.files.contains_key(name) {
+            Err(ReadError::file(&path, FileError::Missing))
+        } else {
+            Ok(None)
+        };
+    }
+    let bytes = read_small(&path, SUMMARY)?;
+    checksums.compare(name, &bytes[..])?;
+    serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
 }
 
 /// Whether a run could pass without this file, or seem to have other tests, and nothing else would show it.

@@ -39,9 +39,29 @@ pub enum ReadError {
     /// A run has not written its files.
     #[error("{}", path.display())]
     NoSummary { path: PathBuf, source: io::Error },
+    /// A run has only the record of what it was meant to have.
+    #[doc(hidden)]
+    #[error("run {run} {why}")]
+    NoResults { run: String, why: Absence },
+    /// Something in an archive cannot be read.
+    #[doc(hidden)]
+    #[error("in {}", path.display())]
+    InArchive { path: PathBuf, source: Box<Self> },
     /// The results of a target of Multibeam cannot be read.
     #[error("{run}/{target}")]
     Target { run: String, target: String, source: Box<Self> },
+}
+
+/// Why a run has only its `expected.json`.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Absence {
+    /// It is over, for this reason.
+    #[error("did not start: {0}")]
+    NotStarted(String),
+    /// Only its hidden files would say more, and they are missing or belong to another user.
+    #[error("has no results: it was killed, or is still running elsewhere")]
+    Unknown,
 }
 
 /// What is wrong with a file.

@@ -31,8 +31,8 @@
 //! Nothing is left out silently. What is not understood is in [`Run::warnings`]. A file that cannot be read is in
 //! [`Run::errors`], and its target is [incomplete](End::Incomplete).
 //!
-//! Files are read once, as streams, within the [`limits`]. The crate writes no file, prints nothing, follows no link
-//! below the path that it is given, and reads no clock. `multibeam verify` does not use it: that reads JUnit files as
+//! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only what it is asked to
+//! unpack, follows no link below the path that it is given, and reads no clock. `multibeam verify` does not use it: that reads JUnit files as
 //! strictly as the CNCF's bot does.
 
 mod archive;
@@ -62,6 +62,8 @@ mod search;
 mod sonobuoy;
 mod time;
 pub mod trend;
+#[doc(hidden)]
+pub mod unpack;
 
 #[cfg(test)]
 mod tests;

@@ -10,19 +10,23 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::text::decode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_results::expected::{EXPECTED_JSON, Expected, FORMAT, Scope};
 use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::plugins::PLUGINS;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::{Activity, Phase, observe};
+use multibeam_state::{Activity, Phase, has_run_here, observe};
+use serde::de::Error as _;
 pub use summary::{run, tests};
 #[doc(hidden)]
 pub use summary::{run_with_rosters, tests_with_roster};
 
 use crate::cases::{Content, join};
-use crate::checksums::{Checksums, had_summary, is_needed};
+use crate::checksums::{Checksums, had_summary, is_needed, read_json};
 #[doc(hidden)]
 pub use crate::context::add_context;
 use crate::end::{End, Reason, Stated};
+#[doc(hidden)]
+pub use crate::error::Absence;
 use crate::error::ReadError;
 use crate::files::read_small;
 use crate::formats::junit;
@@ -52,30 +56,86 @@ pub fn is_foreign(results: &Path, path: &Path) -> bool {
     path.exists() && !is_run(path) && !is_run(&results.join(path))
 }
 
+/// Whether a path is that of a file which makes its directory a run.
+pub(crate) fn is_run_file(path: &str) -> bool {
+    [RUN_JSON, EXPECTED_JSON].iter().any(|name| Path::new(path).ends_with(name))
+}
+
+/// Whether the visible files of a directory are those of a run, with or without results.
+#[doc(hidden)]
+#[must_use]
+pub fn is_recorded(directory: &Path) -> bool {
+    // Other tools have files of the same name, so a damaged record counts only in a directory that is named like a run.
+    let name = RunDirectory::at(directory).name();
+    let is_id = || name.split('-').map(str::len).eq([8, 6, 4]);
+    has_results(directory) || expected(directory).map_or_else(|_| is_id(), |found| found.is_some())
+}
+
+/// Whether a run has written its summary, even if that is missing now.
+pub(crate) fn has_results(directory: &Path) -> bool {
+    is_run(directory) || had_summary(directory)
+}
+
+/// What the run in a directory was meant to have, if it has recorded that.
+///
+/// # Errors
+/// When the record is damaged, or has another format.
+#[doc(hidden)]
+pub fn expected(run: &Path) -> Result<Option<Expected>, ReadError> {
+    match read_json::<Expected>(run, EXPECTED_JSON)? {
+        Some(Expected { format, .. }) if format != FORMAT => {
+            let error =
+                serde_json::Error::custom(format!("expected format {FORMAT}, found {format}"));
+            Err(ReadError::file(&run.join(EXPECTED_JSON), error))
+        }
+        expected => Ok(expected),
+    }
+}
+
+/// Why a run has no results, unless its phase says that it may still get some.
+#[doc(hidden)]
+#[must_use]
+pub fn absence(run: &RunDirectory) -> Option<Absence> {
+    let expected = (!has_results(run.path())).then(|| expected(run.path()))?.ok()??;
+    let why = match expected.not_started {
+        Some(why) => why,
+        None if expected.scope == Scope::Merged => "the merge has failed".to_owned(),
+        None if !has_run_here(run) => return Some(Absence::Unknown),
+        None => has_died_starting(run).then(|| "its process has exited".to_owned())?,
+    };
+    Some(Absence::NotStarted(why))
+}
+
+fn has_died_starting(run: &RunDirectory) -> bool {
+    observe(run) == Phase::Died(Activity::Starting)
+}
+
 /// Whether `run` looks like the directory of a run, which may not have written its files yet.
 fn exists(run: &RunDirectory) -> bool {
-    run.hidden().is_dir() || run.summary().is_file() || had_summary(run.path())
+    run.hidden().is_dir() || is_recorded(run.path())
 }
 
-/// Whether the directory is only what a failed start has left: there is nothing to show or to resume.
-fn is_failed_start(directory: &RunDirectory) -> bool {
-    matches!(directory.summary().try_exists(), Ok(false))
-        && !had_summary(directory.path())
-        && observe(directory) == Phase::Died(Activity::Starting)
-}
-
-/// All runs in a results directory, the oldest first. (Ids begin with the time.)
+/// The runs in a results directory with those that did not start, the oldest first. (Ids begin with the time.)
+#[doc(hidden)]
 #[must_use]
-pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
+pub fn records_in(results: &Path) -> Vec<RunDirectory> {
     let entries = fs::read_dir(results).into_iter().flatten().flatten();
     let mut names =
         Vec::from_iter(entries.map(|entry| entry.file_name().to_string_lossy().into_owned()));
     names.sort();
-    names
-        .iter()
-        .map(|name| RunDirectory::new(results, name))
-        .filter(|run| exists(run) && !is_failed_start(run))
-        .collect()
+    // A start that has died before it recorded anything leaves nothing to show or to resume.
+    let is_shown = |run: &RunDirectory| {
+        is_recorded(run.path()) || run.hidden().is_dir() && !has_died_starting(run)
+    };
+    names.iter().map(|name| RunDirectory::new(results, name)).filter(is_shown).collect()
+}
+
+/// All runs in a results directory, the oldest first, except those that did not start.
+#[must_use]
+pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
+    let mut runs = records_in(results);
+    runs.retain(|run| !matches!(absence(run), Some(Absence::NotStarted(_))));
+    runs
 }
 
 /// Finds a run by its id, the beginning of it, or the path of its results; without one, the newest run.
@@ -142,9 +202,13 @@ impl RunResults {
         let path = directory.join(RUN_JSON);
         // They are written after the summary, so they are read before it.
         let checksums = Checksums::read(&directory)?;
-        let bytes = read_small(&path, SUMMARY).map_err(|error| match error {
-            ReadError::Io { path, source } => ReadError::NoSummary { path, source },
-            other => other,
+        let bytes = read_small(&path, SUMMARY).map_err(|error| {
+            let run = RunDirectory::at(&directory);
+            match (error, absence(&run)) {
+                (_, Some(why)) => ReadError::NoResults { run: run.name(), why },
+                (ReadError::Io { path, source }, None) => ReadError::NoSummary { path, source },
+                (other, None) => other,
+            }
         })?;
         let text = decode(&bytes);
         let json = text.as_deref().map_or(&bytes[..], str::as_bytes);

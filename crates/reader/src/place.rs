@@ -9,7 +9,6 @@ use multibeam_model::Timestamp;
 use multibeam_results::layout::LOG;
 use sha2::{Digest as _, Sha256};
 
-use crate::checksums::had_summary;
 use crate::collect::{Collector, SpecObserver};
 use crate::end::{End, Reason};
 use crate::error::{ReadError, Warning};
@@ -69,7 +68,7 @@ pub fn read_observed(
     now: Timestamp,
     observer: Option<SpecObserver<'_>>,
 ) -> Result<Run, ReadError> {
-    if own::is_run(path) || had_summary(path) {
+    if own::has_results(path) {
         return Ok(believed(RunResults::in_directory(path.to_owned())?.read(), path, now));
     }
     let real = fs::canonicalize(path).map_err(ReadError::io(path))?;

@@ -2,11 +2,10 @@
 //! conclusion. A gate starts from these facts.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::expected::{EXPECTED_JSON, Expected, FORMAT};
+use multibeam_results::expected::Expected;
 pub use multibeam_results::expected::{Matrix, Scope};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::{Kind, Problem};
@@ -14,16 +13,13 @@ use multibeam_results::run_json::timestamp;
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
 use multibeam_results::{Conclusion, RunJson};
 use multibeam_state::{Activity, Phase, Step, observe};
-use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Serialize};
 
-use crate::checksums::{Checksums, ERROR_MARK, had_summary};
+use crate::checksums::{ERROR_MARK, read_json};
 use crate::end::{End, Reason};
-use crate::error::{FileError, ReadError};
-use crate::files::read_small;
-use crate::limits::SUMMARY;
+use crate::error::ReadError;
 use crate::model::{Run, TargetRun};
-use crate::own::{RunResults, is_run};
+use crate::own::{RunResults, absence, expected, has_results};
 use crate::place::{Place, PlaceKind};
 pub use crate::search::find_with_unfinished as find;
 
@@ -56,10 +52,10 @@ pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
     let Some(expected) = expected else { return place.read(now) };
     let directory = RunDirectory::at(path);
     let phase = observe(&directory);
-    let has_summary = is_run(path) || had_summary(path);
+    let has_summary = has_results(path);
     let mut run = Run { id: directory.name(), name: directory.name(), ..Run::default() };
     if has_summary {
-        let mut triage: Triage = json(path, TRIAGE_JSON)?.unwrap_or_default();
+        let mut triage: Triage = read_json(path, TRIAGE_JSON)?.unwrap_or_default();
         triage
             .problems
             .extend(path.join(ERROR_MARK).exists().then(|| Problem::new(Kind::JobError)));
@@ -82,7 +78,9 @@ pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
         Phase::Prepared | Phase::Active(_) => Some(End::Running),
         Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
         Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
-            Some(incomplete(format!("run {} was killed or has crashed", run.name)))
+            let why = absence(&directory).map(|why| why.to_string());
+            let why = why.as_deref().unwrap_or("was killed or has crashed");
+            Some(incomplete(format!("run {} {why}", run.name)))
         }
     };
     if let Some(end) = end {
@@ -165,30 +163,4 @@ fn add_targets(run: &mut Run, expected: &Expected) {
 
 fn incomplete(why: String) -> End {
     End::Incomplete(Reason::NotAllRan(why))
-}
-
-pub(crate) fn expected(run: &Path) -> Result<Option<Expected>, ReadError> {
-    match json::<Expected>(run, EXPECTED_JSON)? {
-        Some(Expected { format, .. }) if format != FORMAT => {
-            let error =
-                serde_json::Error::custom(format!("expected format {FORMAT}, found {format}"));
-            Err(ReadError::file(&run.join(EXPECTED_JSON), error))
-        }
-        expected => Ok(expected),
-    }
-}
-
-/// A file that a run need not have, unless it has a checksum.
-fn json<T: DeserializeOwned>(run: &Path, name: &str) -> Result<Option<T>, ReadError> {
-    let (path, checksums) = (run.join(name), Checksums::read(run)?);
-    if !path.is_file() {
-        return if checksums.files.contains_key(name) {
-            Err(ReadError::file(&path, FileError::Missing))
-        } else {
-            Ok(None)
-        };
-    }
-    let bytes = read_small(&path, SUMMARY)?;
-    checksums.compare(name, &bytes[..])?;
-    serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
 }

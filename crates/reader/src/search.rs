@@ -5,17 +5,17 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use multibeam_results::layout::{REPORT, RUN_JSON};
+use multibeam_results::layout::REPORT;
 
 use crate::archive::archive_files;
-use crate::checksums::had_summary;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, name};
 use crate::formats::{self, Format, is_usual_name};
 use crate::layout::{Names, is_run, names, stem};
+use crate::own::{self, is_recorded, is_run_file};
 use crate::place::{Place, PlaceKind};
-use crate::recorded::expected;
 use crate::time;
+use crate::unpack::is_archive;
 
 /// The runs in a tree.
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ impl Search<'_> {
     /// Searches a directory, and says whether it has results. Within a run, archives are only its logs.
     fn directory(&mut self, path: &Path, depth: usize, in_run: bool) -> Result<bool, ReadError> {
         let listing = files::list(path, depth, &mut self.warnings)?;
-        let is_unfinished = || self.wants_unfinished && matches!(expected(path), Ok(Some(_)));
+        let is_unfinished = || self.wants_unfinished && is_recorded(path);
         if let Some(kind) =
             kind(path, &listing).or_else(|| is_unfinished().then_some(PlaceKind::Own))
         {
@@ -214,16 +214,16 @@ impl Search<'_> {
 /// What a directory is, if a file in it says that it is a run.
 fn kind(path: &Path, listing: &Listing) -> Option<PlaceKind> {
     let has = |name: &str| listing.files.iter().any(|file| file.ends_with(name));
-    if has(RUN_JSON) || had_summary(path) {
+    if own::has_results(path) {
         Some(PlaceKind::Own)
     } else if has("started.json") || has("finished.json") {
         Some(PlaceKind::Build)
     } else {
-        let has_results = |plugin: fs::DirEntry| {
+        let has_files = |plugin: fs::DirEntry| {
             ["results", "errors"].iter().any(|name| plugin.path().join(name).is_dir())
         };
         let plugins = listing.directories.iter().find(|path| path.ends_with("plugins"))?;
-        fs::read_dir(plugins).ok()?.flatten().any(has_results).then_some(PlaceKind::Plugins)
+        fs::read_dir(plugins).ok()?.flatten().any(has_files).then_some(PlaceKind::Plugins)
     }
 }
 
@@ -232,13 +232,15 @@ fn is_dated(stem: &str) -> bool {
     time::in_name(stem).is_some() && stem.chars().filter(char::is_ascii_alphabetic).count() <= 10
 }
 
-/// Whether an archive has a file with tests.
+/// Whether an archive has a file with tests, or a run that should have some.
 fn has_tests(archive: &Path) -> bool {
     let mut found = false;
     let mut look = |path: &str, content: &mut dyn Read| {
         let name = name(Path::new(path));
         let format = || formats::open(&name, false, content).map(|(format, _)| format);
         found = found
+            || is_run_file(path)
+            || is_archive(path) && !path.ends_with(".zip")
             || formats::may_be_results(&name)
                 && matches!(format(), Ok(Format::Junit | Format::Ginkgo | Format::Go));
     };

@@ -4,7 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::report::GoTime;
+use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
+
+use crate::run_json::{RunJson, TargetJson};
 
 /// The file in the directory of a run. Reruns, and runs before version 0.6, have none.
 pub const EXPECTED_JSON: &str = "expected.json";
@@ -28,6 +31,46 @@ pub struct Expected {
     pub targets: BTreeMap<String, ExpectedTarget>,
     /// The text of the file with known failures.
     pub notes: Option<String>,
+    /// The name of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The SHA-256 of the filters of its targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selection: Option<String>,
+    /// The pipeline or workflow run of its job, if the CI system says that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pipeline: Option<String>,
+    /// Why the run did not start. It then has no other file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_started: Option<String>,
+}
+
+impl Expected {
+    /// Whether another run was meant to have the same specs in the same targets. Version 0.6 recorded no selection.
+    #[must_use]
+    pub fn is_like(&self, other: &Self) -> bool {
+        let selections = self.selection.as_ref().zip(other.selection.as_ref());
+        (self.scope == Scope::Merged) == (other.scope == Scope::Merged)
+            && self.targets == other.targets
+            && selections.is_none_or(|(own, theirs)| own == theirs)
+    }
+
+    /// What stands for the summary of a run that has none: all its targets are incomplete for this cause, and have no
+    /// directory.
+    #[must_use]
+    pub fn summary(&self, run: String, cause: &str) -> RunJson {
+        let verdict = Some(Verdict::Incomplete);
+        let targets = self.targets.iter().map(|(name, target)| TargetJson {
+            name: name.clone(),
+            labels: target.labels.clone(),
+            verdict,
+            cause: Some(cause.to_owned()),
+            ..TargetJson::default()
+        });
+        let name = self.name.as_ref().or(self.run_file.as_ref().map(|file| &file.name));
+        let (name, targets) = (name.cloned().unwrap_or_default(), targets.collect());
+        RunJson { name, verdict, targets, ..RunJson::new(run, self.created) }
+    }
 }
 
 /// How much of a matrix a run covers.

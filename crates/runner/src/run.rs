@@ -16,6 +16,7 @@ mod follow;
 mod guard;
 mod handle;
 mod masked;
+mod opening;
 pub(crate) mod options;
 mod outcome;
 mod own_files;

@@ -25,5 +25,5 @@ pub use summary::Summary;
 #[doc(hidden)]
 pub use {
     invocation::{Invocation, PER_TRY_FLAGS},
-    sort::into_targets,
+    sort::{drop_leftovers, into_targets},
 };

@@ -127,13 +127,17 @@ impl Scratch {
         runs.remove(0)
     }
 
-    /// All runs in `results`, oldest first.
+    /// All runs in `results`, oldest first, except those of which only the record of a failed start is left.
     #[must_use]
     pub fn runs(&self) -> Vec<Results> {
         let entries = std::fs::read_dir(self.path.join("results")).into_iter().flatten();
         let paths = entries.map(|entry| entry.unwrap().path());
         // The file with the durations of these runs is in the same directory.
         let mut paths: Vec<PathBuf> = paths.filter(|path| path.is_dir()).collect();
+        paths.retain(|path| {
+            let record = std::fs::read_to_string(path.join("expected.json")).unwrap_or_default();
+            !record.contains("\"notStarted\"") || std::fs::read_dir(path).unwrap().count() > 1
+        });
         paths.sort();
         paths.into_iter().map(Results::at).collect()
     }

@@ -204,7 +204,8 @@ func act(ctx SpecContext, does string, id int) {
 		<-done
 	case "pause":
 		must(os.WriteFile(statePath("paused"), nil, 0o644))
-		for ctx.Err() == nil && !exists("go-on") {
+		// TestMain has no context.
+		for (ctx == nil || ctx.Err() == nil) && !exists("go-on") {
 			time.Sleep(5 * time.Millisecond)
 		}
 	case "tidy":

@@ -1,16 +1,18 @@
 //! `multibeam run`
 
+use multibeam_runner::runs::find::give_up;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_named;
-use multibeam_runner::{Detached, InCluster, ProbeMode, Resolved, Run};
+use multibeam_runner::{Control, Detached, InCluster, ProbeMode, Run};
+use multibeam_state::{Phase, observe};
 use multibeam_web::{Source, serve_during};
 
 use crate::args::added::Added;
 use crate::args::{ColorChoice, RunArgs};
-use crate::default_results::with_run_file;
+use crate::default_results::{can_be_read_twice, with_run_file};
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::running::follow::follow;
+use crate::running::follow::{Signals, follow, stop_on_signal};
 use crate::running::last_line::LastLine;
 use crate::running::{background, end};
 use crate::terminal::print_line;
@@ -24,14 +26,21 @@ pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Resu
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     let look = Look { json: args.json, plain: args.plain, color };
-    let run = describe(&args, added)?.resolve().await?;
+    // Nothing would notice a signal while a terminal or a pipe is read.
+    let inputs = [&args.file, &added.notes, &args.shards.durations];
+    let listens = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
+    let (run, control) = (describe(&args, added)?, Control::default());
+    let mut signals = listens.then(Signals::new).transpose()?;
+    let run = stop_on_signal(&mut signals, &control, run.open(&control)).await?;
+    let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);
     if args.detach {
-        return detach(run, &args, look).await;
+        let detached = stop_on_signal(&mut signals, &control, run.detach()).await?;
+        return leave(detached, &args, look).await;
     }
     let location = run.location().clone();
     let shown = async {
         let mut last = LastLine::default();
-        let outcome = follow(run.start(), look, &mut last).await?;
+        let outcome = follow(run.start(), signals, look, &mut last).await?;
         end::show(&outcome, RunAt::of(&location), look, last)
     };
     let Some(address) = args.web else { return shown.await };
@@ -80,17 +89,18 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
 }
 
 /// Leaves a run to a coordinator service, or to a process in the background.
-async fn detach(run: Resolved, args: &RunArgs, look: Look) -> Result<Exit, CliError> {
-    match run.detach().await? {
+async fn leave(run: Detached, args: &RunArgs, look: Look) -> Result<Exit, CliError> {
+    match run {
         Detached::Submitted(run) => {
             print_line(format_args!("{run}"))?;
             Ok(Exit::SUCCESS)
         }
         Detached::Saved(directory) => {
             let begun = background::go_on(&directory, args.force, look).await;
-            if args.resume.is_none() && matches!(begun, Err(CliError::Printed(_))) {
+            let has_failed = matches!(begun, Err(CliError::Printed(_)));
+            if args.resume.is_none() && (has_failed || observe(&directory) == Phase::Prepared) {
                 // Nothing has run, so there is nothing to resume.
-                let _ = std::fs::remove_dir_all(directory.path());
+                give_up(&directory);
             }
             begun
         }

@@ -63,12 +63,15 @@ pub(crate) async fn go_on(
             .within(format!("{}", place.display()))
     };
     let had_results = directory.summary().exists();
+    // A short run may have come to its conclusion already.
+    let has_failed = |ended: ExitStatus| {
+        ended.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
+            && (had_results || !directory.summary().exists())
+    };
     let mut output = Output::open(directory).map_err(failed)?;
     let mut child = start(directory, force, look, &output).map_err(failed)?;
     if let Some(ended) = begun(&mut child, directory, &mut output).await.map_err(failed)?
-        && ended.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
-// A short run may have come to its conclusion already.
-&& (had_results || !directory.summary().exists())
+        && (observe(directory) == Phase::Prepared || has_failed(ended))
     {
         print_error(output.added().map_err(failed)?);
         let code = ended.code().and_then(|code| u8::try_from(code).ok());

@@ -7,7 +7,7 @@ use multibeam_files::READER_GONE;
 use multibeam_model::status::RunStatus;
 use multibeam_pages::short;
 use multibeam_rt::drain::Debounce;
-use multibeam_runner::{Event, Handle};
+use multibeam_runner::{Control, Event, Handle};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::cancels::{Cancels, Heard};
@@ -29,6 +29,8 @@ const UNWATCHED: CliError = CliError::Printed(Exit(READER_GONE));
 /// What Ctrl-C does.
 #[derive(Debug)]
 enum CtrlC {
+    /// It ends a run that has not started.
+    Aborts,
     /// It stops the run, which this command resumes. A second one cancels the run, and a third one kills what is left.
     Stops(String),
     /// It cancels the run; a second one kills what is left.
@@ -37,16 +39,33 @@ enum CtrlC {
     Leaves,
 }
 
+/// Waits for a step before the start of a run. A signal stops that run.
+pub(crate) async fn stop_on_signal<T>(
+    signals: &mut Option<Signals>,
+    control: &Control,
+    step: impl Future<Output = T>,
+) -> T {
+    let mut step = Box::pin(step);
+    loop {
+        tokio::select! {
+            biased;
+            Some(_) = async { Some(signals.as_mut()?.next().await) } => control.stop(),
+            done = &mut step => return done,
+        }
+    }
+}
+
 /// Shows a run that this program has started, and gives what comes of it.
 ///
 /// # Errors
 /// When the run fails, or the output cannot be written.
 pub(crate) async fn follow<T>(
     mut handle: Handle<T>,
+    signals: Option<Signals>,
     look: Look,
     last: &mut LastLine,
 ) -> Result<T, CliError> {
-    if let Err(error) = show(&mut handle, look, CtrlC::Cancels, last).await {
+    if let Err(error) = show(&mut handle, signals, look, CtrlC::Aborts, last).await {
         let error = error.print_now();
         handle.control().leave();
         let _ = handle.finish().await;
@@ -64,7 +83,7 @@ pub(super) async fn look_on(
     look: Look,
     last: &mut LastLine,
 ) -> Result<RunStatus, CliError> {
-    match show(&mut handle, look, CtrlC::Leaves, last).await? {
+    match show(&mut handle, None, look, CtrlC::Leaves, last).await? {
         Shown::ToTheEnd => Ok(handle.finish().await?),
         Shown::UntilLeft => Ok(handle.status().clone()),
     }
@@ -75,8 +94,10 @@ enum Shown {
     UntilLeft,
 }
 
+/// Without `signals`, they end the program as usual until something has started.
 async fn show<T>(
     handle: &mut Handle<T>,
+    mut signals: Option<Signals>,
     look: Look,
     mut ctrl_c: CtrlC,
     last: &mut LastLine,
@@ -84,8 +105,6 @@ async fn show<T>(
     let nowhere = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
     let output = |error: io::Error| CliError::from(OutputError(error));
     let (control, mut view) = (handle.control(), nowhere());
-    // Until something has started, signals end the program as usual.
-    let mut signals: Option<Signals> = None;
     // Ctrl-C also ends a reader such as `tee`, so a run may be stopping before its first signal is seen.
     let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
     let mut stopping_for = Duration::ZERO;
@@ -98,12 +117,15 @@ async fn show<T>(
             event = handle.next_event() => match event {
                 None => return Ok(Shown::ToTheEnd),
                 Some(Event::Starting { resume }) => {
-                    (ctrl_c, signals) = (CtrlC::Stops(resume), Some(Signals::new()?));
+                    ctrl_c = CtrlC::Stops(resume);
                     Ok(())
                 }
                 Some(Event::Following) => {
                     signals = Some(signals.map_or_else(Signals::new, Ok)?);
                     view = look.view();
+                    if let CtrlC::Aborts = ctrl_c {
+                        ctrl_c = CtrlC::Cancels;
+                    }
                     match &ctrl_c {
                         CtrlC::Stops(resume) if is_stopping => view.stopping(resume),
                         _ => Ok(()),
@@ -142,6 +164,11 @@ async fn show<T>(
                     _ if !debounce.counts() => Ok(()),
                     // The results are written, but nothing more is waited for.
                     _ if has_ended => {
+                        control.stop();
+                        Ok(())
+                    }
+                    CtrlC::Aborts => {
+                        (is_stopping, has_had_signal) = (true, true);
                         control.stop();
                         Ok(())
                     }
@@ -200,7 +227,7 @@ enum Asked {
 }
 
 /// Everything that asks this program to end.
-struct Signals {
+pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
     /// Missing if the program was started with `nohup`.
@@ -211,7 +238,7 @@ struct Signals {
 const IGNORED: &str = "SigIgn:";
 
 impl Signals {
-    fn new() -> Result<Self, CliError> {
+    pub(crate) fn new() -> Result<Self, CliError> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 CliError::environment(format!("cannot listen for signals: {error}"))

@@ -277,7 +277,11 @@ fn a_kubeconfig_that_cannot_be_used_is_found_before_anything_starts() {
     {
         assert!(said.contains(part), "{part} is not in {said}");
     }
-    assert!(!home.path().join("results").exists());
+    let runs = Vec::from_iter(std::fs::read_dir(home.path().join("results")).unwrap());
+    let [Ok(only)] = &runs[..] else { panic!("{runs:?}") };
+    assert_eq!(std::fs::read_dir(only.path()).unwrap().count(), 1);
+    let record = std::fs::read_to_string(only.path().join("expected.json")).unwrap();
+    assert!(record.contains(r#""notStarted": "cluster `x`"#), "{record}");
 }
 
 #[test]

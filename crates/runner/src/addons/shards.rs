@@ -1,7 +1,6 @@
 //! Runs that are divided among jobs which cannot reach each other: running one shard, and merging the results of all.
 //! The crate `multibeam-shards` makes the decisions.
 
-mod archive;
 mod command;
 mod compat;
 mod cover;

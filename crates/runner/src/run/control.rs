@@ -97,6 +97,20 @@ impl Control {
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
 
+    /// Does a step before the start of a run, unless the run is stopped or left meanwhile.
+    pub(super) async fn unless_stopped<T>(
+        &self,
+        step: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        tokio::select! {
+            biased;
+            done = Box::pin(step) => done,
+            () = self.until(|requests| requests.stop || requests.leave) => {
+                Err(Error::new(ErrorKind::Interrupted, "interrupted before the first spec"))
+            }
+        }
+    }
+
     /// Waits until the run is asked to end in any way.
     pub(super) async fn end_requested(&self) {
         self.until(|requests| requests.stop || requests.cancel.is_some() || requests.leave).await;

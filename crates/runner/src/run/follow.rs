@@ -8,6 +8,7 @@ use multibeam_proto::coordinator::v1::{WatchRequest, WatchResponse};
 use multibeam_rt::backoff::{Recover as _, Recovery};
 use tonic::{Code, Status, Streaming};
 
+use super::control::Control;
 use super::handle::{Event, FrontEnd, Handle};
 use crate::results::runs::status::current;
 use crate::services::connect;
@@ -21,7 +22,7 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Follows a run that another program runs. The handle gives its last status, and may be dropped at any time.
 pub fn watch(served: Served) -> Handle<RunStatus> {
-    Handle::new(|front| async move {
+    Handle::new(Control::default(), |front| async move {
         let followed = follow(&served, None, &front).await;
         front.send(Event::Ended).await;
         followed

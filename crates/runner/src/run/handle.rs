@@ -88,11 +88,11 @@ impl Event {
 // === impl Handle ===
 
 impl<T> Handle<T> {
-    pub(super) fn new<F>(work: impl FnOnce(FrontEnd) -> F) -> Self
+    pub(super) fn new<F>(control: Control, work: impl FnOnce(FrontEnd) -> F) -> Self
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let ((sender, events), control) = (mpsc::channel(1), Control::default());
+        let (sender, events) = mpsc::channel(1);
         let work = Box::pin(work(FrontEnd { events: sender, control: control.clone() }));
         Self { work: Work::UnderWay(work), events, control, status: RunStatus::default() }
     }

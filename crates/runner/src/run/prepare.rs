@@ -16,7 +16,6 @@ use crate::addons::shards::Job;
 use crate::results::runs::access::own;
 use crate::results::runs::find;
 use crate::services::claim::Claim;
-use crate::services::directory;
 use crate::services::embedded::Start;
 use crate::services::limits::Limit;
 use crate::services::served::Served;
@@ -29,16 +28,22 @@ pub(super) enum Prepared {
 }
 
 pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Prepared, Error> {
-    let Resolved { location, resumes, notices, .. } = &*run;
+    let (location, resumes, notices) = (&run.location, &run.resumes, &run.notices);
     Ok(match (&run.start, &location.endpoint) {
         (Start::New(spec), None) => {
-            let claim = Claim::create(location.results(), &spec.name, control).await?;
-            save(run, spec, &claim.owner).inspect_err(|_| directory::remove(claim.directory()))?;
-            Prepared::InThisProcess(Box::new(claim))
+            let claim = match run.opening.claim.take() {
+                Some(claim) => claim,
+                None => Box::new(Claim::create(location.results(), &spec.name, control).await?),
+            };
+            if let Err(error) = save(run, spec, &claim.owner) {
+                claim.release(Some(&error)).await;
+                return Err(error);
+            }
+            Prepared::InThisProcess(claim)
         }
         (&Start::Resume { force }, None) => {
             let directory = find::resumable(location.results(), resumes.as_deref())?;
-            let owner = own(&directory, notices).await?;
+            let owner = control.unless_stopped(own(&directory, notices)).await?;
             Job::ensure_same_shard(run.shards.shard, &directory)?;
             let stored = Request::load(&directory)?;
             let is_whole = stored.is_some();
@@ -48,7 +53,8 @@ pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Pre
         }
         (Start::New(spec), Some(urls)) => {
             // The run has no id yet.
-            let served = Served::at(urls, &location.tls, Some(""), false, notices).await?;
+            let served = Served::at(urls, &location.tls, Some(""), false, notices);
+            let served = control.unless_stopped(served).await?;
             let spec_json = run.request.submission(spec)?.into();
             Prepared::OnService(
                 Box::new(served),
@@ -56,8 +62,9 @@ pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Pre
             )
         }
         (&Start::Resume { force }, Some(urls)) => {
-            let served = Served::at(urls, &location.tls, resumes.as_deref(), true, notices).await?;
-            continue_on_service(run, Request::fetch(&served).await?)?;
+            let served = Served::at(urls, &location.tls, resumes.as_deref(), true, notices);
+            let served = control.unless_stopped(served).await?;
+            continue_on_service(run, control.unless_stopped(Request::fetch(&served)).await?)?;
             let resume_run = Some(served.run.clone());
             Prepared::OnService(
                 Box::new(served),

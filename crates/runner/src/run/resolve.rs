@@ -4,12 +4,12 @@ use std::path::Path;
 
 use multibeam_model::compat::idle_waits;
 use multibeam_model::run::RunSpec;
-use multibeam_results::expected::Scope;
 use multibeam_text::list;
 
 use super::conflicts::{self, Circumstances};
 use super::context::Contexts;
 use super::describe::{Run, Source};
+use super::opening::{Opening, record};
 use super::options::Options;
 use super::request::Request;
 use super::rerun::Rerun;
@@ -21,7 +21,6 @@ use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::names::ChangingNames;
 use crate::addons::shards::{Settings, variables};
 use crate::addons::snapshot::Planned;
-use crate::results::runs::expected;
 use crate::results::runs::find::has_only_files;
 use crate::results::runs::{earlier, past, scrub};
 use crate::services::embedded::Start;
@@ -59,9 +58,14 @@ pub struct Resolved {
     pub(super) is_detached: bool,
     pub(super) is_dry: bool,
     pub(super) notices: Notices,
+    pub(super) opening: Opening,
 }
 
-pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
+/// With an `opening`, a described run gets its directory there as soon as its targets are known.
+pub(super) async fn resolve(
+    mut run: Run,
+    opening: Option<&mut Opening>,
+) -> Result<Resolved, Error> {
     let is_dry = compat::take_dry_run(&mut run);
     run.settle_options()?;
     run.check_target()?;
@@ -72,7 +76,9 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
     let mut resumes = None;
     let mut start = match &run.source {
         Source::Described(path, wanted) => {
-            let loaded = file.insert(load(&run, path.as_deref(), wanted, Purpose::Run).await?);
+            let opening = opening.filter(|_| !is_dry && location.endpoint.is_none());
+            let loaded = load(&run, path.as_deref(), wanted, Purpose::Run, opening).await?;
+            let loaded = file.insert(loaded);
             options = options.or(&loaded.options)?;
             location.results = Some(loaded.results_at(&location).to_owned());
             if wanted.save.is_some() {
@@ -142,19 +148,8 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         plugins = Plan::read(spec, file.as_ref(), &run.plugins, &run.notices)?;
         let plan = |journals| Planned::new(spec, plugins.as_ref(), journals, &run.notices);
         snapshot = options.journals().map(plan).transpose()?;
-        let scope = match (options.shard, &run.target) {
-            (Some(shard), _) if shard.count() > 1 => Scope::Shard,
-            (_, Some(_)) => Scope::Target,
-            _ => Scope::Whole,
-        };
-        if !is_dry
-            && spec.rerun_of.is_none()
-            && options.repeat.is_none()
-            && !matches!(run.source, Source::Tries(_))
-        {
-            let file =
-                file.as_ref().filter(|_| matches!(run.source, Source::Described(Some(_), _)));
-            request.expected = Some(expected::new(scope, &spec.targets, file));
+        if !is_dry && spec.rerun_of.is_none() {
+            request.expected = record(&run, options, &spec.name, &spec.targets, file.as_ref());
         }
         request.is_certified = spec.certified;
         request.variables = variables(spec);
@@ -176,6 +171,7 @@ pub(super) async fn resolve(mut run: Run) -> Result<Resolved, Error> {
         is_detached: run.is_detached,
         is_dry,
         notices: run.notices,
+        opening: Opening::default(),
     })
 }
 
@@ -359,7 +355,7 @@ async fn load_rerun(
             "only the names of specs are taken from {id}, not the suite's arguments or variables"
         ));
     }
-    let loaded = load(run, file, flags, Purpose::Rerun).await?;
+    let loaded = load(run, file, flags, Purpose::Rerun, None).await?;
     Ok((loaded.run, loaded.options, earlier))
 }
 
@@ -369,6 +365,7 @@ async fn load(
     path: Option<&Path>,
     wanted: &Selection,
     purpose: Purpose,
+    opening: Option<&mut Opening>,
 ) -> Result<Loaded, Error> {
     let Run { location, options, notices, .. } = run;
     let in_cluster = &options.pods;
@@ -387,9 +384,16 @@ async fn load(
             _ => None,
         };
         let file = loaded.as_ref().ok().or(unchecked.as_ref());
-        let reports = file.map_or(Ok(options.clone()), |file| options.or(&file.options))?.reports();
+        let options = file.map_or(Ok(options.clone()), |file| options.or(&file.options))?;
+        let opened = match opening.zip(file) {
+            Some((opening, file)) => opening.open_for(run, &options, file).await,
+            None => Ok(()),
+        };
         let spec = file.filter(|_| loaded.is_ok() || run.target.is_none()).map(|file| &file.run);
-        reports.map_or(Ok(()), |reports| reports.clear(spec))?;
+        options.reports().map_or(Ok(()), |reports| reports.clear(spec))?;
+        if loaded.is_ok() {
+            opened?;
+        }
     }
     let mut loaded = loaded?;
     if !is_here || loaded.plugins.is_alone {

@@ -1,8 +1,8 @@
 //! The steps of a run, from top to bottom:
 //!
-//! 1. [`resolve`] reads what to run, and downloads Kubernetes' suite if that is needed.
-//! 2. [`check`] looks at the clusters and into the suites. It creates nothing but the user's report directory.
-//! 3. [`prepare`] makes or locks the run's directory, or connects to a coordinator service.
+//! 1. [`resolve`] reads what to run, gives the run its directory, and downloads Kubernetes' suite if that is needed.
+//! 2. [`check`] looks at the clusters and into the suites.
+//! 3. [`prepare`] saves the run's options, locks the directory of a resumed run, or connects to a coordinator service.
 //! 4. [`start`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
 //!    is submitted instead.
 //! 5. [`follow`] passes the events on until the suite ends or is stopped.
@@ -34,6 +34,7 @@ use super::context::Contexts;
 use super::control::Control;
 use super::describe::Run;
 use super::handle::{Event, FrontEnd, Handle};
+use super::opening::Opening;
 use super::outcome::{Detached, Outcome};
 use super::prepare::{Prepared, prepare, save_coverage_sources};
 use super::resolve::{Resolved, resolve};
@@ -67,7 +68,22 @@ use crate::support::notice::Notices;
 impl Run {
     /// Starts the run.
     pub fn start(self) -> Handle<Outcome> {
-        Handle::new(|front| async move { execute(resolve(self).await?, front).await })
+        Handle::new(Control::default(), |front| async move {
+            execute(self.open(&front.control).await?, front).await
+        })
+    }
+
+    /// Like [`Self::resolve`], for a run that is going to start. It gets its directory, and obeys `control` from now on.
+    ///
+    /// # Errors
+    /// The same, and when it is stopped.
+    #[doc(hidden)]
+    pub async fn open(self, control: &Control) -> Result<Resolved, Error> {
+        let mut opening = Opening { control: control.clone(), claim: None };
+        match control.unless_stopped(resolve(self, Some(&mut opening))).await {
+            Ok(run) => Ok(Resolved { opening, ..run }),
+            Err(error) => Err(opening.fail(error).await),
+        }
     }
 
     /// Only reads what to run, for a front end that needs to know where the results go before the run starts.
@@ -75,7 +91,7 @@ impl Run {
     /// # Errors
     /// When the description has mistakes, or a suite cannot be fetched.
     pub async fn resolve(self) -> Result<Resolved, Error> {
-        resolve(self).await
+        resolve(self, None).await
     }
 }
 
@@ -88,7 +104,7 @@ impl Resolved {
 
     /// Starts the run.
     pub fn start(self) -> Handle<Outcome> {
-        Handle::new(|front| execute(self, front))
+        Handle::new(self.opening.control.clone(), |front| execute(self, front))
     }
 
     /// Owns the directory of a run on services, unless the user ends the wait for another command.
@@ -112,11 +128,10 @@ impl Resolved {
     /// # Errors
     /// When it cannot start.
     pub async fn detach(mut self) -> Result<Detached, Error> {
-        check(&mut self).await?;
-        match prepare(&mut self, &Control::default()).await? {
+        match check_and_prepare(&mut self).await? {
             Prepared::InThisProcess(claim) => {
-                let saved = save(&self, &claim.owner).await;
-                claim.release().await;
+                let saved = self.opening.control.unless_stopped(save(&self, &claim.owner)).await;
+                claim.release(saved.as_ref().err()).await;
                 saved
             }
             Prepared::OnService(served, request) => {
@@ -147,8 +162,7 @@ async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     if run.is_dry {
         return Err(Error::input("a dry run can only be detached"));
     }
-    check(&mut run).await?;
-    let claim = match prepare(&mut run, &front.control).await? {
+    let claim = match check_and_prepare(&mut run).await? {
         Prepared::InThisProcess(claim) => claim,
         Prepared::OnService(served, request) => {
             return Box::pin(on_service(&run, *served, request, &front)).await;
@@ -160,8 +174,26 @@ async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
     if outcome.is_err() && has_begun && is_whole(claim.directory()) {
         let _ = write_listed(&claim.owner, ERROR_MARK, b"");
     }
-    claim.release().await;
+    claim.release(outcome.as_ref().err()).await;
     outcome
+}
+
+/// Steps 2 and 3.
+async fn check_and_prepare(run: &mut Resolved) -> Result<Prepared, Error> {
+    let control = run.opening.control.clone();
+    let checked = control.unless_stopped(async {
+        // A run that is given as a `RunSpec` is a part of another command, which has its own record.
+        if let (Start::New(spec), None) = (&run.start, &run.location.endpoint)
+            && (run.file.is_some() || run.rerun.is_some())
+        {
+            run.opening.open(run.location.results(), &spec.name, run.request.expected()).await?;
+        }
+        check(run).await
+    });
+    match checked.await {
+        Ok(()) => prepare(run, &control).await,
+        Err(error) => Err(run.opening.fail(error).await),
+    }
 }
 
 fn is_whole(directory: &RunDirectory) -> bool {
@@ -361,7 +393,13 @@ async fn start_on_service(
     mut served: Served,
     request: SubmitRequest,
 ) -> Result<(Served, RunDirectory), Error> {
-    submit(&mut served, request, &run.notices).await?;
+    let submitted = run.opening.control.unless_stopped(submit(&mut served, request, &run.notices));
+    submitted.await.map_err(|error| match error.kind() {
+        ErrorKind::Interrupted => {
+            error.hint("`multibeam runs` shows whether the service has taken it")
+        }
+        _ => error,
+    })?;
     let directory = RunDirectory::new(run.location.results(), &served.run);
     save_coverage_sources(run, directory.path())?;
     Ok((served, directory))

@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use multibeam_results::expected::Expected;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{Activity, Owner, Phase};
 
 use super::control_socket::ControlSocket;
 use super::directory;
+use crate::results::runs::expected;
 use crate::run::Control;
 use crate::support::error::Error;
 use crate::support::files::unwritten;
@@ -18,6 +20,8 @@ pub(crate) struct Claim {
     pub(crate) owner: Owner,
     /// The phase in which this process has found the run.
     pub(crate) before: Phase,
+    /// Whether the run's record stays if it does not start.
+    keeps_record: bool,
 }
 
 impl Claim {
@@ -30,7 +34,13 @@ impl Claim {
         let owner = directory::create(results, name)?;
         let socket = ControlSocket::open(owner.directory(), control).await;
         let socket = socket.inspect_err(|_| directory::remove(owner.directory()))?;
-        Ok(Self { socket, owner, before: Phase::Prepared })
+        Ok(Self { socket, owner, before: Phase::Prepared, keeps_record: false })
+    }
+
+    /// Records what a new run expects. That stays, even if the run does not start.
+    pub(crate) fn record(&mut self, expected: Option<Expected>) -> Result<(), Error> {
+        self.keeps_record = true;
+        expected::write(&self.owner, expected)
     }
 
     /// Begins to resume a run. `force` also takes one that was cancelled.
@@ -48,17 +58,21 @@ impl Claim {
         owner
             .enter(Phase::Active(Activity::Resuming))
             .map_err(|error| unwritten(run.path(), error))?;
-        Ok(Self { socket, owner, before })
+        Ok(Self { socket, owner, before, keeps_record: false })
     }
 
     pub(crate) fn directory(&self) -> &RunDirectory {
         self.owner.directory()
     }
 
-    /// Gives the run up. A new one that has not started is removed, and a resume that has not begun changes nothing.
-    pub(crate) async fn release(self) {
+    /// Gives the run up, with the error that has ended it. Of a new one that has not started, at most the record stays.
+    /// A resume that has not begun changes nothing.
+    pub(crate) async fn release(self, error: Option<&Error>) {
         match self.owner.phase() {
-            Phase::Active(Activity::Starting) => directory::remove(self.directory()),
+            Phase::Active(Activity::Starting) => match error.filter(|_| self.keeps_record) {
+                Some(error) => directory::give_up(&self.owner, error),
+                None => directory::remove(self.directory()),
+            },
             Phase::Active(Activity::Resuming) => directory::enter(&self.owner, self.before),
             Phase::Active(activity) => directory::enter(&self.owner, Phase::Died(activity)),
             Phase::Prepared

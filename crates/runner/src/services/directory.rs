@@ -4,9 +4,12 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use multibeam_reader::own;
+use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{Owner, Phase};
 
+use crate::results::runs::expected;
 use crate::support::error::{Error, ErrorKind};
 
 /// The mode of the hidden directory, which has the ledger and the output of suite processes.
@@ -37,6 +40,19 @@ pub(crate) fn enter(owner: &Owner, phase: Phase) {
 /// The results directory of the specs that run again after a run.
 pub(crate) fn tries(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("confirm")
+}
+
+/// Leaves only the record of a run that did not start, with the reason. Without a record, nothing is left.
+pub(crate) fn give_up(owner: &Owner, error: &Error) {
+    let Ok(Some(record)) = own::expected(owner.path()) else { return remove(owner.directory()) };
+    // On a full disk, the files that are there still show that the run has no results.
+    if expected::write(owner, Some(expected::not_started(record, error))).is_ok() {
+        let entries = fs::read_dir(owner.path()).into_iter().flatten().flatten();
+        for path in entries.map(|entry| entry.path()).filter(|path| !path.ends_with(EXPECTED_JSON))
+        {
+            let _ = fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path));
+        }
+    }
 }
 
 /// Removes the directory of a run that did not start.

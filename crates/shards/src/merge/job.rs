@@ -83,8 +83,8 @@ impl Job {
             (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
                 let (shard, mut labels) = (Shard::of(&target.labels), target.labels.clone());
                 let summary = match labels.remove(LABEL) {
-                    Some(_) => Err(Unusable::NoRecord),
-                    None => Ok((run, target)),
+                    Some(_) if target.suite.is_some() => Err(Unusable::NoRecord),
+                    _ => Ok((run, target)),
                 };
                 Part {
                     job,
@@ -152,7 +152,10 @@ impl<'a> Part<'a> {
     /// How this part differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the
     /// cluster.
     pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
-        if self.has_only_plugins() != other.has_only_plugins() {
+        // A job without results has not shown what it was going to test.
+        let is_known = |part: &Self| part.target().is_none_or(|target| !target.dir.is_empty());
+        if is_known(self) && is_known(other) && self.has_only_plugins() != other.has_only_plugins()
+        {
             return Some("one of them has only plugins".to_owned());
         }
         let [own, theirs] = [self, other].map(|part| part.files.plugins.get(part.name));

@@ -44,7 +44,8 @@ pub fn into_targets<'a>(jobs: &'a [Job], invocations: &[Invocation]) -> Vec<Targ
         target.problems.extend(missing(&target, &by_target));
         let values = labels.values().filter(|_| with_labels).map(String::as_str);
         let name = Vec::from_iter([*name].into_iter().chain(values)).join("-");
-        let dir = parts.iter().find_map(Part::target).filter(|_| !with_labels);
+        let mut with_files = parts.iter().filter_map(Part::target).filter(|of| !of.dir.is_empty());
+        let dir = with_files.next().filter(|_| !with_labels);
         let dir = dir.map_or_else(|| directory(&name), |target| target.dir.clone());
         (target.name, target.dir) = (name.clone(), dir.clone());
         for number in 2.. {
@@ -56,6 +57,25 @@ pub fn into_targets<'a>(jobs: &'a [Job], invocations: &[Invocation]) -> Vec<Targ
         targets.push(target);
     }
     targets
+}
+
+/// Takes out the results that are left over from an earlier pipeline. `pipelines` has that of each job, if it is known.
+/// Returns the newest.
+pub fn drop_leftovers(targets: &mut [Target<'_>], pipelines: &[Option<String>]) -> Option<String> {
+    let parts = targets.iter().flat_map(|target| &target.parts);
+    let known =
+        parts.filter_map(|part| Some((part.started.to_unix(), pipelines[part.job].as_ref()?)));
+    let (_, newest) = known.max()?;
+    for Target { parts, problems, .. } in targets {
+        parts.retain(|part| {
+            let other = pipelines[part.job].as_ref().filter(|own| *own != newest);
+            problems.extend(other.map(|own| {
+                format!("{part} does not belong to the others: it ran in pipeline {own}, not in {newest}")
+            }));
+            other.is_none()
+        });
+    }
+    Some(newest.clone())
 }
 
 /// A name as the name of a directory.

@@ -36,6 +36,7 @@ mod outputs;
 mod phases;
 mod plugins;
 mod probe;
+mod records;
 mod report_dir;
 mod results_directory;
 mod resume;

@@ -7,14 +7,16 @@ use std::path::{Path, PathBuf};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::checksums::{COMMAND, Checksums, ERROR_MARK, had_summary};
 use multibeam_reader::limits::{DEPTH, SUMMARY};
+use multibeam_reader::own::{self, Absence};
 use multibeam_reader::plugins::records;
+use multibeam_reader::unpack::{MAX_NESTED, Unpacker, is_archive};
 use multibeam_reader::{ReadError, RunResults};
+use multibeam_results::expected::Scope;
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{FoundCommand, judge};
 use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
 
-use super::archive::Unpacker;
 use super::command::{is_record, read_record};
 use super::compat::FAILED_MARK;
 use super::cover::LooseProfiles;
@@ -22,12 +24,6 @@ use crate::results::runs::timeline;
 use crate::support::error::with_causes;
 use crate::support::files::read;
 use crate::support::notice::Notices;
-
-/// Files in a directory are taken for archives if their names end like this.
-const ARCHIVES: [&str; 5] = [".zip", ".tar", ".tgz", ".tar.gz", ".tar.zst"];
-
-/// How many archives may be inside one another.
-const MAX_NESTED: usize = 3;
 
 /// The runs that were found.
 #[derive(Debug, Default)]
@@ -138,8 +134,9 @@ impl Search<'_> {
             self.unpacker.unpack(path, &to)?;
             return self.look(&Place { path: to, nested: nested + 1, ..place.clone() });
         }
-        let is_run = [RUN_JSON, SHARD_JSON].iter().any(|name| path.join(name).exists());
-        if is_run || had_summary(path) || RunDirectory::at(path).ledger().exists() {
+        // Runs of releases before 0.6 have no record of their own until they end.
+        let has_begun = path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
+        if own::is_recorded(path) || has_begun {
             let (copy, shown) = (path.join(COMMAND), shown.join(COMMAND));
             if copy.is_file() {
                 self.visit(&Place { path: copy, shown, ..place.clone() });
@@ -155,8 +152,7 @@ impl Search<'_> {
                     shown.join(&name).display()
                 ));
             }
-            let is_archive = ARCHIVES.iter().any(|end| name.to_lowercase().ends_with(end));
-            let is_read = is_archive || is_record(&name);
+            let is_read = is_archive(&name) || is_record(&name);
             if !name.starts_with('.') && (path.is_dir() || is_read && path.is_file()) {
                 self.visit(&Place {
                     path,
@@ -194,14 +190,28 @@ impl Search<'_> {
                 Ok(summary)
             }
             Err(_) if !directory.join(RUN_JSON).exists() => {
-                Err(format!("it has no {RUN_JSON} (hint: was its job killed?)"))
+                let run = RunDirectory::at(directory);
+                let why = match own::absence(&run) {
+                    Some(why @ Absence::NotStarted(_)) => format!("it {why}"),
+                    _ => format!("it has no {RUN_JSON} (hint: was its job killed?)"),
+                };
+                match own::expected(directory) {
+                    Ok(Some(expected)) if record.is_none() && !had_summary(directory) => {
+                        if expected.scope == Scope::Merged {
+                            return Ok(());
+                        }
+                        Ok(expected.summary(run.name(), &why))
+                    }
+                    _ => Err(why),
+                }
             }
             Err(error) => Err(without(directory, &with_causes(&error))),
         };
         if let (None, Err(why)) = (&record, &summary) {
             return Err(io::Error::other(why.clone()));
         }
-        let plugins = summary.iter().flat_map(|run| &run.targets).map(|target| {
+        let targets = summary.iter().flat_map(|run| &run.targets);
+        let plugins = targets.filter(|target| !target.dir.is_empty()).map(|target| {
             let all = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
             Ok((target.name.clone(), all.into_iter().map(|plugin| plugin.name).collect()))
         });

@@ -23,15 +23,13 @@ use sha2::{Digest as _, Sha256};
 use super::command::read_record;
 use super::names::ChangingNames;
 use super::settings::{Settings, read_durations};
+use crate::results::runs::expected::pipeline;
 use crate::run::request::Request;
 use crate::setup::suites::discovery::SEED;
 use crate::support::clock::go_now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, write_file, write_whole};
 use crate::support::notice::Notices;
-
-/// The variables in which GitHub, GitLab, and Buildkite name the pipeline of a job. A retry has the same value.
-const PIPELINES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
 
 /// A shard that is in progress.
 #[derive(Debug)]
@@ -72,9 +70,7 @@ impl Settings {
             name: whole.name,
             started: go_now(),
             shard,
-            pipeline: PIPELINES
-                .iter()
-                .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty())),
+            pipeline: pipeline(),
             durations: (!csv.is_empty()).then(|| hex::encode(Sha256::digest(&csv))),
             targets: targets
                 .map(|target| TargetRecord {

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 
 use multibeam_history::{History, Labels, file};
 use multibeam_model::outcome::Verdict;
-use multibeam_reader::RunResults;
+use multibeam_reader::{RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::expected::{Expected, Scope};
 use multibeam_results::layout::{PAGE, RunDirectory, TIMELINE};
 use multibeam_results::status::status_of;
 use multibeam_results::triage::Triage;
-use multibeam_shards::merge::{Summary, into_targets};
+use multibeam_shards::merge::{Summary, drop_leftovers, into_targets};
 use multibeam_shards::{FORMAT, MERGED_JSON, Merged};
 use multibeam_state::Owner;
 
@@ -90,12 +90,13 @@ impl Merge {
         };
         let directory = RunDirectory::new(&self.results, &multibeam_coordinator::new_run_id());
         notes.and_then(|_| self.write(directory.clone(), record.clone(), notices)).inspect_err(
-            |_| {
+            |error| {
                 // Otherwise a gate would take the night before for the newest.
                 if file.is_some()
                     && !directory.path().exists()
                     && fs::create_dir_all(directory.path()).is_ok()
                 {
+                    let record = expected::not_started(record, error);
                     let _ = expected::write(&Owner::unlocked(directory.path()), Some(record));
                 }
             },
@@ -163,6 +164,11 @@ fn write_run(
 ) -> Result<(RunJson, Triage, Vec<String>), Error> {
     let invocations: Vec<_> = found.directories.iter().map(|job| invocation(job)).collect();
     let mut targets = into_targets(&found.jobs, &invocations);
+    let pipelines = found.jobs.iter().zip(&found.directories).map(|(job, directory)| {
+        let of_shard = job.record.as_ref().and_then(|record| record.pipeline.clone());
+        of_shard.or_else(|| own::expected(directory).ok()??.pipeline)
+    });
+    record.pipeline = drop_leftovers(&mut targets, &Vec::from_iter(pipelines));
     let mut summary = Summary::new(id, &targets).ok_or_else(|| {
         let none = Error::input("found no run to merge")
             .hint("pass the jobs' results: directories or archives that contain a run.json");
@@ -191,6 +197,14 @@ fn write_run(
     let mut warnings: Vec<String> =
         repeats.chain(expected.and_then(|expected| summary.expect_targets(expected))).collect();
     warnings.extend(summary.expect(record, &targets));
+    // A pipeline may be meant to merge the results of another.
+    if let Some((own, of_jobs)) = expected::pipeline().zip(record.pipeline.as_ref())
+        && own != *of_jobs
+    {
+        warnings.push(format!(
+            "no job has run in this pipeline, {own}: the results are from {of_jobs}"
+        ));
+    }
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
     let profiles = BTreeMap::from_iter(jobs)
         .into_values()

@@ -3,14 +3,18 @@
 use std::path::Path;
 use std::{fs, io};
 
-use multibeam_reader::{RunResults, own};
+use multibeam_reader::own::Absence;
+use multibeam_reader::{ReadError, RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{has_run_here, observe};
+use multibeam_state::{Owner, has_run_here, observe};
 
 pub use super::compat::without_phase::{Found, look};
+use super::paste::{RunAt, command};
+use crate::services::directory;
 use crate::support::error::Error;
 use crate::support::location::Location;
+use crate::support::notice::Notices;
 
 /// The summary of a run, if this version can read it.
 pub(crate) fn summary(run: &RunDirectory) -> Option<RunJson> {
@@ -28,18 +32,52 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
 /// The newest run that has not ended.
 ///
 /// # Errors
-/// When there is none.
+/// When there is none, or a newer run has taken its place.
 pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
-    own::runs_in(results).into_iter().rfind(|run| !observe(run).is_final()).ok_or_else(|| {
+    let mut newer = own::records_in(results);
+    let is_open = |run: &RunDirectory| own::absence(run).is_none() && !observe(run).is_final();
+    let at = newer.iter().rposition(is_open).ok_or_else(|| {
         Error::input(format!("every run in {} has ended", results.display()))
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
-    })
+    })?;
+    let open = newer.drain(..=at).next_back().expect("the range is not empty");
+    let expected = |run: &RunDirectory| own::expected(run.path()).ok().flatten();
+    let Some(own) = expected(&open) else { return Ok(open) };
+    match newer.iter().rfind(|run| expected(run).is_some_and(|other| other.is_like(&own))) {
+        Some(newer) => {
+            let (old, new) = (open.name(), newer.name());
+            let resume = command(&["run", "--resume", &old], RunAt::Here(results));
+            Err(Error::input(format!("run {new} has replaced the unfinished run {old}"))
+                .hint(format!("to finish the older run anyway, use `{resume}`")))
+        }
+        None => Ok(open),
+    }
+}
+
+/// Says that the newest run of a results directory did not start, for a command that takes an earlier one.
+#[doc(hidden)]
+pub fn note_failed_start(results: &Path, notices: &Notices) {
+    if let Some(run) = own::records_in(results).last()
+        && let Some(why @ Absence::NotStarted(_)) = own::absence(run)
+    {
+        notices.note(format_args!("run {} is passed over, because it {why}", run.name()));
+    }
+}
+
+/// Leaves only the record of a run that was saved for a process in the background, which could not start it.
+#[doc(hidden)]
+pub fn give_up(directory: &RunDirectory) {
+    if let Ok(Some(owner)) = Owner::try_claim(directory) {
+        directory::give_up(&owner, &Error::environment("its process in the background has exited"));
+    }
 }
 
 /// The run to resume; without an id, the newest one that has not ended.
 pub(crate) fn resumable(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
     let directory = run.map_or_else(|| newest_open(results), |run| find(results, Some(run)))?;
-    if !has_run_here(&directory) {
+    if let Some(why) = own::absence(&directory) {
+        return Err(ReadError::NoResults { run: directory.name(), why }.into());
+    } else if !has_run_here(&directory) {
         require_ledger(&directory)?;
     }
     Ok(directory)

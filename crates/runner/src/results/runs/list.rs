@@ -5,7 +5,7 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict as VerdictCode};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_reader::own::runs_in;
+use multibeam_reader::own::{Absence, absence, expected, records_in};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 use multibeam_rt::endpoints::Endpoints;
@@ -25,7 +25,7 @@ pub struct Row {
     pub run: String,
     /// The name of the run.
     pub name: String,
-    /// `queued`, `running`, `cancelling`, `ended`, or `left`.
+    /// `queued`, `running`, `cancelling`, `ended`, `left`, or `unknown`.
     pub state: &'static str,
     /// How the run ended.
     #[serde(serialize_with = "in_words")]
@@ -41,7 +41,7 @@ pub struct Row {
 impl Row {
     /// Whether a program works on it, or will.
     pub fn is_under_way(&self) -> bool {
-        !matches!(self.state, "ended" | "left")
+        !matches!(self.state, "ended" | "left" | "unknown")
     }
 }
 
@@ -55,7 +55,7 @@ fn in_words<S: Serializer>(verdict: &Option<Verdict>, to: S) -> Result<S::Ok, S:
 /// When the coordinator refuses.
 pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Error> {
     let Some(endpoint) = &location.endpoint else {
-        return Ok(runs_in(location.results()).iter().map(here).collect());
+        return Ok(records_in(location.results()).iter().map(here).collect());
     };
     list_served(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
@@ -85,8 +85,14 @@ fn there(run: RunRow) -> Row {
 }
 
 fn here(directory: &RunDirectory) -> Row {
-    let summary = summary(directory);
+    let absence = absence(directory);
+    let recorded = absence.as_ref().and_then(|why| {
+        Some(expected(directory.path()).ok()??.summary(directory.name(), &format!("it {why}")))
+    });
+    let summary = recorded.or_else(|| summary(directory));
     let state = match observe(directory) {
+        _ if absence == Some(Absence::Unknown) => "unknown",
+        _ if absence.is_some() => "ended",
         Phase::Active(_) => "running",
         Phase::Prepared | Phase::Died(_) | Phase::Stopped => "left",
         Phase::Cancelled { .. } | Phase::Ended => "ended",
@@ -96,7 +102,9 @@ fn here(directory: &RunDirectory) -> Row {
         name: summary.as_ref().map_or_else(|| title(directory), |run| run.name.clone()),
         state,
         status: summary.as_ref().filter(|_| state == "ended").map(status_of),
-        verdict: summary.and_then(|summary| summary.verdict).filter(|_| state != "running"),
+        verdict: summary
+            .and_then(|summary| summary.verdict)
+            .filter(|_| matches!(state, "ended" | "left")),
         waits_for: None,
     }
 }

@@ -1,30 +1,56 @@
 //! Unpacks the archives that CI systems hand out: zip, and tar that is plain or compressed.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Component, Path};
 
-use multibeam_reader::archive_files;
+use multibeam_text::with_causes;
 
-use crate::support::error::with_causes;
-use crate::support::files::create_with_parents;
+use crate::archive::archive_files;
+use crate::layout::ARCHIVES;
+use crate::own::is_run_file;
 
-/// How many bytes all archives of one merge may have when they are unpacked.
+/// How many archives may be inside one another.
+pub const MAX_NESTED: usize = 3;
+
+/// How many bytes the archives of one [`Unpacker`] may have.
 const MAX_UNPACKED: u64 = 16 << 30;
 
 /// How many files they may have.
 const MAX_FILES: u64 = 1_000_000;
 
+/// Whether a file is an archive that may have runs of Multibeam, which can only be read when it is unpacked.
+#[must_use]
+pub fn may_have_runs(archive: &Path) -> bool {
+    let (mut has_run, mut has_archive) = (false, false);
+    let mut look = |path: &str, _: &mut dyn Read| {
+        has_run |= is_run_file(path);
+        has_archive |= is_archive(path);
+    };
+    let read = File::open(archive).map(|file| archive_files(file, "", &mut look));
+    // The refusal of an archive of other things is no reason for doubt.
+    has_run || has_archive && matches!(read, Ok(Ok(true)))
+}
+
+/// Whether a file is named like an archive.
+#[must_use]
+pub fn is_archive(name: &str) -> bool {
+    ARCHIVES.iter().any(|ending| name.to_lowercase().ends_with(ending))
+}
+
 /// Counts what has been unpacked.
 #[derive(Debug, Default)]
-pub(super) struct Unpacker {
+pub struct Unpacker {
     bytes: u64,
     files: u64,
 }
 
 impl Unpacker {
     /// Unpacks the visible regular files of an archive into a directory.
-    pub(super) fn unpack(&mut self, archive: &Path, to: &Path) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// When it is no archive, is damaged, or is too large, or its files cannot be written.
+    pub fn unpack(&mut self, archive: &Path, to: &Path) -> io::Result<()> {
         let mut written = Ok(());
         let read = archive_files(File::open(archive)?, "it", &mut |name, content| {
             if written.is_ok() {
@@ -49,7 +75,8 @@ impl Unpacker {
             }
         }
         let left = MAX_UNPACKED.saturating_sub(self.bytes);
-        self.bytes += io::copy(&mut content.take(left + 1), &mut create_with_parents(&path)?)?;
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        self.bytes += io::copy(&mut content.take(left + 1), &mut File::create(path)?)?;
         self.files += 1;
         if self.bytes > MAX_UNPACKED || self.files > MAX_FILES {
             let gib = MAX_UNPACKED >> 30;
@@ -63,7 +90,6 @@ impl Unpacker {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
     use std::io::Write as _;
 
     use super::*;

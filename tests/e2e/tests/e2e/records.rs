@@ -1,0 +1,233 @@
+//! A run that did not start or did not finish is seen by all commands, however its files are stored.
+
+use std::fs;
+use std::path::PathBuf;
+
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+
+use crate::nights::assert_has;
+use crate::support::generated::{Generated, it};
+use crate::support::matrix::Night;
+use crate::support::processes::wait_until_gone;
+
+const STRICT: &str = "grid history --gate --strict";
+
+/// A matrix of the cells `ceph` and `nfs`.
+fn matrix() -> Generated {
+    let suite = Generated::new(&[it("mounts", &["pass"])]);
+    suite.run_file(|file| file.target("ceph", &["ceph"]).target("nfs", &["nfs"]));
+    suite
+}
+
+/// Changes what `TestMain` does first, and what the only spec does.
+fn behave(suite: &Generated, main: &str, spec: &str) {
+    let node = json!({"id": 1, "line": 1, "kind": "It", "text": "mounts", "does": [spec]});
+    let described = json!({"main": {"before": main}, "nodes": [node]});
+    suite.scratch.write("suite.json", &described.to_string());
+    let _ = fs::remove_file(suite.scratch.path().join("suite/paused"));
+}
+
+/// The directories of runs in a results directory, the oldest first.
+fn runs_in(suite: &Generated, results: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(suite.scratch.path().join(results)).unwrap();
+    let mut runs =
+        Vec::from_iter(entries.map(|entry| entry.unwrap().path()).filter(|of| of.is_dir()));
+    runs.sort();
+    runs
+}
+
+fn newest(suite: &Generated, results: &str) -> String {
+    runs_in(suite, results).pop().unwrap().file_name().unwrap().to_string_lossy().into_owned()
+}
+
+/// The state and the verdict of the newest run, as `runs` lists it.
+fn listed(suite: &Generated, results: &str) -> Value {
+    let rows = suite.start(&format!("runs --json --results {results}")).wait().expect(0).stdout;
+    let row = serde_json::from_str::<Vec<Value>>(&rows).unwrap().pop().unwrap();
+    json!([row["state"], row["verdict"]])
+}
+
+/// Moves a directory into an archive beside it.
+fn archive(suite: &Generated, directory: &str, to: &str) {
+    let root = suite.scratch.path();
+    fs::create_dir_all(root.join(to).parent().unwrap()).unwrap();
+    let mut tar =
+        suite.scratch.multibeam_at("tar".as_ref(), ["--remove-files", "-czf", to, directory]);
+    assert!(tar.status().unwrap().success());
+}
+
+#[test]
+fn a_night_that_cannot_start_is_red_and_in_nobodys_way() {
+    let suite = matrix();
+    suite.output("run -f run.yaml --results history", 0);
+    let passed = newest(&suite, "history");
+    behave(&suite, "exit=2", "pass");
+    suite.output("run -f run.yaml --results history", 3);
+    let failed = newest(&suite, "history");
+    assert_has(&suite.output(STRICT, 2), &[&format!("run {failed} did not start: ")]);
+    assert_eq!(listed(&suite, "history"), json!(["ended", "incomplete"]));
+    let status = suite.output("status --results history", 0);
+    assert_has(&status, &[&passed, &format!("run {failed} is passed over")]);
+    for command in ["status", "results", "report", "run --resume"] {
+        let output = suite.output(&format!("{command} {failed} --results history"), 3);
+        assert_has(&output, &["did not start: "]);
+    }
+    behave(&suite, "", "pass");
+    suite.output("run -f run.yaml --results history", 0);
+    suite.output(STRICT, 0);
+}
+
+#[test]
+fn a_missing_file_is_recorded_and_a_mistake_without_targets_is_not() {
+    let suite = matrix();
+    suite.output("run -f run.yaml --target cephh --results history", 3);
+    suite.scratch.write("broken.yaml", "targets: [");
+    suite.output("run -f broken.yaml --results history", 3);
+    assert!(!suite.scratch.path().join("history").exists());
+    suite.output("run -f run.yaml --results history", 0);
+    suite.run_file(|file| {
+        let file = file.target("ceph", &["ceph"]).target("nfs", &["nfs"]);
+        file.set(&["suite", "binary"], "./missing.test")
+    });
+    suite.output("run -f run.yaml --target nfs --results history", 3);
+    assert_has(&suite.output(STRICT, 2), &["nfs: run ", "did not start: "]);
+    suite.output(&format!("{STRICT} --target ceph"), 0);
+}
+
+#[test]
+fn a_run_can_be_ended_while_it_lists_its_specs() {
+    for how in ["stop", "cancel", "SIGTERM"] {
+        let suite = matrix();
+        behave(&suite, "pause", "pass");
+        let run = suite.start_paused("run -f run.yaml");
+        assert_eq!(listed(&suite, "results"), json!(["running", null]));
+        if how == "SIGTERM" {
+            run.signal(Signal::SIGTERM);
+        } else {
+            assert!(!suite.output(how, 0).contains("--resume"));
+        }
+        assert_has(&run.wait().expect(2).stderr, &["interrupted before the first spec"]);
+        wait_until_gone(suite.scratch.path());
+        assert!(suite.runs_of("It").is_empty() && suite.scratch.runs().is_empty(), "{how}");
+        assert_has(&suite.output("grid --gate", 2), &["did not start: interrupted"]);
+    }
+}
+
+#[test]
+fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
+    let suite = matrix();
+    let (job, merge) = ("run -f run.yaml --results artifacts --target", "merge artifacts");
+    suite.output(&format!("{job} ceph"), 0);
+    behave(&suite, "", "pause");
+    let run = suite.start_paused(&format!("{job} nfs"));
+    run.signal(Signal::SIGKILL);
+    let _ = run.wait();
+    wait_until_gone(suite.scratch.path());
+    let killed = newest(&suite, "artifacts");
+    assert_has(&suite.output(merge, 2), &[&killed, "was its job killed?"]);
+    for run in runs_in(&suite, "artifacts") {
+        fs::remove_dir_all(run.join(".multibeam")).unwrap();
+    }
+    assert_has(&suite.output(merge, 2), &[&killed, "was its job killed?"]);
+    assert_eq!(listed(&suite, "artifacts"), json!(["unknown", null]));
+    assert_has(&suite.output("status --results artifacts", 3), &["killed, or is still running"]);
+    let record = format!("artifacts/{killed}/expected.json");
+    let whole = suite.read(&record);
+    suite.scratch.write(&record, "");
+    assert_has(&suite.output(merge, 2), &[&killed]);
+    suite.scratch.write(&record, &whole);
+    behave(&suite, "exit=2", "pass");
+    suite.output(&format!("{job} nfs"), 3);
+    assert_has(&suite.output(merge, 2), &["it did not start: "]);
+    behave(&suite, "", "pass");
+    suite.output(&format!("{job} nfs"), 0);
+    suite.output(merge, 0);
+}
+
+#[test]
+fn a_shard_that_did_not_start_is_replaced_by_its_next_try() {
+    let suite = matrix();
+    let job = "run -f run.yaml --target nfs --results artifacts --shard";
+    behave(&suite, "exit=2", "pass");
+    suite.output(&format!("{job} 2/2"), 3);
+    behave(&suite, "", "pass");
+    suite.output(&format!("{job} 1/2"), 0);
+    assert_has(&suite.output("merge artifacts", 2), &["shard 2/2", "it did not start: "]);
+    suite.output(&format!("{job} 2/2"), 0);
+    suite.output("merge artifacts", 0);
+}
+
+#[test]
+fn a_leftover_of_an_earlier_pipeline_does_not_stand_in_for_a_cell() {
+    for flags in ["", "--shard 1/1"] {
+        let suite = matrix();
+        let job = |pipeline: u32, cell: &str| {
+            let run = format!("run -f run.yaml --results artifacts --target {cell} {flags}");
+            suite.output(&format!("GITHUB_RUN_ID={pipeline} {run}"), 0);
+        };
+        let merge = "merge artifacts -f run.yaml --results history";
+        job(1, "ceph");
+        job(1, "nfs");
+        suite.output(merge, 0);
+        assert_has(
+            &suite.output(&format!("GITHUB_RUN_ID=2 {merge}"), 0),
+            &["no job has run in this"],
+        );
+        job(2, "ceph");
+        assert_has(&suite.output(merge, 2), &["it ran in pipeline 1, not in 2"]);
+        suite.output(STRICT, 2);
+        job(2, "nfs");
+        suite.output(merge, 0);
+        suite.output(STRICT, 0);
+    }
+}
+
+#[test]
+fn archived_nights_give_the_verdict_of_their_directories() {
+    let suite = Generated::new(&[]);
+    for (night, (letters, status)) in
+        [("P", 0), ("FP", 0), ("FP", 0), ("FP", 1)].into_iter().enumerate()
+    {
+        Night::of(&[letters]).run(&suite);
+        archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
+        let output = suite.output("grid nights --gate --strict", status);
+        assert!(!output.contains("history/"), "{output}");
+    }
+    archive(&suite, "nights", "all/artifact.tar.gz");
+    suite.output("grid all --gate --strict", 1);
+}
+
+#[test]
+fn an_archived_night_that_was_killed_is_inconclusive() {
+    let suite = Generated::new(&[]);
+    for (night, status) in [0, 2].into_iter().enumerate() {
+        Night { is_killed: status == 2, ..Night::of(&["P"]) }.run(&suite);
+        let _ = fs::remove_file(runs_in(&suite, "history")[0].join(".multibeam/control.sock"));
+        archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
+        suite.output("grid nights --gate --strict", status);
+    }
+}
+
+#[test]
+fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
+    let run = "run --suite ./s.test --report-dir reports";
+    for (main, flags, status, resumed) in
+        [("", "", 1, 3), ("exit=2", "", 3, 3), ("", "--focus mounts", 1, 0)]
+    {
+        let suite = Generated::new(&[]);
+        behave(&suite, "", "pause");
+        let old = suite.start_paused(run);
+        old.signal(Signal::SIGTERM);
+        let _ = old.wait().expect(2);
+        let stopped = newest(&suite, "results");
+        behave(&suite, main, "fail");
+        suite.output(&format!("{run} {flags}"), status);
+        behave(&suite, "", "pass");
+        let output = suite.output("run --resume", resumed);
+        if resumed != 0 {
+            assert_has(&output, &[&format!("run --resume {stopped}")]);
+            suite.output(&format!("run --resume {stopped}"), 0);
+        }
+    }
+}
