@@ -132,7 +132,7 @@ fn takes_newest(command: &Command) -> Option<&Path> {
         Command::Logs(args) if args.run.is_none() => here(&args.location),
         Command::Results(args) if args.run.is_none() => here(&args.location),
         Command::Attach(args) if args.run.is_none() => here(&args.location),
-        Command::Report(args) if args.runs.is_empty() => Some(&args.results),
+        Command::Report(args) if args.runs.is_empty() && !args.github => Some(&args.results),
         Command::Compare(args) if args.runs.is_empty() => Some(&args.results),
         Command::Export(args) if args.run.is_none() => Some(&args.results),
         Command::Bundle(args) if args.runs.is_empty() => Some(&args.results),

@@ -1,8 +1,9 @@
 //! Reads the runs of Multibeam in an archive, exactly as if it had been unpacked.
 
-use std::fs;
+use std::fs::{self, DirBuilder};
 use std::io;
-use std::path::Path;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
 
 use multibeam_model::Timestamp;
 use multibeam_reader::unpack::{MAX_NESTED, Unpacker, may_have_runs};
@@ -27,9 +28,9 @@ fn read(
     if depth > MAX_NESTED {
         return Err(failed(io::Error::other("it is nested too deeply in archives")));
     }
-    let scratch = tempfile::tempdir().map_err(failed)?;
+    let scratch = Scratch::new().map_err(failed)?;
     // The archive may have the files of one run without their directory.
-    let root = scratch.path().join(path.file_name().unwrap_or(Path::new("run").as_os_str()));
+    let root = scratch.0.join(path.file_name().unwrap_or(Path::new("run").as_os_str()));
     fs::create_dir(&root).and_then(|()| unpacker.unpack(path, &root)).map_err(failed)?;
     let mut found = match recorded::find(&root) {
         Err(ReadError::NoRuns { .. }) => return Ok(None),
@@ -48,4 +49,27 @@ fn read(
     }
     runs.iter_mut().take(1).for_each(|run| run.warnings.append(&mut found.warnings));
     Ok(has_own.then_some(runs))
+}
+
+/// A private temporary directory. `tempfile` needs random numbers, which this crate must not have.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new() -> io::Result<Self> {
+        let mut number = 0_u64;
+        loop {
+            let path =
+                std::env::temp_dir().join(format!("multibeam-{}-{number}", std::process::id()));
+            match DirBuilder::new().mode(0o700).create(&path) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                created => return created.map(|()| Self(path)),
+            }
+        }
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
 }

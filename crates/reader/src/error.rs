@@ -59,7 +59,7 @@ pub enum Absence {
     /// It is over, for this reason.
     #[error("did not start: {0}")]
     NotStarted(String),
-    /// Only its hidden files would say more, and they are missing or belong to another user.
+    /// Only its hidden files would say more, and they are missing, copied, or belong to another user.
     #[error("has no results: it was killed, or is still running elsewhere")]
     Unknown,
 }

@@ -10,8 +10,13 @@ use multibeam_results::triage::CONFIRMED;
 
 use crate::error::{FileError, ReadError, Warning};
 use crate::formats::may_be_results;
-use crate::layout::{ARCHIVES, is_plain_folder, is_run};
+use crate::layout::{ARCHIVES, OTHER_ARCHIVES, is_plain_folder, is_run};
 use crate::limits::{DEPTH, FILES};
+
+/// Whether a file has no bytes, as after an upload that was cut off.
+pub(crate) fn is_empty(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0)
+}
 
 /// Reads a whole file, unless it has more than `most` bytes.
 ///
@@ -70,7 +75,8 @@ pub(crate) fn list(
         }
         listing.is_used = true;
         let kind = entry.file_type().map_err(ReadError::io(&path))?;
-        let is_archive = ARCHIVES.iter().any(|ending| name.ends_with(ending));
+        let is_archive = ARCHIVES.iter().any(|ending| name.ends_with(ending))
+            || OTHER_ARCHIVES.iter().any(|ending| name.strip_suffix(ending).is_some_and(is_run));
         if kind.is_symlink() {
             if name.ends_with(".xml") || is_archive || is_plain_folder(&name) || is_run(&name) {
                 warnings.push(Warning::Link { path });

@@ -14,6 +14,9 @@ const RUN_WORDS: &str = "attempt build ci day job night nightly pipeline run wee
 /// The endings of archives.
 pub(crate) const ARCHIVES: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
 
+/// Archives that cannot be read. One that is named like a run counts as a broken run.
+pub(crate) const OTHER_ARCHIVES: [&str; 3] = [".tar.xz", ".tar.bz2", ".7z"];
+
 /// The run and the target of some results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Names {
@@ -58,8 +61,10 @@ pub(crate) fn names(path: &Path, root: &Path) -> Names {
 /// The last part of a path, without the ending of a file.
 pub(crate) fn stem(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let mut endings =
-        ARCHIVES.iter().chain(&[".xml", ".json", ".jsonl", ".ndjson", ".out", ".log", ".txt"]);
+    let mut endings = ARCHIVES
+        .iter()
+        .chain(&OTHER_ARCHIVES)
+        .chain(&[".xml", ".json", ".jsonl", ".ndjson", ".out", ".log", ".txt"]);
     endings.find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name).to_owned()
 }
 

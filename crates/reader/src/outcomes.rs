@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_model::outcome::{LossCause, SpecState};
+use multibeam_model::outcome::LossCause;
 use multibeam_model::spec_text::squeeze;
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
+use multibeam_results::summary::Interruption;
 
 use crate::end::{End, Stated};
 pub use crate::outcome::Outcome;
@@ -45,20 +46,15 @@ pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
     lost.flat_map(|lost| &lost.specs).map(|spec| squeeze(spec)).collect()
 }
 
-/// In a cancelled run, an interrupted spec has not failed, unless it was lost before.
+/// After a stop or a cancel, an interrupted spec has not failed, unless it has another cause.
 pub(crate) fn set_cancelled_apart<'a>(
     run: &RunJson,
     target: &TargetJson,
     specs: impl Iterator<Item = (&'a String, &'a mut Outcome)>,
 ) {
-    if !run.is_cut_short() {
-        return;
-    }
-    let lost = lost_specs(target);
+    let interruption = Interruption::stored(run, target);
     for (spec, outcome) in specs {
-        if matches!(outcome, Outcome::Failed { state: SpecState::Interrupted, .. })
-            && !lost.contains(&squeeze(spec))
-        {
+        if matches!(outcome, Outcome::Failed { state, .. } if interruption.covers(spec, *state)) {
             *outcome = Outcome::Interrupted;
         }
     }

@@ -13,8 +13,9 @@ use multibeam_model::timeline::Timeline;
 use multibeam_results::expected::{EXPECTED_JSON, Expected, FORMAT, Scope};
 use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::plugins::PLUGINS;
+use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::{Activity, Phase, has_run_here, observe};
+use multibeam_state::{Activity, Phase, has_run_here, is_observable, observe};
 use serde::de::Error as _;
 pub use summary::{run, tests};
 #[doc(hidden)]
@@ -68,7 +69,11 @@ pub fn is_recorded(directory: &Path) -> bool {
     // Other tools have files of the same name, so a damaged record counts only in a directory that is named like a run.
     let name = RunDirectory::at(directory).name();
     let is_id = || name.split('-').map(str::len).eq([8, 6, 4]);
-    has_results(directory) || expected(directory).map_or_else(|_| is_id(), |found| found.is_some())
+    let is_closed =
+        || fs::read_dir(directory).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+    has_results(directory)
+        || is_id() && is_closed()
+        || expected(directory).map_or_else(|_| is_id(), |found| found.is_some())
 }
 
 /// Whether a run has written its summary, even if that is missing now.
@@ -100,10 +105,28 @@ pub fn absence(run: &RunDirectory) -> Option<Absence> {
     let why = match expected.not_started {
         Some(why) => why,
         None if expected.scope == Scope::Merged => "the merge has failed".to_owned(),
-        None if !has_run_here(run) => return Some(Absence::Unknown),
-        None => has_died_starting(run).then(|| "its process has exited".to_owned())?,
+        None if has_run_here(run) && !has_died_starting(run) => return None,
+        None if is_observable(run) => "its process has exited".to_owned(),
+        None => return Some(Absence::Unknown),
     };
     Some(Absence::NotStarted(why))
+}
+
+/// The state of a run, from its phase. If that is missing, copied, or belongs to another user, from its `run.json`.
+#[doc(hidden)]
+#[must_use]
+pub fn state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
+    match observe(run) {
+        _ if matches!(absence(run), Some(Absence::NotStarted(_))) => RunState::NotStarted,
+        _ if !is_observable(run) => summary.map_or(RunState::Unknown, RunState::of_files),
+        Phase::Active(Activity::Starting | Activity::Resuming) => RunState::Starting,
+        Phase::Active(Activity::Running) => RunState::Running,
+        Phase::Active(Activity::Finishing(_)) => RunState::Finishing,
+        Phase::Prepared | Phase::Stopped => RunState::Stopped,
+        Phase::Died(_) => RunState::Died,
+        Phase::Ended if summary.is_none_or(|run| run.cancelled_by.is_none()) => RunState::Ended,
+        Phase::Ended | Phase::Cancelled { .. } => RunState::Cancelled,
+    }
 }
 
 fn has_died_starting(run: &RunDirectory) -> bool {
@@ -221,6 +244,13 @@ impl RunResults {
     #[must_use]
     pub fn of(directory: &Path) -> Option<Self> {
         Self::in_directory(directory.to_owned()).ok()
+    }
+
+    /// The state of the run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state(&self) -> RunState {
+        state(&RunDirectory::at(&self.directory), Some(&self.summary))
     }
 
     /// A target's file and its length. A target that was never discovered has none.

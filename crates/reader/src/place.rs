@@ -119,7 +119,7 @@ impl Place {
     }
 
     /// What stands for a place that cannot be read: a run without tests, so that nobody takes the run before it for the
-    /// newest. An archive of other things has no target, unless it is named like a run.
+    /// newest. An archive of other things has no target, unless it is named like a run, or empty.
     #[must_use]
     pub fn unreadable(&self, error: ReadError, now: Timestamp) -> Run {
         // Such archives often have links, for which they are refused.
@@ -128,7 +128,8 @@ impl Place {
             ReadError::NoTests { .. } | ReadError::Archive(InputError::Entry { .. })
         );
         let own = stem(&self.path);
-        let is_run = layout::is_run(&own) || own.contains("sonobuoy");
+        let is_run =
+            layout::is_run(&own) || own.contains("sonobuoy") || crate::files::is_empty(&self.path);
         let mut targets = match self.kind {
             PlaceKind::Own => own::usual_targets(&self.path),
             _ => Vec::new(),

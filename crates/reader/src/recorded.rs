@@ -12,7 +12,7 @@ use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::run_json::timestamp;
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
 use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{Activity, Phase, Step, observe};
+use multibeam_state::{Activity, Phase, Step, is_observable, observe};
 use serde::{Deserialize, Serialize};
 
 use crate::checksums::{ERROR_MARK, read_json};
@@ -79,7 +79,11 @@ pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
         Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
         Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
             let why = absence(&directory).map(|why| why.to_string());
-            let why = why.as_deref().unwrap_or("was killed or has crashed");
+            let why = why.as_deref().unwrap_or(if is_observable(&directory) {
+                "was killed or has crashed"
+            } else {
+                "was killed, or is still running elsewhere"
+            });
             Some(incomplete(format!("run {} {why}", run.name)))
         }
     };

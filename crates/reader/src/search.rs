@@ -234,7 +234,7 @@ fn is_dated(stem: &str) -> bool {
 
 /// Whether an archive has a file with tests, or a run that should have some.
 fn has_tests(archive: &Path) -> bool {
-    let mut found = false;
+    let mut found = files::is_empty(archive);
     let mut look = |path: &str, content: &mut dyn Read| {
         let name = name(Path::new(path));
         let format = || formats::open(&name, false, content).map(|(format, _)| format);

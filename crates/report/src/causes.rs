@@ -31,7 +31,7 @@ pub enum Kind {
     OverTime,
     /// Its worker or process was lost, and no attempt was left.
     Lost,
-    /// The run was cancelled while it ran.
+    /// The run was stopped or cancelled while it ran.
     Cancelled,
 }
 

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use multibeam_model::compat::Round;
 use multibeam_model::run::RunMode;
 use multibeam_model::spec_text::squeeze;
-use multibeam_results::TargetJson;
+use multibeam_results::summary::Interruption;
 use multibeam_results::triage::UncheckedSkips;
+use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
 use serde::Serialize;
 
@@ -18,7 +19,7 @@ const MIN_CONCENTRATED: u32 = 3;
 /// How many times higher their rate must be there than on the other clusters.
 const CONCENTRATION: u64 = 4;
 
-/// A target with several clusters.
+/// The clusters of a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ByCluster {
     /// The target's name.
@@ -59,17 +60,34 @@ pub(crate) fn cluster_of<'a>(target: &'a TargetJson, ran: &Ran) -> Option<&'a st
 }
 
 impl ByCluster {
-    /// Sums up what ran. `None` for one cluster, and for older results, which do not say where specs ran.
+    /// Sums up what ran in each target of a run, if one of them has several clusters.
     #[must_use]
-    pub fn of(target: &TargetJson, ran: &[Ran]) -> Option<Self> {
-        let names: BTreeSet<&String> = target.clusters.iter().collect();
-        if names.len() < 2 || target.sessions.iter().any(|session| session.reports.is_none()) {
+    pub fn all<'a>(run: &RunJson, ran: impl IntoIterator<Item = &'a [Ran]>) -> Vec<Self> {
+        let of = |(target, ran)| Self::of(target, ran, &Interruption::stored(run, target));
+        let all = Vec::from_iter(run.targets.iter().zip(ran).filter_map(of));
+        if all.iter().any(Self::has_several) { all } else { Vec::new() }
+    }
+
+    /// `None` for older results, which do not say where specs ran.
+    fn of(target: &TargetJson, ran: &[Ran], interruption: &Interruption) -> Option<Self> {
+        if target.sessions.iter().any(|session| session.reports.is_none()) {
             return None;
         }
+        let interrupted =
+            target.failures.iter().filter(|of| interruption.covers(&of.spec, of.state));
+        let interrupted = BTreeSet::from_iter(interrupted.map(|of| squeeze(&of.spec)));
+        let ran =
+            Vec::from_iter(ran.iter().filter(|ran| !interrupted.contains(&squeeze(&ran.name))));
         let mut seen = BTreeSet::new();
         let names = target.clusters.iter().filter(|name| seen.insert(*name));
-        let clusters = names.map(|name| ClusterRow::of(name, target, ran)).collect();
+        let clusters = names.map(|name| ClusterRow::of(name, target, &ran)).collect();
         Some(Self { target: target.name.clone(), clusters })
+    }
+
+    /// Whether the target has several clusters.
+    #[must_use]
+    pub fn has_several(&self) -> bool {
+        self.clusters.len() > 1
     }
 
     /// Counts each skip for all clusters that have tried it, and not only for the one whose report counts.
@@ -120,7 +138,7 @@ impl ByCluster {
 }
 
 impl ClusterRow {
-    fn of(name: &str, target: &TargetJson, ran: &[Ran]) -> Self {
+    fn of(name: &str, target: &TargetJson, ran: &[&Ran]) -> Self {
         let mut row = Self { name: name.to_owned(), ..Self::default() };
         let mut has_failed_node = false;
         for ran in ran.iter().filter(|ran| cluster_of(target, ran) == Some(name)) {
@@ -185,7 +203,8 @@ mod tests {
             is_node: false,
             is_serial: false,
         });
-        ByCluster::of(&target.unwrap(), &Vec::from_iter(ran)).unwrap()
+        let run = RunJson { targets: vec![target.unwrap()], ..RunJson::default() };
+        ByCluster::all(&run, [&Vec::from_iter(ran)[..]]).remove(0)
     }
 
     #[test]

@@ -4,13 +4,11 @@ use std::ops::Deref;
 use std::sync::LazyLock;
 
 use multibeam_evidence::signs;
-use multibeam_results::Conclusion;
 use multibeam_results::plugins::PluginJson;
-use multibeam_results::triage::Triage;
 
 use crate::causes::Cause;
 use crate::input::Run;
-use crate::page::render;
+use crate::page::render_alone;
 use crate::signs::Sign;
 
 /// The whole page. It stays below some megabytes, however much the specs have printed.
@@ -22,7 +20,7 @@ pub fn page(run: &Run) -> String {
 /// Like [`page`], for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
-    render(run, plugins, &Conclusion::new(&run.summary, Triage::default()), &[], &run.by_cluster())
+    render_alone(run, plugins, &[])
 }
 
 /// The sentence about a cancel. A program that does not know its user stores "somebody".

@@ -103,8 +103,8 @@ pub struct Problem {
 }
 
 impl Run {
-    /// The run with the ends that the reader gives its targets: one without a failure is incomplete if all of its
-    /// specs were skipped, or if its verdict is that it failed.
+    /// The run with the ends that the reader gives its targets, for results without a conclusion: a target without a
+    /// failure is incomplete if all of its specs were skipped, or if its verdict is that it failed.
     pub(crate) fn with_ends(&self) -> Cow<'_, Self> {
         let mut run = Cow::Borrowed(self);
         for (at, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate() {
@@ -123,14 +123,11 @@ impl Run {
         run
     }
 
-    /// The targets with several clusters.
+    /// What each cluster has contributed, if a target has several.
     #[doc(hidden)]
     #[must_use]
     pub fn by_cluster(&self) -> Vec<ByCluster> {
-        let targets = self.summary.targets.iter().zip(&self.targets);
-        targets
-            .filter_map(|(summary, target)| ByCluster::of(summary, &target.reported.ran))
-            .collect()
+        ByCluster::all(&self.summary, self.targets.iter().map(|target| &target.reported.ran[..]))
     }
 
     /// The outcomes of the run's specs, for comparisons.

@@ -2,11 +2,13 @@
 
 use multibeam_model::LossCause;
 use multibeam_model::compat::{Round, has_rounds, idle_waits};
+use multibeam_model::outcome::Cause;
 
 use crate::conclusion::Conclusion;
 use crate::plugins::ONLY_PLUGINS;
 use crate::problem::{Kind, Problem};
 use crate::run_json::{RunJson, TargetJson};
+use crate::summary::{RunState, Summary};
 use crate::triage::{Noted, Triage};
 
 /// Why a run without a mode is not certifiable, if it was not meant to be.
@@ -14,6 +16,32 @@ pub const UNCERTIFIED: &str = "it does not ask for a certified run";
 
 /// What all wordings of [`UNCERTIFIED`] have in common.
 const NOT_ASKED: &str = "does not ask for a certified run";
+
+/// The cause of a target whose run was stopped.
+pub(crate) const STOPPED: &str = "the run was stopped";
+
+/// The cause of a target as events have it. They report a stop as a cancel.
+pub(crate) fn cause(text: &str) -> Cause {
+    if text == STOPPED { Cause::Cancelled } else { Cause::of_text(text) }
+}
+
+/// Whether the cause of a target, which in a merged run joins those of its jobs, has a stop or a cancel.
+pub(crate) fn names_stop_or_cancel(cause: &str) -> bool {
+    cause.contains(STOPPED) || cause.contains(&Cause::Cancelled.to_string())
+}
+
+impl Summary<'_> {
+    /// The `state` of `runs --json`. Scripts resume the runs that are `left`, also in a copy.
+    #[must_use]
+    pub fn listed_state(&self) -> &'static str {
+        match self.state {
+            RunState::Starting | RunState::Finishing => RunState::Running.word(),
+            RunState::Cancelled | RunState::NotStarted => RunState::Ended.word(),
+            state if state.is_resumable() || self.resume.is_some() => "left",
+            state => state.word(),
+        }
+    }
+}
 
 /// Whether this cause of a lost attempt is [`LossCause::Killed`].
 pub(crate) fn is_forced_stop(cause: &str) -> bool {

@@ -119,17 +119,6 @@ impl Conclusion {
         &self.triage
     }
 
-    /// What has to follow the verdict if that alone would mislead.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn caveat(&self) -> &'static str {
-        match (self.verdict, self.passed) {
-            (Verdict::Failed, true) => ", but only with known failures",
-            (Verdict::Passed, false) => ", but its job fails",
-            _ => "",
-        }
-    }
-
     /// What it says beyond the verdict, in words.
     #[doc(hidden)]
     #[must_use]
@@ -199,15 +188,19 @@ fn problems_of(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<Probl
     let round = run.round(target);
     let problem = |kind| Problem::in_round(kind, round);
     let specs = target.specs.clone().unwrap_or_default();
+    // The summary has a hidden failure as that of a process without a name.
+    let is_hidden = |own: &Problem| own.is_hidden_failure() && own.target == round.target;
+    let is_explained = triage.problems.iter().any(is_hidden)
+        && target.failed_processes.iter().all(|failed| failed.process.is_empty());
     let counted = [
         (specs.failed_suite_nodes > 0, Kind::SuiteNode),
-        (!target.failed_processes.is_empty(), Kind::Process),
+        (!target.failed_processes.is_empty() && !is_explained, Kind::Process),
         (specs.lost > 0 || specs.not_run > 0, Kind::NoResult),
     ];
     let mut problems: Vec<_> =
         counted.into_iter().filter(|(holds, _)| *holds).map(|(_, kind)| problem(kind)).collect();
     if target.verdict != Some(Verdict::Passed) {
-        let is_unexplained = problems.is_empty() && target.failures.is_empty();
+        let is_unexplained = problems.is_empty() && target.failures.is_empty() && !is_explained;
         let cause = target.cause.as_deref().or(is_unexplained.then_some("no spec says why"));
         problems.extend(cause.map(|cause| problem(Kind::Suite).about(cause)));
     }

@@ -29,6 +29,8 @@ pub mod required_tests;
 pub mod run_json;
 pub mod status;
 #[doc(hidden)]
+pub mod summary;
+#[doc(hidden)]
 pub mod triage;
 
 #[cfg(test)]

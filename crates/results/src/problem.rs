@@ -75,6 +75,12 @@ impl Problem {
         Self { target: round.target.to_owned(), round: round.number, ..Self::new(kind) }
     }
 
+    /// Whether it is a failure of `TestMain` that a stop or a known failure had hidden.
+    #[must_use]
+    pub fn is_hidden_failure(&self) -> bool {
+        matches!(self.kind, Kind::Masked | Kind::MaskedByStop)
+    }
+
     /// Adds the subject.
     #[must_use]
     pub fn about(self, subject: impl Into<String>) -> Self {

@@ -11,6 +11,7 @@ use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::compat::STOPPED;
 use crate::layout::is_plain_name;
 
 /// The version of `run.json`. It is increased when a reader of the old one would misread the new one.
@@ -350,7 +351,7 @@ impl RunJson {
         }
         for target in self.targets.iter_mut().filter(|target| target.verdict.is_none()) {
             target.verdict = Some(Verdict::Incomplete);
-            target.cause = Some("the run was stopped".to_owned());
+            target.cause = Some(STOPPED.to_owned());
         }
         self.verdict = self.targets.iter().filter_map(|target| target.verdict).max();
         self.resumable = true;

@@ -1,15 +1,15 @@
 //! Making the status of a run from its summary, when nobody has watched its events.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::ClusterId;
-use multibeam_model::outcome::{Cause, SpecState};
+use multibeam_model::outcome::SpecState;
 use multibeam_model::plan::Planned;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
-use crate::compat::is_forced_stop;
+use crate::compat::{cause, is_forced_stop};
 use crate::run_json::{PlannedJson, RunJson, timestamp};
 
 /// The name for failed suite nodes. A summary has only their number.
@@ -84,7 +84,7 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             failed_suite_nodes: specs.failed_suite_nodes,
             failures: failures.chain(nodes).chain(processes).collect(),
             verdict: target.verdict,
-            cause: target.cause.as_deref().map(Cause::of_text),
+            cause: target.cause.as_deref().map(cause),
             ..TargetStatus::default()
         }
     });
@@ -121,8 +121,11 @@ pub fn end_status(summary: &RunJson, watched: &RunStatus) -> RunStatus {
                 failure.message.clone_from(&in_status.message);
             }
         }
-        let nodes: Vec<Failure> =
-            nodes.into_iter().filter(|node| node.spec != FailedProcess::NAME).cloned().collect();
+        // The watched status may itself be made from a summary, where no failure has an attempt.
+        let known = BTreeSet::from_iter(target.failures.iter().map(|failure| &failure.spec));
+        let is_new =
+            |node: &&Failure| node.spec != FailedProcess::NAME && !known.contains(&node.spec);
+        let nodes: Vec<Failure> = nodes.into_iter().filter(is_new).cloned().collect();
         if !nodes.is_empty() {
             target.failures.retain(|failure| failure.spec != SUITE_NODE);
         }

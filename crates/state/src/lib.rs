@@ -16,4 +16,4 @@ pub use owner::{Owner, has_run_here};
 #[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
 #[doc(hidden)]
-pub use store::observe;
+pub use store::{is_observable, observe};

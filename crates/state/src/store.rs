@@ -2,6 +2,7 @@
 
 use std::fs::{File, TryLockError};
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_files::{AtomicFile, read_at_most};
@@ -10,6 +11,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use crate::compat;
+use crate::owner::has_run_here;
 use crate::phase::Phase;
 
 /// The version of the file.
@@ -22,6 +24,9 @@ const MAX_BYTES: u64 = 64 << 10;
 struct Stored<P> {
     format: u32,
     phase: P,
+    /// The inode of the lock that an active process has taken. A copy of the directory has another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lock: Option<u64>,
 }
 
 /// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
@@ -56,8 +61,34 @@ pub(crate) fn read(directory: &RunDirectory) -> io::Result<Option<Phase>> {
 }
 
 pub(crate) fn write(directory: &RunDirectory, phase: &Phase) -> io::Result<()> {
-    AtomicFile::unique(&path(directory))
-        .write(serde_json::to_vec(&Stored { format: FORMAT, phase })?)
+    let lock = match phase {
+        Phase::Active(_) => inode(directory),
+        Phase::Died(_) => foreign_lock(directory),
+        Phase::Prepared | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => None,
+    };
+    AtomicFile::unique(&path(directory)).write(serde_json::to_vec(&Stored {
+        format: FORMAT,
+        phase,
+        lock,
+    })?)
+}
+
+/// Whether the phase shows if the run is alive. In a copy that was made before the run's end, it does not.
+#[must_use]
+pub fn is_observable(directory: &RunDirectory) -> bool {
+    // Some network drives show each client other inodes.
+    has_run_here(directory) && (foreign_lock(directory).is_none() || observe(directory).is_active())
+}
+
+/// The lock in the stored phase, unless it is that of this directory.
+fn foreign_lock(directory: &RunDirectory) -> Option<u64> {
+    let json = read_file(&path(directory), MAX_BYTES)?;
+    let lock = serde_json::from_slice::<Stored<IgnoredAny>>(&json).ok()?.lock;
+    lock.filter(|_| lock != inode(directory))
+}
+
+fn inode(directory: &RunDirectory) -> Option<u64> {
+    directory.owner().metadata().ok().map(|lock| lock.ino())
 }
 
 /// The content of a regular file of at most `max` bytes.

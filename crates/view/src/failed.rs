@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::FailedProcess;
-use multibeam_model::SpecState;
 use multibeam_model::spec_text::squeeze;
-use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
+use multibeam_results::summary::Summary;
 use multibeam_runner::page::{ByCluster, KnownCause};
 use multibeam_text::{count, list, without_colours};
 
-use super::failures::{Failing, by_spec, cut_short};
+use super::failures::{Failing, by_spec};
 use crate::style::{Line, Role};
 
 /// More failures than this are left to the reports.
@@ -93,32 +92,31 @@ pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
 }
 
 /// How many specs a cancel has interrupted, in one line.
-fn cancelled(status: &RunStatus, lines: &mut Vec<Line>) {
-    let failures = status.targets.iter().flat_map(|target| &target.failures);
-    let number = failures.filter(|failure| cut_short(status, failure)).count();
-    if number > 0 {
-        let text = format!("{} interrupted by the cancellation", count(number, "spec"));
+fn cancelled(summary: &Summary<'_>, lines: &mut Vec<Line>) {
+    let number = summary.counts().interrupted as usize;
+    if number > 0 && summary.status.cancelling {
+        let text = format!("{} interrupted by {}", count(number, "spec"), summary.interrupter());
         lines.extend([Line::new(), Line::of(Role::Warn, &text)]);
     }
 }
 
 /// The failures by spec, with their reasons.
 pub(super) fn failures(
-    status: &RunStatus,
+    summary: &Summary<'_>,
     reported: &Reported,
     by_cluster: &[ByCluster],
     lines: &mut Vec<Line>,
 ) {
-    cancelled(status, lines);
-    let failing = by_spec(status);
+    cancelled(summary, lines);
+    let failing = by_spec(summary);
     if failing.is_empty() {
         return;
     }
     lines.push(Line::new());
-    lines.push(Line::of(Role::Bold, &title(status, &failing)));
+    lines.push(Line::of(Role::Bold, &title(summary, &failing)));
     for (index, one) in failing.iter().enumerate().take(MAX_FAILURES) {
         lines.push(Line::of(Role::Bad, &format!("  {} ", one.state)).with(Role::Plain, one.spec));
-        where_it_fails(status, one, lines);
+        where_it_fails(summary, one, lines);
         let clusters =
             Vec::from_iter(by_cluster.iter().flat_map(|target| target.failing(one.spec)));
         if !clusters.is_empty() {
@@ -160,15 +158,16 @@ fn labelled(what: &str, command: &str) -> Line {
     Line::of(Role::Dim, what).with(Role::Plain, command)
 }
 
-fn where_it_fails(status: &RunStatus, one: &Failing<'_>, lines: &mut Vec<Line>) {
-    let targets = status.targets.len();
+fn where_it_fails(summary: &Summary<'_>, one: &Failing<'_>, lines: &mut Vec<Line>) {
+    let (status, targets) = (&summary.status, summary.targets.len());
     if targets < 2 {
         return;
     }
-    let all_ran = status.targets.iter().all(|target| target.done >= target.selected);
+    let all_ran = summary.counts().finished() == summary.counts().selected();
     let names = one.targets.iter().map(|index| status.targets[*index].name.as_str());
     let names: Vec<&str> = names.collect();
     let text = match names.len() {
+        _ if one.is_interrupted => format!("    in {}", names.join(", ")),
         n if n == targets => format!("    fails in all {targets} targets"),
         1 if all_ran => format!("    fails only in {}", names[0]),
         1 => format!("    fails in {}", names[0]),
@@ -205,25 +204,22 @@ pub(super) fn excerpt(message: &str, most: usize) -> Vec<String> {
     lines
 }
 
-/// How many specs, nodes of suites, and suite processes failed.
-pub(super) fn title(status: &RunStatus, failing: &[Failing<'_>]) -> String {
-    let nodes = failing.iter().filter(|one| is_suite_node(one.spec)).count();
-    let all = status.targets.iter().flat_map(|target| &target.failures);
+/// How many specs, suite nodes, and suite processes failed, and how many were interrupted.
+pub(super) fn title(summary: &Summary<'_>, failing: &[Failing<'_>]) -> String {
+    let all = summary.status.targets.iter().flat_map(|target| &target.failures);
     let processes = all.filter(|failure| failure.spec == FailedProcess::NAME).count();
-    let folded = failing.iter().filter(|one| one.spec == FailedProcess::NAME).count();
-    let specs = failing.len() - nodes - folded;
-    let parts = [
-        (specs > 0).then(|| count(specs, "spec")),
-        (nodes > 0).then(|| count(nodes, "suite node")),
-        (processes > 0).then(|| count(processes, "suite process")),
-    ];
-    let parts: Vec<String> = parts.into_iter().flatten().collect();
-    let is_stopped = |one: &Failing<'_>| {
-        one.state == SpecState::Interrupted
-            && one.targets.iter().all(|at| status.targets[*at].ended.is_none())
+    let part = |is_interrupted: bool, processes: usize, outcome: &str| {
+        let own = failing.iter().filter(|one| one.is_interrupted == is_interrupted);
+        let own = own.filter(|one| one.spec != FailedProcess::NAME);
+        let (nodes, specs): (Vec<_>, Vec<_>) = own.partition(|one| is_suite_node(one.spec));
+        let numbers =
+            [(specs.len(), "spec"), (nodes.len(), "suite node"), (processes, "suite process")];
+        let numbers = numbers.into_iter().filter(|(number, _)| *number > 0);
+        let numbers = Vec::from_iter(numbers.map(|(number, word)| count(number, word)));
+        (!numbers.is_empty()).then(|| format!("{} {outcome}", numbers.join(", ")))
     };
-    let outcome = if failing.iter().all(is_stopped) { "interrupted" } else { "failed" };
-    format!("{} {outcome}", parts.join(", "))
+    let parts = part(false, processes, "failed").into_iter().chain(part(true, 0, "interrupted"));
+    Vec::from_iter(parts).join(", ")
 }
 
 /// Whether a name is that of a node such as `SynchronizedAfterSuite` or `DeferCleanup (Suite)`.

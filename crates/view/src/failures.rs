@@ -2,7 +2,9 @@
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::outcome::SpecState;
-use multibeam_model::status::{Failure, RunStatus};
+use multibeam_results::summary::Summary;
+
+pub use crate::compat::cut_short;
 
 /// A spec that failed somewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,28 +12,31 @@ pub(crate) struct Failing<'a> {
     pub(crate) spec: &'a str,
     /// Its state in the first of these targets.
     pub(crate) state: SpecState,
+    /// Whether a stop has only interrupted it.
+    pub(crate) is_interrupted: bool,
     /// The first message.
     pub(crate) message: &'a str,
     /// Indices of the targets, in order.
     pub(crate) targets: Vec<usize>,
 }
 
-/// Whether the spec was interrupted by a cancel. This is not a failure of the suite.
-pub fn cut_short(status: &RunStatus, failure: &Failure) -> bool {
-    status.cancelling && failure.state == SpecState::Interrupted && !failure.lost
-}
-
-/// All failures by spec, without specs that a cancel has interrupted. Those in most targets come first.
-pub(crate) fn by_spec(status: &RunStatus) -> Vec<Failing<'_>> {
+/// All failures by spec, without specs that a cancel has interrupted. Those in most targets come first, and
+/// those that a stop has interrupted last.
+pub(crate) fn by_spec<'a>(summary: &'a Summary<'_>) -> Vec<Failing<'a>> {
+    let status = &*summary.status;
     let mut all: Vec<Failing<'_>> = Vec::new();
     let mut known = std::collections::BTreeMap::new();
     for (index, target) in status.targets.iter().enumerate() {
-        for failure in target.failures.iter().filter(|failure| !cut_short(status, failure)) {
+        for failure in &target.failures {
+            let is_interrupted = summary.is_interrupted(index, failure);
+            if is_interrupted && status.cancelling {
+                continue;
+            }
             let spec = failure.spec.as_str();
             let (state, message) = (failure.state, failure.message.as_str());
-            let key = (spec, FailedProcess::how(spec, message));
+            let key = (spec, FailedProcess::how(spec, message), is_interrupted);
             let place = *known.entry(key).or_insert_with(|| {
-                all.push(Failing { spec, state, message, targets: Vec::new() });
+                all.push(Failing { spec, state, is_interrupted, message, targets: Vec::new() });
                 all.len() - 1
             });
             // A target may have several failures of one name: copies of a spec, or a suite node on several
@@ -41,6 +46,6 @@ pub(crate) fn by_spec(status: &RunStatus) -> Vec<Failing<'_>> {
             }
         }
     }
-    all.sort_by_key(|failing| std::cmp::Reverse(failing.targets.len()));
+    all.sort_by_key(|failing| (failing.is_interrupted, std::cmp::Reverse(failing.targets.len())));
     all
 }

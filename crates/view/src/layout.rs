@@ -7,11 +7,13 @@ mod words;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
+use multibeam_results::summary::{RunState, Summary};
 
 use self::target::Table;
 use self::words::silent;
 use super::narrator::{queued, since_resumed, verdict_role};
-use super::{eta, summary};
+use super::summary::{cause_lines, findings, warning_lines};
+pub use crate::compat::{render, status_text};
 use crate::style::{Line, Role, Style};
 use crate::time::between;
 
@@ -21,31 +23,34 @@ const RUNNING: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
 /// important parts are left out first: running specs, clusters, targets that have ended.
-pub fn render(
-    status: &RunStatus,
+#[doc(hidden)]
+#[must_use]
+pub fn draw(
+    summary: &Summary<'_>,
     now: Timestamp,
     width: usize,
     height: usize,
     style: Style,
 ) -> Vec<String> {
-    let lines = arrange(status, now, width, height);
+    let lines = arrange(summary, now, width, height);
     let fitting = lines.into_iter().map(|line| line.fit(width));
     fitting.map(|line| line.paint(style)).take(height).collect()
 }
 
 /// The state of the run for `multibeam status`, with any number of lines. It also has the causes and warnings that the
-/// live view prints as they happen.
-pub fn status_text(status: &RunStatus, now: Timestamp, width: usize, style: Style) -> String {
-    let mut notes = Vec::new();
-    summary::causes(status, &mut notes);
-    summary::warnings(status, &mut notes);
-    let mut lines = render(status, now, width, usize::MAX, style);
+/// live view prints as they happen, and the conclusion.
+#[doc(hidden)]
+#[must_use]
+pub fn snapshot(summary: &Summary<'_>, now: Timestamp, width: usize, style: Style) -> String {
+    let notes = [cause_lines(summary), warning_lines(summary), findings(summary)].concat();
+    let mut lines = draw(summary, now, width, usize::MAX, style);
     lines.extend(notes.into_iter().map(|line| line.paint(style)));
     lines.into_iter().map(|line| line + "\n").collect()
 }
 
-fn arrange(status: &RunStatus, now: Timestamp, width: usize, height: usize) -> Vec<Line> {
-    let mut lines = vec![header(status, now, width)];
+fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -> Vec<Line> {
+    let status = &*summary.status;
+    let mut lines = vec![header(summary, now, width)];
     let mut trouble = trouble(status, now);
     // Without a terminal there is room for everything.
     trouble.truncate(match height {
@@ -54,7 +59,7 @@ fn arrange(status: &RunStatus, now: Timestamp, width: usize, height: usize) -> V
         _ => 4,
     });
 
-    let table = Table::new(status, now, width);
+    let table = Table::new(summary, now, width);
     let room = height.saturating_sub(lines.len() + trouble.len());
     let specs = running::all(status);
     // A third of the terminal is left for earlier output.
@@ -66,55 +71,43 @@ fn arrange(status: &RunStatus, now: Timestamp, width: usize, height: usize) -> V
         lines.extend(table.short(room));
     }
     let room = most.saturating_sub(lines.len() + trouble.len());
-    if status.verdict.is_none() {
+    if summary.state.is_under_way() {
         lines.extend(running::list(status, &specs, now, width, room));
     }
     lines.append(&mut trouble);
     lines
 }
 
-fn header(status: &RunStatus, now: Timestamp, width: usize) -> Line {
+fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
+    let status = &*summary.status;
     let name = if status.name.is_empty() { "run" } else { &status.name };
     let name = Line::of(Role::Bold, name);
     let mut flags = Line::new();
     if status.certified {
         flags.push(Role::Good, "  for certification");
     }
-    if status.cancelling && status.verdict.is_none() {
-        flags.push(Role::Warn, "  cancelling");
+    if summary.state == RunState::Cancelling {
+        flags.push(Role::Warn, &format!("  {}", summary.state));
     }
-    let (mut time, mut brief) = (Line::new(), Line::new());
-    match status.verdict {
-        Some(verdict) => {
-            let took = short(between(status.started, status.updated));
-            time.push(verdict_role(verdict), &verdict.to_string());
-            brief.append(time.clone());
-            // A stopped run has no end time.
-            if status.updated != Timestamp::default() {
-                time.push(Role::Plain, &format!(" in {took}{}", since_resumed(status)));
-            }
+    let (elapsed, resumed) = (short(between(status.started, now)), since_resumed(status));
+    let (time, brief) = match summary.state {
+        RunState::Queued => {
+            let time = format!("{} for {elapsed}", summary.state);
+            (Line::of(Role::Plain, &time), Line::of(Role::Plain, &elapsed))
         }
-        // If nobody serves the run, the time of its last work is unknown.
-        None if status.updated == Timestamp::default() => {
-            // The same is true before the first event.
-            let text = if status.run.is_empty() { "" } else { "not running" };
-            time.push(Role::Warn, text);
-            brief.append(time.clone());
+        RunState::Running | RunState::Cancelling => {
+            let left = target::time_left(status, 0..status.targets.len(), now);
+            let brief = Line::of(Role::Plain, &elapsed);
+            (brief.clone().with(Role::Dim, &format!(" elapsed{resumed}, {left} left")), brief)
         }
-        None => {
-            let took = short(between(status.started, now));
-            brief.push(Role::Plain, &took);
-            if status.queued.is_some() {
-                time.push(Role::Plain, &format!("queued for {took}"));
-            } else {
-                time.append(brief.clone());
-                let left = eta::text(status, 0..status.targets.len(), now);
-                let left = left.as_deref().map_or("–", |left| left.trim_start_matches("about "));
-                let resumed = since_resumed(status);
-                time.push(Role::Dim, &format!(" elapsed{resumed}, {left} left"));
-            }
+        _ => {
+            let brief =
+                Line::of(summary.verdict.map_or(Role::Warn, verdict_role), &summary.outcome());
+            let took = summary.verdict.and(summary.took());
+            let took = took.map(|took| format!(" in {}{resumed}", short(took))).unwrap_or_default();
+            (brief.clone().with(Role::Plain, &took).with(Role::Warn, summary.caveat()), brief)
         }
-    }
+    };
     let with = |parts: &[&Line]| {
         let mut line = Line::new();
         for part in parts {

@@ -9,6 +9,7 @@ use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{exact, short};
+use multibeam_results::summary::Counts;
 use multibeam_text::{count, without_colours};
 
 use crate::style::Role;
@@ -247,7 +248,15 @@ impl Narrator {
                     text += &format!(": {}", tally(target));
                 }
                 let note = lasting(verdict_role(*verdict), &subject, text);
-                note.with(&cause.as_ref().map(ToString::to_string).unwrap_or_default())
+                // After the last target, the summary follows at once.
+                let goes_on = status.targets.iter().any(|target| target.verdict.is_none());
+                note.with(
+                    &cause
+                        .as_ref()
+                        .filter(|_| goes_on)
+                        .map(ToString::to_string)
+                        .unwrap_or_default(),
+                )
             }
             What::RunEnded { verdict } => passing("", format!("run ended: {verdict}")),
             // There is also a warning with the same text.
@@ -343,16 +352,7 @@ fn run_started(status: &RunStatus) -> String {
 
 /// `402 of 402 specs, 399 passed, 2 failed`.
 pub fn tally(target: &TargetStatus) -> String {
-    let mut text = format!("{} of {}", target.done, count(target.selected as usize, "spec"));
-    // There are no events for specs that ended before a resume.
-    let before = target.done.saturating_sub(target.states.values().sum());
-    if before > 0 {
-        text += &format!(", {before} done before");
-    }
-    for (state, number) in target.states.iter().filter(|(_, number)| **number > 0) {
-        text += &format!(", {number} {state}");
-    }
-    text
+    Counts::live(target).to_string()
 }
 
 /// The colour of a verdict.

@@ -1,13 +1,10 @@
 //! The summary that is printed when a run has ended.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use multibeam_model::outcome::SpecState;
-use multibeam_model::status::{RunStatus, TargetStatus};
-use multibeam_model::time::Timestamp;
+use multibeam_model::status::RunStatus;
 use multibeam_pages::short;
-use multibeam_results::Conclusion;
+use multibeam_results::summary::Summary;
 use multibeam_runner::page::Written;
 use multibeam_text as text;
 use multibeam_text::{clean, count, fit};
@@ -15,9 +12,8 @@ use multibeam_text::{clean, count, fit};
 use super::failed::{Reported, failures, known_causes};
 use super::narrator::{since_resumed, verdict_role};
 use crate::apart::fit_apart;
-pub use crate::compat::{full_summary, summary};
+pub use crate::compat::{causes, full_summary, summary, warnings};
 use crate::style::{Line, Role, Style};
-use crate::time::between;
 
 /// Most columns of a target's name in the table.
 const MAX_NAME: usize = 40;
@@ -26,25 +22,23 @@ const MAX_NAME: usize = 40;
 #[doc(hidden)]
 #[must_use]
 pub fn text(
-    status: &RunStatus,
+    summary: &Summary<'_>,
     reported: &Reported,
     written: &Written,
-    conclusion: Option<&Conclusion>,
     results: Option<&str>,
     style: Style,
 ) -> String {
     let mut lines = crate::clusters::findings(&written.by_cluster);
     lines.extend(known_causes(reported));
-    lines.extend(table(status));
-    planned(status, &mut lines);
+    lines.extend(table(summary));
+    lines.extend(planned(summary));
     lines.extend(crate::clusters::table(&written.by_cluster));
-    causes(status, &mut lines);
-    lines.extend(crate::omissions::lines(status, &written.omissions));
-    failures(status, reported, &written.by_cluster, &mut lines);
-    warnings(status, &mut lines);
-    lines.extend(conclusion.into_iter().flat_map(findings));
-    lines.push(Line::new());
-    lines.push(verdict(status).with(Role::Warn, conclusion.map_or("", Conclusion::caveat)));
+    lines.extend(cause_lines(summary));
+    lines.extend(crate::omissions::lines(&summary.status, &written.omissions));
+    failures(summary, reported, &written.by_cluster, &mut lines);
+    lines.extend(warning_lines(summary));
+    lines.extend(findings(summary));
+    lines.extend([Line::new(), last_line(summary)]);
     if let Some(results) = results {
         lines.push(Line::of(Role::Plain, "results in ").with(Role::Bold, results));
     }
@@ -54,79 +48,64 @@ pub fn text(
     lines.iter().map(|line| line.paint(style) + "\n").collect()
 }
 
-/// What a conclusion says beyond the verdict.
+/// What the conclusion says beyond the verdict.
+pub(crate) fn findings(summary: &Summary<'_>) -> Vec<Line> {
+    let sections = summary.conclusion.iter().flat_map(|conclusion| conclusion.sections());
+    sections.flat_map(|section| crate::triage::lines(&section)).collect()
+}
+
+/// The warnings of the run, and workers that were refused. Each reason is given once, unless a cause has it.
 #[doc(hidden)]
 #[must_use]
-pub fn findings(conclusion: &Conclusion) -> Vec<Line> {
-    conclusion.sections().iter().flat_map(crate::triage::lines).collect()
-}
-
-/// The warnings of the run, and workers that were refused.
-pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
-    let refused = status.targets.iter().flat_map(|target| {
-        // Most of them are also among the warnings.
-        let is_shown =
-            |reason: &str| status.warnings.iter().any(|warning| warning.ends_with(reason));
-        let silent = target.refused.iter().filter(move |refused| !is_shown(&refused.reason));
-        silent.map(|refused| refused.text(&target.name))
-    });
-    let warnings: Vec<String> = status.warnings.iter().cloned().chain(refused).collect();
-    if !warnings.is_empty() {
-        lines.push(Line::new());
+pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
+    let mut warnings = summary.status.warnings.clone();
+    for (target, own) in summary.status.targets.iter().zip(&summary.targets) {
+        for refused in &target.refused {
+            let has_reason = |warning: &String| warning.ends_with(&refused.reason);
+            if own.is_caused_by(&refused.reason) {
+                warnings.retain(|warning| !has_reason(warning));
+            } else if !warnings.iter().any(has_reason) {
+                warnings.push(refused.text(&target.name));
+            }
+        }
     }
-    for warning in &warnings {
-        lines.push(Line::of(Role::Warn, "warning: ").with(Role::Plain, warning.trim()));
-    }
+    let line = |text: &String| Line::of(Role::Warn, "warning: ").with(Role::Plain, text.trim());
+    paragraph(warnings.iter().map(line).collect())
 }
 
-/// A column: its title, whether every table has it, and its value. Other columns are only shown if a target
-/// has a value other than 0.
-type Column = (&'static str, bool, fn(&TargetStatus) -> u32);
-
-const COLUMNS: [Column; 10] = [
-    ("passed", true, |target| state(target, SpecState::Passed)),
-    ("failed", true, |target| state(target, SpecState::Failed)),
-    ("panicked", false, |target| state(target, SpecState::Panicked)),
-    ("timed out", false, |target| state(target, SpecState::TimedOut)),
-    ("interrupted", false, |target| state(target, SpecState::Interrupted)),
-    ("aborted", false, |target| state(target, SpecState::Aborted)),
-    ("skipped", false, |target| state(target, SpecState::Skipped)),
-    ("pending", false, |target| state(target, SpecState::Pending)),
-    ("not run", false, |target| target.selected.saturating_sub(target.done)),
-    ("lost attempts", false, |target| target.lost_attempts),
-];
-
-fn state(target: &TargetStatus, state: SpecState) -> u32 {
-    target.states.get(&state).copied().unwrap_or(0)
+/// Lines after an empty one, if there are any.
+fn paragraph(lines: Vec<Line>) -> Vec<Line> {
+    (!lines.is_empty()).then(Line::new).into_iter().chain(lines).collect()
 }
 
-pub(super) fn table(status: &RunStatus) -> Vec<Line> {
-    let shown = COLUMNS
-        .iter()
-        .filter(|(_, always, of)| *always || status.targets.iter().any(|target| of(target) > 0));
-    let shown: Vec<&Column> = shown.collect();
-    let names: Vec<String> = status.targets.iter().map(|target| clean(&target.name)).collect();
-    let names = fit_apart(&names, MAX_NAME);
-    let unfinished = if is_known(&status.updated) { "running" } else { "unfinished" };
+/// The column that counts attempts instead of specs.
+const LOST_ATTEMPTS: &str = "lost attempts";
+
+pub(super) fn table(summary: &Summary<'_>) -> Vec<Line> {
+    let targets = &summary.status.targets;
+    let mut shown = summary.counts().columns();
+    shown.extend(targets.iter().any(|target| target.lost_attempts > 0).then_some(LOST_ATTEMPTS));
+    let names: Vec<String> = targets.iter().map(|target| clean(&target.name)).collect();
     let head = ["target", "verdict"].map(text::Column::left).into_iter();
-    let head = head.chain(shown.iter().map(|(title, ..)| text::Column::right(title)));
+    let head = head.chain(shown.iter().map(|title| text::Column::right(title)));
     let mut table = text::Table::new(head.chain([text::Column::right("time").at_least(6)]));
     let mut roles = vec![vec![Role::Dim; shown.len() + 3]];
-    for (target, name) in status.targets.iter().zip(names) {
-        let verdict = target.verdict.map_or_else(|| unfinished.to_owned(), |v| v.to_string());
-        let mut row =
-            vec![(Role::Plain, name), (target.verdict.map_or(Role::Plain, verdict_role), verdict)];
-        for (title, _, of) in &shown {
-            let number = of(target);
-            let role = match *title {
+    for (index, name) in fit_apart(&names, MAX_NAME).into_iter().enumerate() {
+        let (target, own) = (&targets[index], &summary.targets[index]);
+        let outcome = (target.verdict.map_or(Role::Plain, verdict_role), summary.outcome_of(index));
+        let mut row = vec![(Role::Plain, name), outcome];
+        for &title in &shown {
+            let number =
+                if title == LOST_ATTEMPTS { target.lost_attempts } else { own.counts.get(title) };
+            let role = match title {
                 _ if number == 0 => Role::Dim,
-                "passed" | "skipped" | "pending" => Role::Plain,
-                "not run" | "lost attempts" => Role::Warn,
-                _ => Role::Bad,
+                "failed" | "lost" => Role::Bad,
+                "interrupted" | "not run" | LOST_ATTEMPTS => Role::Warn,
+                _ => Role::Plain,
             };
             row.push((role, number.to_string()));
         }
-        row.push((Role::Plain, time(status, target)));
+        row.push((Role::Plain, own.took.map_or_else(|| "–".to_owned(), short)));
         table.row(row.iter().map(|(_, cell)| cell));
         roles.push(row.iter().map(|(role, _)| *role).collect());
     }
@@ -136,66 +115,45 @@ pub(super) fn table(status: &RunStatus) -> Vec<Line> {
     roles.into_iter().zip(table.cells()).map(line).collect()
 }
 
-fn time(status: &RunStatus, target: &TargetStatus) -> String {
-    took(status, target).map_or_else(|| "–".to_owned(), short)
-}
-
-/// How long a target has run; `None` if it has not started, or if the time of its last activity is unknown.
-fn took(status: &RunStatus, target: &TargetStatus) -> Option<Duration> {
-    let until = target.ended.or_else(|| Some(status.updated).filter(is_known));
-    until.filter(|_| target.prepared).map(|until| between(target.prepared_at, until))
-}
-
-/// Whether the time of the last activity is known. It is not if nobody serves the run.
-fn is_known(updated: &Timestamp) -> bool {
-    *updated != Timestamp::default()
-}
-
 /// Compares the planned time with the time that was needed.
-fn planned(status: &RunStatus, lines: &mut Vec<Line>) {
-    let ended = status.targets.iter().filter(|target| target.ended.is_some());
-    let ended = ended.filter_map(|target| Some((target, target.planned?, took(status, target)?)));
-    for (target, planned, took) in ended.filter(|(_, planned, _)| !planned.is_guess()) {
-        let name = match status.targets.len() {
+fn planned(summary: &Summary<'_>) -> Vec<Line> {
+    let targets = summary.status.targets.iter().zip(&summary.targets);
+    let lines = targets.filter(|(target, _)| target.ended.is_some()).filter_map(|(target, own)| {
+        let (planned, took) = (target.planned.filter(|plan| !plan.is_guess())?, own.took?);
+        let name = match summary.targets.len() {
             1 => String::new(),
             _ => format!("{}: ", fit(&clean(&target.name), MAX_NAME)),
         };
         let text = format!("{name}estimated {}, took {}", short(planned.expected), short(took));
-        lines.push(Line::of(Role::Dim, &text));
-    }
+        Some(Line::of(Role::Dim, &text))
+    });
+    lines.collect()
 }
 
 /// Why specs were not run.
-pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
+#[doc(hidden)]
+#[must_use]
+pub fn cause_lines(summary: &Summary<'_>) -> Vec<Line> {
     let mut by_cause: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for target in &status.targets {
-        if let Some(cause) = &target.cause {
+    for (target, own) in summary.status.targets.iter().zip(&summary.targets) {
+        if let Some(cause) = &own.cause {
             by_cause.entry(cause.to_string()).or_default().push(&target.name);
         }
     }
-    if !by_cause.is_empty() {
-        lines.push(Line::new());
-    }
-    for (cause, targets) in by_cause {
-        lines.push(
-            Line::of(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
-                .with(Role::Plain, &cause),
-        );
-    }
+    let line = |(cause, targets): (String, Vec<&str>)| {
+        Line::of(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
+            .with(Role::Plain, &cause)
+    };
+    paragraph(by_cause.into_iter().map(line).collect())
 }
 
-fn verdict(status: &RunStatus) -> Line {
+fn last_line(summary: &Summary<'_>) -> Line {
+    let status: &RunStatus = &summary.status;
     let run = if status.run.is_empty() { "?" } else { &status.run };
-    let mut line = Line::of(Role::Plain, &format!("run {run}: "));
-    match status.verdict {
-        Some(verdict) => line.push(verdict_role(verdict), &verdict.to_string()),
-        None => line.push(Role::Plain, "unfinished"),
-    }
-    let targets = count(status.targets.len(), "target");
-    line.push(Role::Plain, &format!(", {targets}"));
-    if is_known(&status.updated) {
-        let time = short(between(status.started, status.updated));
-        line.push(Role::Plain, &format!(" in {time}{}", since_resumed(status)));
-    }
-    line
+    let took = summary.took().map(|took| format!(" in {}{}", short(took), since_resumed(status)));
+    let targets = count(summary.targets.len(), "target");
+    Line::of(Role::Plain, &format!("run {run}: "))
+        .with(summary.verdict.map_or(Role::Plain, verdict_role), &summary.outcome())
+        .with(Role::Plain, &format!(", {targets}{}", took.unwrap_or_default()))
+        .with(Role::Warn, summary.caveat())
 }

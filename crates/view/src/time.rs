@@ -6,8 +6,7 @@ use multibeam_model::time::Timestamp;
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
 pub fn between(from: Timestamp, to: Timestamp) -> Duration {
-    let nanos = to.0.saturating_sub(from.0);
-    Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
+    multibeam_results::summary::between(from, to)
 }
 
 /// The time since the start, at the beginning of a line: `12.3s`, `4m12.3s`, `1h04m12s`.

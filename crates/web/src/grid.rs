@@ -18,7 +18,7 @@ use super::site::Site;
 use crate::pages::with_menu;
 
 pub(super) async fn page(State(site): State<Arc<Site>>, uri: Uri) -> Answer {
-    let runs = site.source.list().await?.into_iter().map(|row| row.run);
+    let runs = site.source.list().await?.into_iter().map(|row| row.summary.status.run.clone());
     let runs = std::collections::BTreeSet::from_iter(runs);
     let text = made(&site, &uri, move |site, grid, news| {
         // Results of other tools have no pages here.

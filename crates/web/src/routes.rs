@@ -115,10 +115,12 @@ async fn evidence(State(site): Shared, Path(url): Path<EvidencePath>) -> Answer 
 }
 
 async fn ask(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
-    match site.source.status(&url.run).await? {
-        (status, true) => Ok(page(question::page(&status.run, status.cancelling, &site.addresses))),
-        (_, false) => Ok(Redirect::to(&site.addresses.run(&url.run)).into_response()),
+    let summary = site.source.summary(&url.run).await?;
+    let status = &summary.status;
+    if summary.state.is_under_way() && status.verdict.is_none() {
+        return Ok(page(question::page(&status.run, status.cancelling, &site.addresses)));
     }
+    Ok(Redirect::to(&site.addresses.run(&url.run)).into_response())
 }
 
 async fn cancel(

@@ -1,15 +1,15 @@
 //! Where the pages get their runs from: a results directory, or a coordinator.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
-use multibeam_model::status::RunStatus;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
 use multibeam_results::layout::{PAGE, RunDirectory, TARGET_FILES, is_plain_name};
-use multibeam_results::status::status_of;
+use multibeam_results::summary::Summary;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::error::Error;
 use multibeam_runner::files::{private_scratch, read};
@@ -17,14 +17,15 @@ use multibeam_runner::location::Location;
 use multibeam_runner::notice::Notices;
 use multibeam_runner::page;
 use multibeam_runner::runs::access::{RunAccess, own, still_starting};
-use multibeam_runner::runs::conclusion::{add_findings, conclude};
+use multibeam_runner::runs::conclusion::add_findings;
 use multibeam_runner::runs::fetch::{fetch_all, summary};
-use multibeam_runner::runs::list::{Row, list, list_served};
+use multibeam_runner::runs::list::{Listed, served_summaries, summaries};
 use multibeam_runner::runs::log::{Filter, from_files};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::runs::stored::Stored;
+use multibeam_runner::runs::summarize::of_directory;
 use multibeam_runner::runs::{files as sent, timeline};
 use multibeam_runner::services::connect;
 use multibeam_runner::services::served::Served;
@@ -70,10 +71,10 @@ impl Source {
         }
     }
 
-    pub(super) async fn list(&self) -> Result<Vec<Row>, Error> {
+    pub(super) async fn list(&self) -> Result<Vec<Listed>, Error> {
         match &self.coordinator {
-            Some(served) => list_served(served.endpoints.clone()).await,
-            None => list(&self.location, &self.notices).await,
+            Some(served) => served_summaries(served.endpoints.clone()).await,
+            None => summaries(&self.location, &self.notices).await,
         }
     }
 
@@ -89,59 +90,48 @@ impl Source {
         }
     }
 
-    /// The status of a run, and whether it is in progress. No ledger is opened for this: a page that is left open
-    /// must not keep a run from being resumed.
-    pub(super) async fn status(&self, run: &str) -> Result<(RunStatus, bool), Error> {
-        let from_files = |directory: &RunDirectory| match RunResults::of(directory.path()) {
-            Some(found) => status_of(&found.with_plugins().summary),
-            None => RunStatus { run: directory.name(), ..RunStatus::default() },
-        };
+    /// The summary of a run. No ledger is opened for this: a page that is left open must not keep a run from being
+    /// resumed.
+    pub(super) async fn summary(&self, run: &str) -> Result<Summary<'static>, Error> {
         let read = |access| async move {
-            let status = match access {
+            match access {
                 RunAccess::Service(served) | RunAccess::Running(_, served) => {
-                    current(&served).await?
+                    Ok(Summary::live(Cow::Owned(current(&served).await?)))
                 }
-                RunAccess::Starting(directory) => return Err(still_starting(&directory)),
-                RunAccess::Finishing(directory, _) => from_files(&directory),
-                RunAccess::Idle(directory) => return Ok((from_files(&directory), false)),
-            };
-            let is_under_way = status.verdict.is_none();
-            Ok((status, is_under_way))
+                RunAccess::Starting(directory) => Err(still_starting(&directory)),
+                RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
+                    Ok(of_directory(&directory))
+                }
+            }
         };
         self.find(run).await?.visit(&self.notices, read).await
     }
 
-    /// Adds the messages of failures to the status of a run whose program is gone. They are in its reports.
+    /// Adds the messages of failures to the summary of a run whose process has exited. They are in its reports.
     pub(super) async fn with_messages(
         &self,
         run: &str,
-        mut status: RunStatus,
-    ) -> Result<RunStatus, Error> {
+        mut summary: Summary<'static>,
+    ) -> Result<Summary<'static>, Error> {
         let (RunAccess::Finishing(directory, _) | RunAccess::Idle(directory)) =
             self.find(run).await?
         else {
-            return Ok(status);
+            return Ok(summary);
         };
         let Some(found) = RunResults::of(directory.path()).map(RunResults::with_plugins) else {
-            return Ok(status);
+            return Ok(summary);
         };
         let written = tokio::task::block_in_place(|| page::written(&found));
-        if let Ok(conclusion) = conclude(&found) {
-            status
-                .warnings
-                .extend(conclusion.sections().into_iter().flat_map(|section| section.remarks));
-        }
-        for (index, (target, summary)) in
-            status.targets.iter_mut().zip(&found.summary.targets).enumerate()
-        {
-            let reported = BTreeMap::from_iter(written.failures(index, summary));
+        let targets = summary.status.to_mut().targets.iter_mut().zip(&found.summary.targets);
+        for (index, (target, files)) in targets.enumerate() {
+            let reported = BTreeMap::from_iter(written.failures(index, files));
             for failure in &mut target.failures {
                 if let Some(reported) = reported.get(failure.spec.as_str()) {
                     failure.message.clone_from(&reported.message);
                 }
             }
         }
-        Ok(status)
+        Ok(summary)
     }
 
     /// The log of a run up to now.
@@ -165,8 +155,9 @@ impl Source {
 
     /// The page that a run writes at its end, with the results up to now.
     pub(super) async fn report(&self, run: &str) -> Result<String, Error> {
-        let made = |directory: &Path| {
-            let make = || page::text(directory, self.location.results(), self.place());
+        let made = |directory: &Path, is_running| {
+            let make =
+                || page::text_of(directory, self.location.results(), self.place(), is_running);
             tokio::task::block_in_place(make)
         };
         match self.find(run).await? {
@@ -181,7 +172,7 @@ impl Source {
                 }
                 let found = RunResults { summary, directory: files.path().to_owned() };
                 add_findings(&Owner::unlocked(files.path()), &found, service).await?;
-                made(files.path())
+                made(files.path(), true)
             }
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
@@ -189,7 +180,7 @@ impl Source {
                 let path = directory.path().join(PAGE);
                 match tokio::task::spawn_blocking(move || read(&path, MAX_PAGE_BYTES)).await {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
-                    _ => made(directory.path()),
+                    _ => made(directory.path(), false),
                 }
             }
         }

@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use axum::response::IntoResponse as _;
 use axum::response::sse::{Event, Sse};
+use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use http::HeaderMap;
-use multibeam_model::status::RunStatus;
 use multibeam_results::layout::PAGE;
+use multibeam_results::summary::{RunState, Summary};
 use multibeam_runner::clock::now;
 use multibeam_runner::error::Error;
+use multibeam_runner::runs::list::Listed;
 use multibeam_runner::runs::paste::command;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
@@ -22,8 +24,7 @@ use super::answer::{Answer, page};
 use super::log::{Followed, whole_log};
 use super::site::Site;
 use crate::pages::log::Wanted;
-use crate::pages::runs::{self, Listed};
-use crate::pages::{Document, run};
+use crate::pages::{Document, run, runs};
 
 /// The time between two updates of a page. The long one is for a run that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -67,30 +68,26 @@ pub(super) async fn answer(site: Arc<Site>, headers: &HeaderMap, subject: Subjec
 async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, Error> {
     match subject {
         Subject::Runs => {
-            let mut rows = site.source.list().await?;
-            for row in rows.iter_mut().filter(|row| row.is_under_way() && row.waits_for.is_none()) {
-                // The list is there without it, too.
-                let status = timeout(PAUSE, site.source.status(&row.run)).await;
-                row.status = status.ok().and_then(Result::ok).map(|(status, _)| status);
+            let mut runs = Vec::new();
+            for Listed { summary, .. } in site.source.list().await? {
+                // The list is there without the progress, too.
+                let is_running = matches!(summary.state, RunState::Running | RunState::Cancelling);
+                let live =
+                    is_running.then(|| timeout(PAUSE, site.source.summary(&summary.status.run)));
+                let live = OptionFuture::from(live).await.and_then(|live| live.ok()?.ok());
+                runs.push(live.unwrap_or(summary));
             }
-            let listed = rows.iter().map(|row| Listed {
-                run: &row.run,
-                name: &row.name,
-                activity: row.is_under_way().then_some(row.state),
-                verdict: row.verdict,
-                status: row.status.as_ref(),
-            });
-            Ok(runs::document(&Vec::from_iter(listed), now(), &site.addresses))
+            Ok(runs::document(&runs, now(), &site.addresses))
         }
         Subject::Run(id) => {
-            let (mut status, is_under_way) = site.source.status(id).await?;
-            if !is_under_way {
+            let mut summary = site.source.summary(id).await?;
+            if summary.status.verdict.is_some() || !summary.state.is_under_way() {
                 let id = id.clone();
-                status = site
-                    .in_turn(|site| async move { site.source.with_messages(&id, status).await })
+                summary = site
+                    .in_turn(|site| async move { site.source.with_messages(&id, summary).await })
                     .await?;
             }
-            Ok(run::document(&status, is_under_way, now(), &site.addresses))
+            Ok(run::document(&summary, now(), &site.addresses))
         }
         Subject::Log(id, wanted) => {
             Ok(whole_log(site, id, wanted).await?.document(&site.addresses))
@@ -107,8 +104,8 @@ struct Watcher {
     site: Arc<Site>,
     subject: Subject,
     log: Option<Followed>,
-    /// The status and the page of a run that is not running, so that its reports are read only once.
-    ended: Option<(RunStatus, Document)>,
+    /// The summary and the page of a run that is not running, so that its reports are read only once.
+    ended: Option<(Summary<'static>, Document)>,
     /// What the browser has.
     sent: BTreeMap<&'static str, String>,
     pause: Duration,
@@ -143,15 +140,15 @@ impl Watcher {
     }
 
     async fn run(&mut self, run: &str) -> Result<Document, Error> {
-        let (status, is_under_way) = self.site.source.status(run).await?;
+        let summary = self.site.source.summary(run).await?;
         let page = match self.ended.take() {
-            _ if is_under_way => {
-                return Ok(run::document(&status, true, now(), &self.site.addresses));
+            _ if summary.state.is_under_way() && summary.status.verdict.is_none() => {
+                return Ok(run::document(&summary, now(), &self.site.addresses));
             }
-            Some((known, page)) if known == status => page,
+            Some((known, page)) if known == summary => page,
             _ => document(&self.site, &self.subject).await?,
         };
-        self.ended = Some((status, page.clone()));
+        self.ended = Some((summary, page.clone()));
         Ok(page)
     }
 

@@ -1,11 +1,14 @@
 //! `multibeam attach`
 
-use multibeam_results::status::end_status;
+use std::borrow::Cow;
+
+use multibeam_results::summary::Summary;
 use multibeam_runner::page;
 use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::conclusion::{conclude, of_service};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::summarize::summarize;
 
 use crate::args::{AttachArgs, ColorChoice};
 use crate::error::{CliError, Exit};
@@ -13,7 +16,6 @@ use crate::notices::notices;
 use crate::running::end;
 use crate::running::last_line::LastLine;
 use crate::running::watch::{print_status, to_the_end};
-use crate::terminal::{print_text, style};
 use crate::view::Look;
 
 /// Follows a run to its conclusion. Ctrl-C leaves the view, and the run goes on.
@@ -29,7 +31,9 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         RunAccess::Service(served) => {
             let conclusion = of_service(&served).await?;
             if !args.json {
-                print_status(&watched, Some(&conclusion), color)?;
+                let summary =
+                    Summary::live(Cow::Owned(watched)).concluded(Some(conclusion.clone()));
+                print_status(&summary, color)?;
             }
             return last.end(&conclusion);
         }
@@ -44,19 +48,11 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         );
     }
     let found = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
-    let status = end_status(&found.summary, &watched);
+    let summary = summarize(&found, found.state(), &watched)?;
     if args.json {
-        last.or_status(&status);
+        last.or_status(&summary.status);
     } else {
-        let written = page::written(&found);
-        print_text(&end::text(
-            &status,
-            &found.summary,
-            &found.directory,
-            &written,
-            RunAt::Here(results),
-            style(color),
-        ))?;
+        end::print(&summary, &found, &page::written(&found), RunAt::Here(results), look)?;
     }
     last.end(&conclude(&found)?)
 }

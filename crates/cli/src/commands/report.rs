@@ -1,15 +1,14 @@
 //! `multibeam report`
 
 use std::io::Write as _;
+use std::path::Path;
 
-use multibeam_results::status::status_of;
 use multibeam_runner::Location;
 use multibeam_runner::page::written;
-use multibeam_runner::runs::conclusion::conclude;
 use multibeam_runner::runs::paste::RunAt;
-use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::status::of_job;
 use multibeam_runner::runs::write::Writer;
-use multibeam_view::job::JobView;
+use multibeam_view::job::{annotations, markdown};
 
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};
@@ -33,7 +32,7 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
     let writer = Writer { location: &location, notices: &notices() };
     for run in runs {
         if args.github {
-            tell_github(&RunResults::open(&args.results, run)?)?;
+            tell_github(&args.results, run).await?;
             continue;
         }
         let path = writer.page(run, args.output.as_deref()).await?;
@@ -43,11 +42,10 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
 }
 
 /// Writes the summary and the annotations of a job.
-fn tell_github(found: &RunResults) -> Result<(), CliError> {
+async fn tell_github(results: &Path, run: Option<&str>) -> Result<(), CliError> {
+    let (found, summary) = of_job(results, run, &notices()).await?;
     let (run, directory) = (&found.summary, &found.directory);
-    let reported = reported(run, directory, &written(found), RunAt::Here(directory));
-    let view = JobView { run, status: &status_of(run), reported: &reported };
-    let conclusion = conclude(found)?;
-    add_summary(&view.markdown(&conclusion))?;
-    Ok(print_data(|out| out.write_all(view.commands(&conclusion).as_bytes()))?)
+    let reported = reported(run, directory, &written(&found), RunAt::Here(directory));
+    add_summary(&markdown(run, &summary, &reported))?;
+    Ok(print_data(|out| out.write_all(annotations(run, &summary, &reported).as_bytes()))?)
 }

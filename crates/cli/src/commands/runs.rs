@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use multibeam_runner::runs::list::{Row, list};
+use multibeam_runner::runs::list::{Listed, Row, summaries};
 use multibeam_text::{Column, Table};
 
 use crate::args::RunsArgs;
@@ -15,26 +15,25 @@ const COLUMNS: [(&str, usize); 4] = [("run", 0), ("state", 9), ("verdict", 24), 
 
 /// Lists the runs of a results directory or of a coordinator service.
 pub(super) async fn run(args: RunsArgs) -> Result<Exit, CliError> {
-    let rows = list(&(&args.location).into(), &notices()).await?;
-    print(|out| write(out, &rows, args.json))?;
+    let runs = summaries(&(&args.location).into(), &notices()).await?;
+    print(|out| write(out, runs, args.json))?;
     Ok(Exit::SUCCESS)
 }
 
-fn write(out: &mut impl Write, rows: &[Row], json: bool) -> io::Result<()> {
+fn write(out: &mut impl Write, runs: Vec<Listed>, json: bool) -> io::Result<()> {
     if json {
-        return crate::terminal::write_json(out, &rows);
+        return crate::terminal::write_json(out, &Vec::from_iter(runs.into_iter().map(Row::from)));
     }
-    if rows.is_empty() {
+    if runs.is_empty() {
         return writeln!(out, "no runs");
     }
     let mut table = Table::new(COLUMNS.map(|(title, width)| Column::left(title).at_least(width)));
-    for row in rows {
-        let verdict = row.verdict.map_or_else(|| "-".to_owned(), |verdict| verdict.to_string());
-        let waits = row.waits_for.as_deref().map(|run| format!(" (waits for {run})"));
-        let name = format!("{}{}", row.name, waits.unwrap_or_default());
-        // JSON keeps the value `left` for compatibility.
-        let state = if row.state == "left" { "stopped" } else { row.state };
-        table.row([&row.run, &state.to_owned(), &verdict, &name]);
+    for Listed { summary, waits_for } in runs {
+        let verdict = summary.verdict.map(|verdict| format!("{verdict}{}", summary.caveat()));
+        let waits = waits_for.map(|run| format!(" (waits for {run})"));
+        let name = format!("{}{}", summary.status.name, waits.unwrap_or_default());
+        let verdict = verdict.unwrap_or_else(|| "-".to_owned());
+        table.row([&summary.status.run, &summary.state.to_string(), &verdict, &name]);
     }
     // Scripts expect one line per run.
     let first = usize::from(!io::stdout().is_terminal());

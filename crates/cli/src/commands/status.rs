@@ -1,12 +1,16 @@
 //! `multibeam status`
 
+use std::borrow::Cow;
+
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
+use multibeam_results::summary::{Counts, RunState, Summary};
 use multibeam_runner::Conclusion;
 use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::conclusion::{conclude, of_service};
+use multibeam_runner::runs::conclusion::of_service;
 use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::status::{Snapshot, snapshot};
+use multibeam_runner::runs::status::snapshot;
+use multibeam_runner::runs::summarize::summarize;
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};
@@ -23,6 +27,8 @@ struct Printed<'a> {
     format: u32,
     #[serde(flatten)]
     status: &'a RunStatus,
+    state: RunState,
+    counts: Counts,
     #[serde(skip_serializing_if = "Option::is_none")]
     conclusion: Option<&'a Conclusion>,
 }
@@ -39,15 +45,16 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
 
 async fn watch(access: RunAccess, look: Look) -> Result<Exit, CliError> {
     let mut last = LastLine::default();
-    let Some(mut status) = to_the_end(&access, look, &mut last).await? else {
+    let Some(status) = to_the_end(&access, look, &mut last).await? else {
         return Ok(Exit::SUCCESS);
     };
-    let conclusion = match access {
-        RunAccess::Service(served) => of_service(&served).await?,
+    let summary = match access {
+        RunAccess::Service(served) => {
+            Summary::live(Cow::Owned(status)).concluded(Some(of_service(&served).await?))
+        }
         RunAccess::Starting(run) | RunAccess::Running(run, _) if status.verdict.is_some() => {
             let found = RunResults::in_directory(run.path().to_owned())?.with_plugins();
-            status.verdict = found.summary.verdict;
-            conclude(&found)?
+            summarize(&found, found.state(), &status)?
         }
         RunAccess::Starting(run)
         | RunAccess::Running(run, _)
@@ -58,9 +65,9 @@ async fn watch(access: RunAccess, look: Look) -> Result<Exit, CliError> {
         }
     };
     if !look.json {
-        print_status(&status, Some(&conclusion), look.color)?;
+        print_status(&summary, look.color)?;
     }
-    last.end(&conclusion)
+    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last.end(&conclusion))
 }
 
 async fn show_snapshot(
@@ -68,21 +75,22 @@ async fn show_snapshot(
     json: bool,
     color: ColorChoice,
 ) -> Result<Option<Conclusion>, CliError> {
-    let Snapshot { status, conclusion, remark } = snapshot(access, &notices()).await?;
-    show(&status, conclusion.as_ref(), json, color)?;
-    remark.into_iter().for_each(say);
-    Ok(conclusion)
-}
-
-fn show(
-    status: &RunStatus,
-    conclusion: Option<&Conclusion>,
-    json: bool,
-    color: ColorChoice,
-) -> Result<(), CliError> {
-    if !json {
-        return print_status(status, conclusion, color);
+    let (summary, step) = snapshot(access, &notices()).await?;
+    if json {
+        let printed = Printed {
+            format: EVENT_FORMAT,
+            status: &summary.status,
+            state: summary.state,
+            counts: summary.counts(),
+            conclusion: summary.conclusion.as_ref(),
+        };
+        print_text(&(serde_json::to_string(&printed).or_fail(Exit::ENVIRONMENT)? + "\n"))?;
+    } else {
+        print_status(&summary, color)?;
     }
-    let printed = Printed { format: EVENT_FORMAT, status, conclusion };
-    Ok(print_text(&(serde_json::to_string(&printed).or_fail(Exit::ENVIRONMENT)? + "\n"))?)
+    step.map(|step| format!("the run is {step}"))
+        .or_else(|| summary.remark())
+        .into_iter()
+        .for_each(say);
+    Ok(summary.conclusion)
 }

@@ -4,21 +4,20 @@ use std::path::Path;
 
 use multibeam_model::SpecState;
 use multibeam_model::spec_text::finds;
-use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::RunJson;
-use multibeam_results::status::end_status;
+use multibeam_results::summary::{RunState, Summary};
 use multibeam_runner::page::Written;
-use multibeam_runner::runs::conclusion::conclude;
 use multibeam_runner::runs::paste::{RunAt, command, rerun_words};
 use multibeam_runner::runs::read::RunResults;
+use multibeam_runner::runs::summarize::summarize;
 use multibeam_runner::{Conclusion, Outcome};
 use multibeam_view::failed::{Reason, Reported};
-use multibeam_view::summary;
+use multibeam_view::summary::text;
 
 use super::last_line::{LastLine, with_conclusion};
 use crate::error::{CliError, Exit};
-use crate::terminal::{Style, print_text, say, shown_path, warn};
+use crate::terminal::{print_text, say, shown_path};
 use crate::view::Look;
 
 /// A shorter part of a spec's name would not tell a person which spec is meant.
@@ -35,16 +34,13 @@ pub(crate) fn show(
     last: LastLine,
 ) -> Result<Exit, CliError> {
     let Outcome { status, summary, directory, page } = outcome;
-    let conclusion = outcome.conclusion()?;
-    if !look.json {
-        let end = end_status(summary, status);
-        print_text(&text(&end, summary, directory.path(), page, place, look.style()))?;
-    }
-    if status.verdict.is_none() {
-        let resume = command(&["run", "--resume", &summary.run], place);
-        say(format_args!("the run was stopped; continue with `{resume}`"));
-    }
-    last.end(&conclusion)
+    let summary =
+        if status.verdict.is_some() { summary.clone() } else { summary.clone().stopped() };
+    let state = status.verdict.map_or(RunState::Stopped, |_| RunState::of_files(&summary));
+    let found = RunResults { directory: directory.path().to_owned(), summary };
+    let summary = summarize(&found, state, status)?;
+    print(&summary, &found, page, place, look)?;
+    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last.end(&conclusion))
 }
 
 /// `run.json` as `--json` prints it: with the conclusion, if that says more than the verdict.
@@ -56,27 +52,28 @@ pub(crate) fn json(summary: String, conclusion: &Conclusion) -> Result<String, C
     } + "\n")
 }
 
-/// The summary of a run whose files are in `directory`, with what its reports say about failures, and where its page
-/// is.
-pub(crate) fn text(
-    status: &RunStatus,
-    found: &RunJson,
-    directory: &Path,
+/// Prints the summary of a run, with what its reports say about failures, and where its page is. With `--json`, only
+/// the remark on its state is printed, to standard error.
+pub(crate) fn print(
+    summary: &Summary<'_>,
+    found: &RunResults,
     written: &Written,
     place: RunAt<'_>,
-    style: Style,
-) -> String {
-    let reported = reported(found, directory, written, place);
-    let found = RunResults { directory: directory.to_owned(), summary: found.clone() };
-    let conclusion = conclude(&found).map_err(warn).ok();
-    summary::text(
-        status,
-        &reported,
-        written,
-        conclusion.as_ref(),
-        Some(&shown_path(&directory.to_string_lossy())),
-        style,
-    )
+    look: Look,
+) -> Result<(), CliError> {
+    if !look.json {
+        let reported = reported(&found.summary, &found.directory, written, place);
+        let directory = found.directory.to_string_lossy();
+        print_text(&text(
+            summary,
+            &reported,
+            written,
+            Some(&shown_path(&directory)),
+            look.style(),
+        ))?;
+    }
+    summary.remark().into_iter().for_each(say);
+    Ok(())
 }
 
 /// What the reports of a run say about its failures.

@@ -1,15 +1,15 @@
 //! Watching a run that another program runs.
 
 use multibeam_model::status::RunStatus;
+use multibeam_results::summary::Summary;
 use multibeam_rt::drain::Signals;
 use multibeam_runner::runs::access::{RunAccess, wait_while};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current;
 use multibeam_runner::services::served::Served;
-use multibeam_runner::{Conclusion, Notice, Notices, await_tries};
+use multibeam_runner::{Notice, Notices, await_tries};
 use multibeam_state::{Activity, Phase, Step, observe};
-use multibeam_view::layout::status_text;
-use multibeam_view::summary::findings;
+use multibeam_view::layout::snapshot;
 
 use super::follow::look_on;
 use super::last_line::LastLine;
@@ -130,16 +130,8 @@ async fn watch(served: &Served, look: Look, last: &mut LastLine) -> Result<RunSt
     look_on(multibeam_runner::watch(served.clone()), look, last).await
 }
 
-/// Prints a status for people, with its causes and warnings, and the conclusion if there is one yet.
-pub(crate) fn print_status(
-    status: &RunStatus,
-    conclusion: Option<&Conclusion>,
-    color: ColorChoice,
-) -> Result<(), CliError> {
-    let at = if status.verdict.is_some() { status.updated } else { now() };
-    let mut text = status_text(status, at, columns(), style(color));
-    text.extend(
-        conclusion.into_iter().flat_map(findings).map(|line| line.paint(style(color)) + "\n"),
-    );
-    Ok(print_text(&text)?)
+/// Prints a run for people, with its causes and warnings, and the conclusion if there is one yet.
+pub(crate) fn print_status(summary: &Summary<'_>, color: ColorChoice) -> Result<(), CliError> {
+    let at = if summary.state.is_under_way() { now() } else { summary.status.updated };
+    Ok(print_text(&snapshot(summary, at, columns(), style(color)))?)
 }

@@ -4,6 +4,7 @@
 //! It needs only a few escape sequences that every terminal knows, so there is no library: ratatui's inline
 //! viewport has a fixed height and brings about thirty crates, and crossterm would be used for six sequences.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::io::{self, Stdout, Write};
 use std::sync::Once;
@@ -13,8 +14,9 @@ use multibeam_files::Waiting;
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_results::summary::Summary;
 use multibeam_text::ci::as_text;
-use multibeam_view::layout::render;
+use multibeam_view::layout::draw;
 use multibeam_view::narrator::{Narrator, Note};
 
 use super::watch::{View, stopping};
@@ -184,7 +186,7 @@ impl<W: Write> LiveView<W> {
         let columns = usize::from(size.columns).saturating_sub(3).max(1);
         // One row stays free for lines above the block.
         let rows = usize::from(size.rows).saturating_sub(1).max(1);
-        let lines = render(status, now, columns, rows, self.style);
+        let lines = draw(&Summary::live(Cow::Borrowed(status)), now, columns, rows, self.style);
         self.draw(lines, size)
     }
 

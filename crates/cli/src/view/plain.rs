@@ -8,6 +8,7 @@ use multibeam_model::event::{Event, What};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_text::count;
 use multibeam_view::eta;
 use multibeam_view::narrator::{Narrator, Note, queued, tally};
 
@@ -68,7 +69,7 @@ impl<W: Write> PlainView<W> {
         self.last_lines.insert(id, at);
         let mut text = tally(target);
         if target.lost_attempts > 0 {
-            text += &format!(", {} lost", target.lost_attempts);
+            text += &format!(", {}", count(target.lost_attempts as usize, "lost attempt"));
         }
         if let Some(left) = eta::text(status, id.0 as usize..id.0 as usize + 1, at) {
             text += &format!(", {left} left");

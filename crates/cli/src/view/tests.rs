@@ -205,10 +205,10 @@ fn the_summary_groups_failures_by_spec() {
     assert_eq!(
         summary(&story.status(), Some("results/20260101-000000-ab12"), Style::PLAIN),
         "\
-target  verdict                   passed  failed  timed out  skipped  not run    time
-v1.36   failed                         2       1          1        0        0   1m00s
-v1.35   failed                         3       1          0        0        0   1m00s
-v1.34   incomplete (environment)       1       1          0        1        1   1m04s
+target  verdict                   passed  failed  skipped  not run    time
+v1.36   failed                         2       2        0        0   1m00s
+v1.35   failed                         3       1        0        0   1m00s
+v1.34   incomplete (environment)       1       1        1        1   1m04s
 
 not everything ran in v1.34: no usable cluster: c was not there
 
@@ -241,7 +241,7 @@ fn some_targets_are_named() {
     let text = summary(&story.status(), None, Style::PLAIN);
     assert!(text.contains("    fails in 2 of 3 targets: x, z\n"), "{text}");
     assert!(text.contains("x       running"), "{text}");
-    assert!(text.ends_with("unfinished, 3 targets in 0s\n"), "{text}");
+    assert!(text.ends_with("running, 3 targets in 0s\n"), "{text}");
 }
 
 /// A terminal that understands what the live view writes: what it shows, and what scrolled away.

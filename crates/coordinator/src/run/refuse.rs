@@ -71,8 +71,12 @@ impl ActiveRun {
         if !state.out.insert(cluster) {
             return;
         }
-        let name = self.cluster_name(cluster).to_owned();
-        self.warn_of_refusal(&format!("cluster {name}"), target, &reason);
+        let out = state.out.len();
+        // Without another cluster the target ends, and its cause has the reason.
+        if self.spec.targets.get(target.0 as usize).is_some_and(|spec| out < spec.clusters.len()) {
+            let name = self.cluster_name(cluster).to_owned();
+            self.warn_of_refusal(&format!("cluster {name}"), target, &reason);
+        }
         self.schedule(Input::ClusterRefused { target, cluster, reason }, now);
     }
 

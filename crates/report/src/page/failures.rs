@@ -9,10 +9,11 @@ use multibeam_compare::input::Outcome;
 use multibeam_compare::message::cut;
 use multibeam_compare::{Comparison, FailingSpec, Group, compare};
 use multibeam_pages::{Markup, PreEscaped, State, badge, card, code, facts, filter, html, visible};
+use multibeam_results::summary::Summary;
 
 use super::budget::Budget;
 use super::words::{clock, count, list, prose};
-use super::{id, is_incomplete};
+use super::{has_not_passed, id};
 use crate::causes::{Cause, Kind};
 use crate::input::Run;
 use crate::moments::moments;
@@ -34,11 +35,16 @@ const OPEN: usize = 2;
 const AROUND_NAME: usize = 120;
 
 /// `others` is the size of the other sections in bytes.
-pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup {
+pub(super) fn section(
+    run: &Run,
+    summary: &Summary<'_>,
+    causes: &[Cause<'_>],
+    others: usize,
+) -> Markup {
     let members = causes.iter().map(|cause| cause.members.len()).sum::<usize>();
     if members == 0 {
         return html! {
-            @if is_incomplete(run) { p { "No test failed, but the run did not pass. The next section says why." } }
+            @if has_not_passed(summary) { p { "No test failed, but the run did not pass. The next section says why." } }
             @else { p { "Everything that ran has passed or skipped itself." } }
             (retried(run))
         };
@@ -65,7 +71,7 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
         let about = about(run, cause, shown_message);
         budget.took(about.0.len());
         let content = html! { (about) div.failures { (shown(cause, &mut budget, shown_message)) } };
-        let heading = format!("{number}. {}", heading(cause));
+        let heading = format!("{number}. {}", heading(summary, cause));
         cards.push(card(&format!("cause-{number}"), state(cause.kind), &heading, &content));
     }
     if let Some(rest) = causes.get(MAX_CAUSES..).filter(|rest| !rest.is_empty()) {
@@ -74,7 +80,7 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
         cards.push(card("other-causes", State::Failed, &count(rest.len(), "more group"), &content));
     }
     html! {
-        (overview(causes))
+        (overview(summary, causes))
         (outages(run, causes))
         (filter("find", "Show only failures with", ".failure"))
         @for card in &cards { div data-group="" { (card) } }
@@ -86,14 +92,14 @@ pub(super) fn section(run: &Run, causes: &[Cause<'_>], others: usize) -> Markup 
 }
 
 /// The known causes, each with a link to its failures. They come first among the causes.
-pub(super) fn known(causes: &[Cause<'_>]) -> Markup {
+pub(super) fn known(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     let known = Vec::from_iter(
         causes.iter().take_while(|cause| cause.known.is_some()).take(LISTED).zip(1..),
     );
     html! {
         @if !known.is_empty() {
             ul.problems aria-label="Known causes" {
-                @for (cause, number) in known { li { a href={ "#cause-" (number) } { (visible(&heading(cause))) } } }
+                @for (cause, number) in known { li { a href={ "#cause-" (number) } { (visible(&heading(summary, cause))) } } }
             }
         }
     }
@@ -117,7 +123,7 @@ fn retried(run: &Run) -> Markup {
 }
 
 /// The causes in one sentence for each kind.
-fn overview(causes: &[Cause<'_>]) -> Markup {
+fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     let of = |kind| {
         causes
             .iter()
@@ -134,10 +140,11 @@ fn overview(causes: &[Cause<'_>]) -> Markup {
         _ if explained == failed => format!("{failures} with {known}. "),
         _ => format!("{failures}: {explained} with {known}, {} with none. ", failed - explained),
     };
+    let interrupted = format!("interrupted by {}", summary.interrupter());
     let words = [
         (Kind::OverTime, "took too long"),
         (Kind::Lost, "lost with a process, worker, or cluster"),
-        (Kind::Cancelled, "interrupted by the cancellation"),
+        (Kind::Cancelled, &interrupted),
     ];
     html! {
         p {
@@ -200,10 +207,10 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
 }
 
 /// The cause in a line.
-fn heading(cause: &Cause<'_>) -> String {
+fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
     let number = cause.members.len();
     let what = match (cause.kind, &cause.known) {
-        (Kind::Cancelled, _) => "Interrupted by the cancellation".to_owned(),
+        (Kind::Cancelled, _) => format!("Interrupted by {}", summary.interrupter()),
         (_, Some(known)) if known.proof.is_empty() => known.title.clone(),
         (_, Some(known)) => return format!("{} ({})", known.title, count(number, "spec")),
         (kind, None) => {

@@ -2,6 +2,7 @@
 
 use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
+use multibeam_results::summary::{Summary, TargetSummary};
 
 use super::words::{clock, count, prose};
 use crate::evidence::lost_text;
@@ -10,10 +11,12 @@ use crate::input::Run;
 /// How many lost attempts are listed for each target.
 const MAX_LOSSES: usize = 200;
 
-pub(super) fn section(run: &Run) -> Markup {
-    let targets = run.summary.targets.iter();
-    let parts: Vec<Markup> =
-        targets.map(|target| one(run, target)).filter(|part| !part.0.is_empty()).collect();
+pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
+    let targets = run.summary.targets.iter().zip(&summary.targets);
+    let parts: Vec<Markup> = targets
+        .map(|(target, own)| one(run, target, own))
+        .filter(|part| !part.0.is_empty())
+        .collect();
     html! {
         @for part in &parts { (part) }
         @for (target, read) in run.summary.targets.iter().zip(&run.targets) {
@@ -24,20 +27,19 @@ pub(super) fn section(run: &Run) -> Markup {
     }
 }
 
-fn one(run: &Run, target: &TargetJson) -> Markup {
+fn one(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
     // Until a target ends, its specs only wait.
-    let specs = target.specs.as_ref().filter(|_| target.verdict.is_some());
-    let not_run = specs.map_or(0, |specs| specs.not_run) as usize;
+    let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
     html! {
-        @if not_run > 0 || target.cause.is_some() {
+        @if not_run > 0 || summary.cause.is_some() {
             p {
                 strong { (visible(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
-                @if let Some(cause) = &target.cause { "Why: " (prose(cause)) "." }
+                @if let Some(cause) = &summary.cause { "Why: " (prose(&cause.to_string())) "." }
             }
         }
         @if !target.lost_attempts.is_empty() { (lost(run, target)) }
-        @for refused in &target.refused_workers {
+        @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
             p {
                 strong { (visible(&target.name)) ": " }
                 "worker " (visible(&refused.worker)) " on " (visible(&refused.cluster)) " was refused: "

@@ -18,7 +18,7 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
                 th.short scope="row" { (visible(&plugin.name)) }
                 td { (visible(&target.name)) }
                 td {
-                    @if let Some(verdict) = plugin.verdict { (badge(state(verdict), &verdict.to_string())) }
+                    @if let Some(verdict) = plugin.verdict { (badge(state(Some(verdict)), &verdict.to_string())) }
                     @else { (badge(State::Missing, "unfinished")) }
                 }
                 td.number { (plugin.passed) }

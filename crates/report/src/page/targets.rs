@@ -2,48 +2,35 @@
 
 use std::time::Duration;
 
-use multibeam_model::SpecState;
 use multibeam_pages::{Column, Markup, badge, html, short, table, visible};
 use multibeam_results::TargetJson;
 use multibeam_results::run_json::PlannedJson;
+use multibeam_results::summary::Summary;
+use multibeam_text::internal::capital;
 
 use super::state;
 use crate::input::Run;
 
-pub(super) fn section(run: &Run) -> Markup {
+pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
+    let shown = summary.counts().columns();
     let rows = html! {
-        @for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
-            @let count = |state| summary.specs.as_ref().and_then(|specs| specs.states.get(&state)).copied();
+        @for (index, (files, target)) in run.summary.targets.iter().zip(&run.targets).enumerate() {
             tr {
-                th.short scope="row" { (visible(&summary.name)) }
-                td { @if let Some(verdict) = summary.verdict { (badge(state(verdict), &verdict.to_string())) } }
-                td.number { (count(SpecState::Passed).unwrap_or_default()) }
-                td.number { (failed(summary)) }
-                td.number { (count(SpecState::Skipped).unwrap_or_default()) }
-                td { (visible(&labels(summary))) }
+                th.short scope="row" { (visible(&files.name)) }
+                td { (badge(state(summary.status.targets[index].verdict), &summary.outcome_of(index))) }
+                @for word in &shown { td.number { (summary.targets[index].counts.get(word)) } }
+                td { (visible(&labels(files))) }
                 td { (visible(target.version.as_deref().unwrap_or_default())) }
-                td { (visible(&suite(summary))) }
-                td { (planned(summary.planned)) }
+                td { (visible(&suite(files))) }
+                td { (planned(files.planned)) }
             }
         }
     };
-    let columns = [
-        Column::Text("Target"),
-        Column::Text("Verdict"),
-        Column::Number("Passed"),
-        Column::Number("Failed"),
-        Column::Number("Skipped"),
-        Column::Text("Labels"),
-        Column::Text("Kubernetes"),
-        Column::Text("Suite"),
-        Column::Text("Time"),
-    ];
-    table("Results by target", &columns, &rows)
-}
-
-fn failed(target: &TargetJson) -> u32 {
-    let states = target.specs.iter().flat_map(|specs| &specs.states);
-    states.filter(|(state, _)| state.is_failure()).map(|(_, number)| number).sum()
+    let titles = Vec::from_iter(shown.iter().map(|word| capital(word)));
+    let columns = (["Target", "Verdict"].map(Column::Text).into_iter())
+        .chain(titles.iter().map(|title| Column::Number(title)))
+        .chain(["Labels", "Kubernetes", "Suite", "Time"].map(Column::Text));
+    table("Results by target", &Vec::from_iter(columns), &rows)
 }
 
 fn labels(target: &TargetJson) -> String {

@@ -11,11 +11,10 @@ use std::path::{Path, PathBuf};
 use multibeam_reader::own::is_foreign;
 #[doc(hidden)]
 pub use multibeam_report::clusters::ByCluster;
-use multibeam_report::page::render;
-use multibeam_results::Conclusion;
+use multibeam_report::page::render_alone;
 use multibeam_results::layout::PAGE;
-use multibeam_results::triage::Triage;
 use multibeam_state::Owner;
+pub(crate) use own::failed_suite_nodes;
 pub use written::{KnownCause, Written};
 
 use crate::results::runs::checksums::{is_sealed, seal};
@@ -40,8 +39,7 @@ pub fn write(
     let (text, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
         Some(path) => {
             let (run, omissions) = others::input(path, notices)?;
-            let conclusion = Conclusion::new(&run.summary, Triage::default());
-            (render(&run, &[], &conclusion, &omissions, &run.by_cluster()), beside(path))
+            (render_alone(&run, &[], &omissions), beside(path))
         }
         None => {
             let found = RunResults::open(results, run)?;
@@ -66,7 +64,8 @@ pub(crate) fn finish(
     let path = directory.join(PAGE);
     let Some(found) = RunResults::of(directory) else { return Written::default() };
     let input = own::input(found.clone(), results, place).and_then(|input| {
-        write_file(&path, own::page(&input.0, &input.1, directory).as_bytes()).map(|()| input)
+        write_file(&path, own::page(&input.0, &input.1, directory, false).as_bytes())
+            .map(|()| input)
     });
     let is_sealed = is_sealed(directory);
     let written = match input {
@@ -114,9 +113,23 @@ pub fn written(found: &RunResults) -> Written {
 /// # Errors
 /// When its results cannot be read.
 pub fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, Error> {
+    text_of(directory, results, place, false)
+}
+
+/// Like [`text`]. `is_running`: whether the files have just come from the coordinator of the run.
+///
+/// # Errors
+/// The same.
+#[doc(hidden)]
+pub fn text_of(
+    directory: &Path,
+    results: &Path,
+    place: RunAt<'_>,
+    is_running: bool,
+) -> Result<String, Error> {
     let found = RunResults::in_directory(directory.to_owned())?;
     let (run, omissions) = own::input(found, results, place)?;
-    Ok(own::page(&run, &omissions, directory))
+    Ok(own::page(&run, &omissions, directory, is_running))
 }
 
 /// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.

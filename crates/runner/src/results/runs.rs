@@ -11,6 +11,7 @@ pub mod export;
 pub mod fetch;
 pub mod files;
 pub mod find;
+mod hidden_failures;
 pub mod list;
 pub mod log;
 pub mod past;
@@ -22,6 +23,8 @@ pub mod scrub;
 pub mod status;
 pub mod stop;
 pub mod stored;
+#[doc(hidden)]
+pub mod summarize;
 pub(crate) mod summary;
 pub mod timeline;
 #[doc(hidden)]

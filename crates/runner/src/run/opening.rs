@@ -13,7 +13,8 @@ use super::options::Options;
 use crate::results::runs::{expected, past};
 use crate::services::claim::Claim;
 use crate::setup::run_file::load::Loaded;
-use crate::support::error::Error;
+use crate::setup::suites::selection::Selection;
+use crate::support::error::{Error, ErrorKind};
 
 /// How far a run has come with its directory.
 #[derive(Debug, Default)]
@@ -60,6 +61,25 @@ impl Opening {
             Expected { notes: notes.and_then(|path| past::notes_text(path).ok()), ..record }
         });
         self.open(file.results_at(&run.location), &file.run.name, expected).await
+    }
+
+    /// Makes the directory of a run without a run file whose suite or cluster is not there to name its targets. A
+    /// mistake in its flags gets none.
+    pub(super) async fn open_blind(
+        &mut self,
+        run: &Run,
+        wanted: &Selection,
+        error: &Error,
+    ) -> Result<(), Error> {
+        let is_absent = error.kind() == ErrorKind::Environment || wanted.names_missing_files();
+        let results = run.location.results();
+        let last = expected::like_last(results, wanted.name.as_deref());
+        match last.filter(|_| is_absent && run.options.repeat.is_none()) {
+            Some(record) => {
+                self.open(results, &record.name.clone().unwrap_or_default(), Some(record)).await
+            }
+            None => Ok(()),
+        }
     }
 
     /// Ends a run that does not start, and gives its error back.

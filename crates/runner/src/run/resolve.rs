@@ -385,9 +385,12 @@ async fn load(
         };
         let file = loaded.as_ref().ok().or(unchecked.as_ref());
         let options = file.map_or(Ok(options.clone()), |file| options.or(&file.options))?;
-        let opened = match opening.zip(file) {
-            Some((opening, file)) => opening.open_for(run, &options, file).await,
-            None => Ok(()),
+        let opened = match (opening, file, &loaded) {
+            (Some(opening), Some(file), _) => opening.open_for(run, &options, file).await,
+            (Some(opening), None, Err(error)) if path.is_none() => {
+                opening.open_blind(run, wanted, error).await
+            }
+            _ => Ok(()),
         };
         let spec = file.filter(|_| loaded.is_ok() || run.target.is_none()).map(|file| &file.run);
         options.reports().map_or(Ok(()), |reports| reports.clear(spec))?;

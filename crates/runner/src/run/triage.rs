@@ -6,7 +6,7 @@ use std::sync::Arc;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
-use multibeam_results::problem::Kind;
+use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_results::{Conclusion, RunJson};
 use multibeam_state::{Owner, Step};
@@ -75,7 +75,23 @@ pub(super) async fn examine_results(
     if triage.problems.iter().any(|problem| problem.kind == Kind::Unexamined) {
         ended.status.verdict = None;
     }
-    stored::write(owner, &found.summary, triage)
+    let has_hidden_failures = triage.problems.iter().any(Problem::is_hidden_failure);
+    stored::write(owner, &found.summary, triage)?;
+    if has_hidden_failures { write_again(run, ended).await } else { Ok(()) }
+}
+
+/// Writes the reports again, with the failures that the examination has found.
+async fn write_again(run: &Resolved, ended: &mut Ended) -> Result<(), Error> {
+    let ledger = Stored::of(&ended.owner).await?;
+    let written = ledger.write(&ended.owner).await;
+    ledger.close().await;
+    let found = RunResults { directory: ended.owner.path().to_owned(), summary: written? };
+    if let Some(reports) = run.request.options.reports() {
+        ended.report_dir_filled = reports.fill(ended.owner.directory(), &found.summary);
+    }
+    ended.summary = found.with_plugins().summary;
+    ended.status.verdict = ended.summary.verdict;
+    Ok(())
 }
 
 async fn unchecked_skips(

@@ -15,12 +15,26 @@ use crate::support::error::{Error, ErrorKind};
 /// The mode of the hidden directory, which has the ledger and the output of suite processes.
 const PRIVATE: u32 = 0o700;
 
+/// The place of a new run. Its id sorts after those of the same second, because ids tell which run is the newest.
+pub(crate) fn next(results: &Path) -> RunDirectory {
+    let entries = fs::read_dir(results).into_iter().flatten().flatten();
+    let taken = Vec::from_iter(entries.filter_map(|entry| entry.file_name().into_string().ok()));
+    loop {
+        let id = multibeam_coordinator::new_run_id();
+        let (second, _) = id.rsplit_once('-').unwrap_or_default();
+        if !taken.iter().any(|other| other.starts_with(second) && *other >= id) {
+            return RunDirectory::new(results, &id);
+        }
+        std::thread::sleep(std::time::Duration::from_millis(1));
+    }
+}
+
 /// Makes the directory of a new run. Its name is the run's id. The run's own name is saved for lists.
 ///
 /// # Errors
 /// When it cannot be made. Nothing of it is left then.
 pub(crate) fn create(results: &Path, name: &str) -> Result<Owner, Error> {
-    let directory = RunDirectory::new(results, &multibeam_coordinator::new_run_id());
+    let directory = next(results);
     let made = Owner::create(&directory)
         .and_then(|owner| fs::write(directory.title(), name).map(|()| owner));
     made.map_err(|error| {

@@ -29,7 +29,8 @@ pub struct Summary {
 
 /// Gives the things of one part their names in the merged run. Most jobs have the same name for their cluster.
 struct Names {
-    before: String,
+    /// The directory of the target, if there are several.
+    before: Option<String>,
     after: String,
     sessions: u32,
     target: usize,
@@ -107,11 +108,7 @@ impl Summary {
         for part in used {
             let Ok((run, own)) = &part.summary else { continue };
             let names = Names {
-                before: if self.has_several_targets {
-                    format!("{}-", target.dir)
-                } else {
-                    String::new()
-                },
+                before: self.has_several_targets.then(|| target.dir.clone()),
                 after: part
                     .shard
                     .map(|shard| format!("-shard-{}", shard.number()))
@@ -285,7 +282,14 @@ fn add_up(sum: &mut TargetJson, mut own: TargetJson, names: &Names) {
 
 impl Names {
     fn cluster(&self, name: &str) -> String {
-        format!("{}{name}{}", self.before, self.after)
+        // The cluster of a cell is often named after it.
+        match self.before.as_deref().filter(|target| *target != name) {
+            Some(target) if target.ends_with(&format!("-{name}")) => {
+                format!("{target}{}", self.after)
+            }
+            Some(target) => format!("{target}-{name}{}", self.after),
+            None => format!("{name}{}", self.after),
+        }
     }
 
     /// A name such as `s0p3`.

@@ -1,5 +1,6 @@
 //! Carries out `sonobuoy status`: shows the current run as the table or the JSON that scripts expect of Sonobuoy.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
@@ -10,6 +11,7 @@ use multibeam_model::status::RunStatus;
 use multibeam_results::export::sonobuoy::Item;
 use multibeam_results::plugins::{GLOBAL, State};
 use multibeam_results::status::status_of;
+use multibeam_results::summary::Summary;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::{Error, ErrorKind};
 use multibeam_text::clean;
@@ -87,7 +89,9 @@ async fn under_way(run: &Run) -> Vec<Plugin> {
         let summary = RunResults::of(run.directory.path())?.summary;
         summary.targets.iter().any(|target| target.suite.is_some()).then(|| status_of(&summary))
     };
-    let mut rows = Vec::from_iter(run.status().await.or_else(written).as_ref().and_then(e2e));
+    let status = run.status().await.or_else(written);
+    let mut rows =
+        Vec::from_iter(status.and_then(|status| e2e(&Summary::live(Cow::Owned(status)))));
     for (_, plugin) in run.plugins() {
         let status = if plugin.state == State::Ended { COMPLETE } else { RUNNING };
         let nodes = plugin.pods.iter().map(|pod| pod.node.as_str());
@@ -102,22 +106,24 @@ async fn under_way(run: &Run) -> Vec<Plugin> {
 }
 
 /// The row of the plugin e2e, with the progress of the suite.
-fn e2e(status: &RunStatus) -> Option<Plugin> {
-    let target = status.targets.first()?;
-    let failures = Vec::from_iter(target.failures.iter().map(|failure| failure.spec.clone()));
-    let (total, done) = (target.selected as usize, target.done as usize);
+fn e2e(summary: &Summary<'_>) -> Option<Plugin> {
+    let target = summary.status.targets.first()?;
     Some(Plugin {
         plugin: "e2e".to_owned(),
         node: GLOBAL.to_owned(),
         status: if target.verdict.is_some() { COMPLETE } else { RUNNING },
-        progress: Some(Progress::new(total, done, failures)),
+        progress: Some(Progress::new(summary)),
         ..Plugin::default()
     })
 }
 
 impl Progress {
-    fn new(total: usize, done: usize, failures: Vec<String>) -> Self {
-        let completed = done.saturating_sub(failures.len());
+    /// The progress of the first target.
+    fn new(summary: &Summary<'_>) -> Self {
+        let counts = summary.targets[0].counts;
+        let failures = summary.failures(0).map(|failure| failure.spec.clone()).collect();
+        let completed = counts.finished().saturating_sub(counts.failed.saturating_add(counts.lost));
+        let (total, completed) = (counts.selected() as usize, completed as usize);
         Self { name: "e2e", node: GLOBAL, msg: "", total, completed, failures }
     }
 
@@ -131,6 +137,7 @@ impl Progress {
 fn ended(found: &RunResults) -> Result<Status, Error> {
     let (path, name) = archive(found)?;
     let summaries = Summaries::read(&path)?;
+    let summary = Summary::stored(&found.summary, found.state(), &RunStatus::default());
     let mut plugins = Vec::new();
     for plugin in summaries.plugins()? {
         let results = summaries.results(&plugin)?;
@@ -148,12 +155,8 @@ fn ended(found: &RunResults) -> Result<Status, Error> {
             status: COMPLETE,
             result_status: item.status.clone(),
             result_counts: Some(item.counts()),
-            progress: target.and_then(|target| {
-                let specs = target.specs.as_ref()?;
-                let failures = target.failures.iter().map(|failure| failure.spec.clone()).collect();
-                let done = specs.selected.saturating_sub(specs.not_run);
-                Some(Progress::new(specs.selected as usize, done as usize, failures))
-            }),
+            progress:
+                target.filter(|target| target.specs.is_some()).map(|_| Progress::new(&summary)),
         }));
     }
     let (sha256, size) =

@@ -1,19 +1,22 @@
 //! The table in the live view: a line of progress for each target, and their clusters where there is room.
 
+use std::ops::Range;
+
 use multibeam_model::event::Phase;
 use multibeam_model::ids::ClusterId;
-use multibeam_model::outcome::{SpecState, Verdict};
+use multibeam_model::outcome::Verdict;
 use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short;
+use multibeam_results::summary::{RunState, Summary};
 use multibeam_text::{clean, pad, width as width_of};
 
 use super::words::{and_more, silent};
 use crate::apart::fit_apart;
+pub use crate::compat::{state, time};
 use crate::eta;
 use crate::narrator::{cluster_name, target_name, verdict_role};
 use crate::style::{Line, Role};
-use crate::time::between;
 
 /// Columns of a progress bar.
 const BAR: std::ops::RangeInclusive<usize> = 8..=24;
@@ -34,6 +37,7 @@ struct Row {
     part: f64,
     count: String,
     failed: String,
+    interrupted: String,
     lost: String,
     time: String,
     ended: bool,
@@ -47,6 +51,7 @@ struct Columns {
     bar: usize,
     count: usize,
     failed: usize,
+    interrupted: usize,
     lost: usize,
     time: usize,
 }
@@ -60,10 +65,11 @@ pub(super) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    pub(super) fn new(status: &'a RunStatus, now: Timestamp, width: usize) -> Self {
+    pub(super) fn new(summary: &'a Summary<'_>, now: Timestamp, width: usize) -> Self {
+        let status = &*summary.status;
         let words = width >= WORDS_FROM;
         let mut rows: Vec<Row> =
-            (0..status.targets.len()).map(|index| Row::new(status, index, now, words)).collect();
+            (0..status.targets.len()).map(|index| Row::new(summary, index, now, words)).collect();
         let columns = Columns::for_rows(&rows, width);
         let names: Vec<String> = rows.iter().map(|row| row.name.clone()).collect();
         for (row, name) in rows.iter_mut().zip(fit_apart(&names, columns.name)) {
@@ -128,6 +134,7 @@ impl<'a> Table<'a> {
         for (role, text, width) in [
             (Role::Plain, &row.count, columns.count),
             (Role::Bad, &row.failed, columns.failed),
+            (Role::Warn, &row.interrupted, columns.interrupted),
             (Role::Warn, &row.lost, columns.lost),
             (Role::Plain, &row.time, columns.time),
         ] {
@@ -146,16 +153,10 @@ fn blanks(column: usize, text: &str) -> String {
 }
 
 impl Row {
-    fn new(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> Self {
-        let target = &status.targets[index];
-        // Specs that were interrupted by a cancel are not failures.
-        let failed = |state: &SpecState| state.is_failure() && *state != SpecState::Interrupted;
-        let states = target.states.iter().filter(|(state, _)| failed(state));
-        let specs: u32 = states.map(|(_, number)| number).sum();
+    fn new(summary: &Summary<'_>, index: usize, now: Timestamp, words: bool) -> Self {
+        let (target, counts) = (&summary.status.targets[index], summary.targets[index].counts);
         // A failed suite node is not a spec, but it must show.
-        let mut nodes = target.failures.iter().filter(|failure| failure.attempt.is_none());
-        let node = nodes.any(|failure| failed(&failure.state));
-        let failed = specs.max(node.into());
+        let has_failure = summary.failures(index).any(|of| of.attempt.is_none() && !of.lost);
         let number = |number: u32, word: &str, sign: &str| match number {
             0 => String::new(),
             n if words => format!("{n} {word}"),
@@ -163,19 +164,25 @@ impl Row {
         };
         Self {
             name: clean(&target.name),
-            state: state(status, index),
-            part: match target.selected {
+            state: state_of(summary, index),
+            part: match counts.selected() {
                 0 => 0.0,
-                all => f64::from(target.done.min(all)) / f64::from(all),
+                all => f64::from(counts.finished()) / f64::from(all),
             },
             count: if target.prepared {
-                format!("{}/{}", target.done, target.selected)
+                format!("{}/{}", counts.finished(), counts.selected())
             } else {
                 String::new()
             },
-            failed: number(failed, "failed", "✗"),
-            lost: number(target.lost_attempts, "lost", "↻"),
-            time: time(status, index, now, words),
+            failed: number(counts.failed.max(has_failure.into()), "failed", "✗"),
+            interrupted: number(counts.interrupted, "interrupted", "!"),
+            lost: number(
+                target.lost_attempts,
+                if target.lost_attempts == 1 { "lost attempt" } else { "lost attempts" },
+                "↻",
+            ),
+            // The header has the time left.
+            time: target.ended.map(|_| time_of(summary, index, now, words)).unwrap_or_default(),
             ended: target.verdict.is_some(),
         }
     }
@@ -198,6 +205,7 @@ impl Columns {
         columns.name += more;
         left -= more;
         columns.state = grant(&mut left, widest(|row| &row.state.1));
+        columns.interrupted = grant(&mut left, widest(|row| &row.interrupted));
         columns.lost = grant(&mut left, widest(|row| &row.lost));
         let more = (name - columns.name).min(left);
         columns.name += more;
@@ -219,20 +227,24 @@ fn grant(left: &mut usize, wish: usize) -> usize {
 }
 
 /// How long a target took, or still takes.
-pub fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
-    let target = &status.targets[index];
-    match target.ended {
-        _ if !target.prepared => String::new(),
-        Some(ended) => {
-            let took = short(between(target.prepared_at, ended));
-            if words { format!("in {took}") } else { took }
+#[doc(hidden)]
+#[must_use]
+pub fn time_of(summary: &Summary<'_>, index: usize, now: Timestamp, words: bool) -> String {
+    let target = &summary.status.targets[index];
+    match target.ended.and(summary.targets[index].took).map(short) {
+        Some(took) if words => format!("in {took}"),
+        Some(took) => took,
+        None if target.prepared && target.verdict.is_none() && summary.state.is_under_way() => {
+            time_left(&summary.status, index..index + 1, now) + if words { " left" } else { "" }
         }
-        None => {
-            let left = eta::remaining(status, index, now);
-            let left = left.map_or_else(|| "–".to_owned(), short);
-            if words { format!("{left} left") } else { left }
-        }
+        None => String::new(),
     }
+}
+
+/// The time that some targets still take, in few columns.
+pub(super) fn time_left(status: &RunStatus, targets: Range<usize>, now: Timestamp) -> String {
+    let left = eta::text(status, targets, now);
+    left.as_deref().map_or("–", |left| left.trim_start_matches("about ")).to_owned()
 }
 
 fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionStatus> {
@@ -241,8 +253,10 @@ fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionS
 }
 
 /// The state of a target, from the phases of its clusters.
-pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
-    let target = &status.targets[index];
+#[doc(hidden)]
+#[must_use]
+pub fn state_of(summary: &Summary<'_>, index: usize) -> (Role, String) {
+    let (status, target) = (&*summary.status, &summary.status.targets[index]);
     if let Some(verdict) = target.verdict {
         let text = match verdict {
             Verdict::Environment => "environment".to_owned(),
@@ -250,8 +264,8 @@ pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
         };
         return (verdict_role(verdict), text);
     }
-    if status.queued.is_some() {
-        return (Role::Dim, "queued".to_owned());
+    if !matches!(summary.state, RunState::Running | RunState::Cancelling) {
+        return (Role::Dim, summary.outcome_of(index));
     }
     if !target.prepared {
         return (Role::Dim, "preparing".to_owned());

@@ -21,13 +21,13 @@ fn a_wide_terminal_shows_clusters_and_running_specs() {
         &plain(&busy(), 245.0, 100, 29),
         "
 nightly  20260101-000000-ab12                                             4m05s elapsed, 10m57s left
-  v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402             9m23s left
+  v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
     a1  parallel, 1 of 4 running
     a2  parallel, 1 of 4 running
-  v1.35 / cilium  parallel+serial  ━━━━━━━━━━━━━━──────────  241/400  1 failed   4m18s left
+  v1.35 / cilium  parallel+serial  ━━━━━━━━━━━━━━──────────  241/400  1 failed
     b1  parallel, 0 of 4 running
     b2  serial, 0 of 4 running
-  v1.34 / calico  parallel         ────────────────────────   12/398            10m57s left
+  v1.34 / calico  parallel         ────────────────────────   12/398
     c1  parallel, 0 of 4 running
     c2  parallel, 0 of 4 running
 running: 2
@@ -43,9 +43,9 @@ fn a_common_terminal() {
         &plain(&busy(), 245.0, 79, 23),
         "
 nightly  20260101-000000-ab12                        4m05s elapsed, 10m57s left
-  v1.36 / cilium  parallel         ━━━━────────  160/402             9m23s left
-  v1.35 / cilium  parallel+serial  ━━━━━━━─────  241/400  1 failed   4m18s left
-  v1.34 / calico  parallel         ────────────   12/398            10m57s left
+  v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
+  v1.35 / cilium  parallel+serial  ━━━━━━━━━━━━━━──────────  241/400  1 failed
+  v1.34 / calico  parallel         ────────────────────────   12/398
 running: 2
    3m05s  a1  [sig-apps] StatefulSet Ba…of template modifications [Conformance]
      45s  a2  [sig-network] DNS should provide DNS for services [Conformance]
@@ -59,9 +59,9 @@ fn forty_columns() {
         &plain(&busy(), 245.0, 39, 23),
         "
 nightly      4m05s elapsed, 10m57s left
-  v1.36 / cilium  160/402       9m23s
-  v1.35 / cilium  241/400  ✗1   4m18s
-  v1.34 / calico   12/398      10m57s
+  v1.36 / cilium  ━━━─────  160/402
+  v1.35 / cilium  ━━━━────  241/400  ✗1
+  v1.34 / calico  ────────   12/398
 running: 2
    3m05s  [sig-apps]…ions [Conformance]
      45s  [sig-netwo…ices [Conformance]
@@ -75,9 +75,9 @@ fn ten_rows() {
         &plain(&busy(), 245.0, 79, 9),
         "
 nightly  20260101-000000-ab12                        4m05s elapsed, 10m57s left
-  v1.36 / cilium  parallel         ━━━━────────  160/402             9m23s left
-  v1.35 / cilium  parallel+serial  ━━━━━━━─────  241/400  1 failed   4m18s left
-  v1.34 / calico  parallel         ────────────   12/398            10m57s left
+  v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
+  v1.35 / cilium  parallel+serial  ━━━━━━━━━━━━━━──────────  241/400  1 failed
+  v1.34 / calico  parallel         ────────────────────────   12/398
 running: 2
    3m05s  a1  [sig-apps] StatefulSet Ba…of template modifications [Conformance]
 ",
@@ -270,7 +270,7 @@ fn time_goes_on_after_a_takeover_and_anew_after_a_resume() {
     // One that nobody serves: its summary says no more.
     let status = RunStatus { updated: Timestamp::default(), ..story.status() };
     let text = status_text(&status, at(60.0), 79, Style::PLAIN);
-    assert!(text.lines().next().unwrap().ends_with("  not running"), "{text}");
+    assert!(text.lines().next().unwrap().ends_with("  unknown"), "{text}");
 }
 
 #[test]
@@ -348,7 +348,7 @@ fn what_a_cancel_interrupts_is_no_failure() {
     story.prepared(0, 10, 0, 600).session(1, 0, 0, 2).pass(1, 3);
     story.done(1, "was cut short", SpecState::Interrupted, "interrupted by the user");
     let text = render(&story.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
-    assert!(text.contains("4/10") && !text.contains("failed"), "{text}");
+    assert!(text.contains("3/10  1 interrupted") && !text.contains("failed"), "{text}");
     story.done(1, "is broken", SpecState::Panicked, "no");
     let text = render(&story.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
     assert!(text.contains("1 failed"), "{text}");

@@ -1,18 +1,19 @@
 //! The web page of one run: its targets, its failures, and the specs that run now.
 
-use std::collections::BTreeMap;
-
-use multibeam_model::status::{Failure, RunStatus, TargetStatus};
+use multibeam_model::status::{Failure, RunStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{
     Column, Markup, State, card, html, log, shares, short, table, verdict, visible,
 };
+use multibeam_results::Conclusion;
 use multibeam_results::layout::{JUNIT, LOG};
+use multibeam_results::summary::{RunState, Summary};
+use multibeam_text::internal::{capital, sentence};
 use multibeam_text::{count, fit};
-use multibeam_view::failures::cut_short;
 use multibeam_view::layout::{self, running, target};
 use multibeam_view::narrator::{cluster_name, since_resumed};
-use multibeam_view::{Style, between, eta, summary};
+use multibeam_view::summary::{cause_lines, warning_lines};
+use multibeam_view::{Style, between, eta};
 
 use super::document::NAME_WIDTH;
 use super::{Addresses, Document, states};
@@ -23,22 +24,19 @@ pub(super) const MAX_ROWS: usize = 100;
 /// How much of a failure's message is shown.
 const MESSAGE_BYTES: usize = 4 << 10;
 
-/// The page of a run. `is_under_way` is false when it has ended, or its program is gone.
-pub(crate) fn document(
-    status: &RunStatus,
-    is_under_way: bool,
-    now: Timestamp,
-    addresses: &Addresses,
-) -> Document {
-    let shown = Shown { status, is_under_way, now, addresses };
-    let sum = |of: fn(&TargetStatus) -> u32| status.targets.iter().map(of).sum::<u32>();
+/// The page of a run.
+pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, addresses: &Addresses) -> Document {
+    let (status, counts) = (&*summary.status, summary.counts());
+    let is_under_way = summary.state.is_under_way() && status.verdict.is_none();
+    let shown = Shown { summary, status, is_under_way, now, addresses };
     let targets =
         html! { div.targets { @for index in 0..status.targets.len() { (shown.target(index)) } } };
     Document {
         heading: format!("{} {}", status.name, status.run).trim().to_owned(),
-        news: match status.verdict {
-            Some(verdict) => verdict.to_string(),
-            None => format!("{}/{}", sum(|target| target.done), sum(|target| target.selected)),
+        news: if is_under_way {
+            format!("{}/{}", counts.finished(), counts.selected())
+        } else {
+            summary.outcome()
         },
         introduction: shown.introduction(),
         sections: vec![
@@ -46,12 +44,14 @@ pub(crate) fn document(
             ("failures", "Failures", shown.failures()),
             ("running", "Running now", shown.running()),
         ],
-        is_settled: status.verdict.is_some(),
+        is_settled: summary.verdict.is_some(),
     }
 }
 
 struct Shown<'a> {
+    summary: &'a Summary<'a>,
     status: &'a RunStatus,
+    /// Whether specs or plugins may still run.
     is_under_way: bool,
     now: Timestamp,
     addresses: &'a Addresses,
@@ -60,10 +60,15 @@ struct Shown<'a> {
 impl Shown<'_> {
     fn introduction(&self) -> Markup {
         let (status, run) = (self.status, &self.status.run);
-        let mut notes = layout::trouble(status, self.now);
-        summary::causes(status, &mut notes);
-        summary::warnings(status, &mut notes);
-        let notes = notes.iter().map(|line| line.paint(Style::PLAIN));
+        let notes = [
+            layout::trouble(status, self.now),
+            cause_lines(self.summary),
+            warning_lines(self.summary),
+        ];
+        let sections = self.summary.conclusion.iter().flat_map(Conclusion::sections);
+        let notes = (self.summary.remark().as_deref().map(sentence).into_iter())
+            .chain(notes.iter().flatten().map(|line| line.paint(Style::PLAIN)))
+            .chain(sections.flat_map(|section| section.remarks));
         html! {
             (self.state())
             div { @for note in notes.filter(|note| !note.is_empty()) { p.cut { (visible(&note)) } } }
@@ -80,51 +85,49 @@ impl Shown<'_> {
     }
 
     fn state(&self) -> Markup {
-        let status = self.status;
-        let since = |end| short(between(status.started, end)) + since_resumed(status);
-        let (state, text) = match status.verdict {
-            Some(end) => {
-                (states::of_verdict(end), format!("Ended after {}: {end}", since(status.updated)))
-            }
-            None if !self.is_under_way => (
-                State::Interrupted,
-                format!("Not running. To resume it: multibeam run --resume {}", status.run),
-            ),
-            None if status.cancelling => (State::Interrupted, "Cancelling".to_owned()),
-            None if status.queued.is_some() => {
-                (State::Running, format!("Queued for {}", since(self.now)))
-            }
-            None => {
+        let (summary, status) = (self.summary, self.status);
+        let after = |time| format!("{}{}", short(time), since_resumed(status));
+        let elapsed = after(between(status.started, self.now));
+        let more = match summary.state {
+            RunState::Queued => format!(" for {elapsed}"),
+            RunState::Running => {
                 let left = eta::text(status, 0..status.targets.len(), self.now);
-                let left = left.map(|left| format!(", {left} left"));
-                (
-                    State::Running,
-                    format!("Running for {}{}", since(self.now), left.unwrap_or_default()),
+                format!(
+                    " for {elapsed}{}",
+                    left.map(|left| format!(", {left} left")).unwrap_or_default()
                 )
             }
+            _ => {
+                let took = summary.verdict.and(summary.took());
+                took.map(|took| format!(" after {}", after(took))).unwrap_or_default()
+            }
         };
-        verdict(state, &text)
+        let text = format!("{}{more}{}", capital(&summary.outcome()), summary.caveat());
+        verdict(states::of_outcome(summary.verdict, summary.state), &text)
     }
 
     fn target(&self, index: usize) -> Markup {
         let (status, target) = (self.status, &self.status.targets[index]);
-        let mut parts = BTreeMap::from([(
-            State::Missing,
-            target.selected.saturating_sub(target.done) as usize,
-        )]);
-        for (state, number) in &target.states {
-            *parts.entry(states::of_spec(*state)).or_default() += *number as usize;
-        }
+        let counts = self.summary.targets[index].counts;
+        let parts = [
+            (State::Passed, counts.passed),
+            (State::Failed, counts.failed),
+            (State::Skipped, counts.skipped.saturating_add(counts.pending)),
+            (State::Lost, counts.lost),
+            (State::Interrupted, counts.interrupted),
+            (State::Missing, counts.not_run),
+        ];
         let is_open = self.is_under_way && target.verdict.is_none();
-        let mut facts = Vec::new();
-        if is_open || target.verdict.is_some() {
-            facts.extend([
-                target::state(status, index).1,
-                target::time(status, index, self.now, true),
-            ]);
-        }
+        let mut facts = vec![target::state_of(self.summary, index).1];
+        // The introduction has the time left of a single target.
         facts.extend(
-            target.prepared.then(|| format!("{} of {} specs", target.done, target.selected)),
+            (!is_open || status.targets.len() > 1)
+                .then(|| target::time_of(self.summary, index, self.now, true)),
+        );
+        facts.extend(
+            target
+                .prepared
+                .then(|| format!("{} of {} specs", counts.finished(), counts.selected())),
         );
         facts.extend(
             (target.lost_attempts > 0)
@@ -133,7 +136,7 @@ impl Shown<'_> {
         facts.retain(|fact| !fact.is_empty());
         let content = html! {
             p { (facts.join(" · ")) }
-            (shares(&Vec::from_iter(parts)))
+            (shares(&parts.map(|(state, number)| (state, number as usize))))
             ul {
                 @for cluster in target.clusters.iter().filter(|_| is_open) {
                     @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
@@ -146,7 +149,7 @@ impl Shown<'_> {
                 }
             }
         };
-        let state = target.verdict.map_or(State::Running, states::of_verdict);
+        let state = states::of_outcome(target.verdict, self.summary.state);
         card(&format!("target-{index}"), state, &target.name, &content)
     }
 
@@ -156,9 +159,11 @@ impl Shown<'_> {
             let command = format!("multibeam results {}", visible(&status.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
+        // Before a stop, only a time limit interrupts a spec.
+        let is_running = self.summary.state == RunState::Running;
         let all = html! {
             @for (index, target) in status.targets.iter().enumerate() {
-                @let failures = Vec::from_iter(target.failures.iter().filter(|failure| !cut_short(status, failure)));
+                @let failures = Vec::from_iter(target.failures.iter().filter(|failure| is_running || !self.summary.is_interrupted(index, failure)));
                 @for (number, failure) in failures.iter().enumerate().rev().take(MAX_ROWS) {
                     (self.failure(index, number, failure))
                 }

@@ -2,6 +2,7 @@
 
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_pages::State;
+use multibeam_results::summary::RunState;
 
 /// The look of a verdict.
 pub fn of_verdict(verdict: Verdict) -> State {
@@ -22,5 +23,15 @@ pub fn of_spec(state: SpecState) -> State {
         SpecState::Failed | SpecState::Panicked | SpecState::Aborted | SpecState::TimedOut => {
             State::Failed
         }
+    }
+}
+
+/// The look of a verdict, or else of the state of its run.
+pub(super) fn of_outcome(verdict: Option<Verdict>, state: RunState) -> State {
+    match verdict {
+        Some(verdict) => of_verdict(verdict),
+        None if state == RunState::Cancelling || state.is_resumable() => State::Interrupted,
+        None if state.is_under_way() => State::Running,
+        None => State::Missing,
     }
 }

@@ -1,12 +1,19 @@
+use std::borrow::Cow;
+
 use multibeam_model::outcome::SpecState;
-use multibeam_view::fixture::{at, busy};
+use multibeam_results::summary::{RunState, Summary};
+use multibeam_view::fixture::{Story, at, busy};
 
 use super::log::{MAX_SPECS, Tail, Wanted};
 use super::{Addresses, run, runs};
 
+fn live(story: &Story) -> Summary<'static> {
+    Summary::live(Cow::Owned(story.status()))
+}
+
 #[test]
 fn a_run_shows_its_progress_and_the_oldest_spec_first() {
-    let parts = run::document(&busy().status(), true, at(240.0), &Addresses::default()).parts();
+    let parts = run::document(&live(&busy()), at(240.0), &Addresses::default()).parts();
     assert!(parts["title"].starts_with("413/1200"), "{}", parts["title"]);
     assert!(parts["introduction"].contains("Running for 4m00s, about 11m02s left"));
     assert!(parts["targets"].contains("160 of 402 specs"));
@@ -17,7 +24,9 @@ fn a_run_shows_its_progress_and_the_oldest_spec_first() {
 
 #[test]
 fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
-    let parts = run::document(&busy().status(), false, at(240.0), &Addresses::default()).parts();
+    let resume = Some("multibeam run --resume".to_owned());
+    let died = Summary { state: RunState::Died, resume, ..live(&busy()) };
+    let parts = run::document(&died, at(240.0), &Addresses::default()).parts();
     assert!(
         parts["introduction"].contains("--resume") && !parts["introduction"].contains("/cancel")
     );
@@ -26,7 +35,8 @@ fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
 
 #[test]
 fn without_results_nobody_knows_whether_something_failed() {
-    let parts = run::document(&Default::default(), false, at(0.0), &Addresses::default()).parts();
+    let died = Summary::without_results(RunState::Died, Default::default());
+    let parts = run::document(&died, at(0.0), &Addresses::default()).parts();
     assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
 }
 
@@ -36,7 +46,7 @@ fn only_the_newest_failures_are_shown() {
     for number in 0..run::MAX_ROWS + 2 {
         story.done(1, &format!("spec {number}."), SpecState::Failed, "no");
     }
-    let parts = run::document(&story.status(), true, at(240.0), &Addresses::default()).parts();
+    let parts = run::document(&live(&story), at(240.0), &Addresses::default()).parts();
     assert!(parts["failures"].contains("spec 2.") && !parts["failures"].contains("spec 1."));
     assert!(parts["failures"].contains("2 earlier failures in v1.36"));
 }
@@ -61,11 +71,7 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
 
 #[test]
 fn the_list_of_runs_has_their_failures_progress_and_duration() {
-    let status = busy().status();
-    let activity = Some("running");
-    let listed =
-        runs::Listed { run: "r", name: "n", activity, verdict: None, status: Some(&status) };
-    let parts = runs::document(&[listed], at(240.0), &Addresses::default()).parts();
+    let parts = runs::document(&[live(&busy())], at(240.0), &Addresses::default()).parts();
     for cell in ["\"number failed\">", ">413 of 1200<", ">4m00s<"] {
         assert!(parts["open"].contains(cell), "{cell}: {}", parts["open"]);
     }

@@ -434,6 +434,12 @@ fn a_second_run_on_a_cluster_is_refused_with_the_holders_name() {
     let (done, results) = run(&second, small(5).target_json(target("one", &[&a])));
     let done = done.expect(4);
     assert_says(&done, &["lab-a", &first.results().run(), "in use by"]);
+    assert_eq!(
+        format!("{}{}", done.stdout, done.stderr).matches("in use by").count(),
+        1,
+        "{done:?}"
+    );
+    assert_eq!(results.read("index.html").matches("in use by").count(), 1);
     assert_eq!(results.target("one")["verdict"], "environment");
     assert!(second.trace("lab-a").is_empty(), "a spec has run");
     assert!(a.holder().unwrap().contains(&first.results().run()), "the first lost its lock");

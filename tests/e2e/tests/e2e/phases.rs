@@ -25,11 +25,14 @@ struct Row {
     verdict: Option<&'static str>,
     /// The exit status of the run after `stop` or `cancel`.
     ended: i32,
-    /// What `runs` says after `stop`, and after `cancel`; empty if the run is gone.
+    /// What `runs` says after `stop`, and after `cancel`.
     listed: [&'static str; 2],
     /// The exit status of a resume that has something to do.
     resumed: i32,
 }
+
+/// What `runs` says of a run that has only its record.
+const NOT_STARTED: &str = "not started";
 
 const USUAL: Row = Row {
     phase: "",
@@ -46,7 +49,7 @@ macro_rules! table {
 }
 
 table! {
-    starting: Row { phase: "starting", alive: [0, 4, 4, 4, 3].map(Some), listed: [""; 2], resumed: 3, ..USUAL },
+    starting: Row { phase: "starting", alive: [0, 4, 4, 4, 3].map(Some), listed: [NOT_STARTED; 2], resumed: 3, ..USUAL },
     resuming: Row { phase: "resuming", alive: [0, 4, 4, 4, 4].map(Some), verdict: Some("incomplete"), ..USUAL },
     running: Row { phase: "running", ..USUAL },
     reports: Row { phase: "reports", alive: [Some(0), Some(0), None, Some(0), None], verdict: Some("passed"), ended: 0, ..TOO_LATE },
@@ -66,6 +69,11 @@ impl Row {
                 held.unblock();
             }
             let _ = run.wait().expect(self.ended);
+            // All readers agree that it can be resumed, also if its suite had ended.
+            if listed == "left" && self.phase != "resuming" {
+                let page = held.suite.read(&format!("results/{}/index.html", held.id));
+                assert!(page.contains("(stopped)</span>") && page.contains("--resume"));
+            }
             held.check_idle(listed);
             let resume = format!("run --resume {}", held.id);
             if listed == "left" {
@@ -113,9 +121,11 @@ impl Row {
         let attached = suite.start("attach --json");
         run.signal(SIGKILL);
         let _ = run.wait();
-        assert_eq!(attached.wait().code() == 0, self.verdict == Some("passed"));
+        assert_ne!(attached.wait().code(), 0);
+        // A job that was killed has not passed, whatever its reports say.
+        assert!(!suite.output("runs", 0).contains("passed"));
         waiting.into_iter().for_each(|command| drop(command.wait().expect(0)));
-        held.check_idle(if self.resumed == 3 { "" } else { "left" });
+        held.check_idle(if self.resumed == 3 { NOT_STARTED } else { "left" });
         assert_eq!(held.summary()["verdict"] == "passed", self.verdict == Some("passed"));
         held.finish("run --resume", self.resumed);
     }
@@ -199,14 +209,14 @@ impl<'a> Held<'a> {
         fs::create_dir_all(self.suite.scratch.path().join("suite")).unwrap();
         self.suite.go_on();
         self.suite.output(line, status);
-        assert_eq!(self.listed(), if status == 3 { "" } else { "ended" });
+        assert_eq!(self.listed(), if status == 3 { NOT_STARTED } else { "ended" });
         assert!(self.summary()["cancelledBy"].is_null());
     }
 
     /// Tries the commands on a run without a process.
     fn check_idle(&self, listed: &str) {
         for command in READERS {
-            self.suite.output(command, if listed.is_empty() { 3 } else { 0 });
+            self.suite.output(command, if listed == NOT_STARTED { 3 } else { 0 });
         }
         for command in ["stop", "cancel"] {
             self.suite.output(command, 3);
@@ -215,6 +225,9 @@ impl<'a> Held<'a> {
     }
 
     fn listed(&self) -> String {
+        if self.suite.output("runs", 0).contains(NOT_STARTED) {
+            return NOT_STARTED.to_owned();
+        }
         let runs: Value = serde_json::from_str(&self.suite.output("runs --json", 0)).unwrap();
         runs[0]["state"].as_str().unwrap_or_default().to_owned()
     }

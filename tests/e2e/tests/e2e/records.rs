@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{Generated, it, node};
 use crate::support::matrix::Night;
 use crate::support::processes::wait_until_gone;
 
@@ -73,6 +73,9 @@ fn a_night_that_cannot_start_is_red_and_in_nobodys_way() {
         let output = suite.output(&format!("{command} {failed} --results history"), 3);
         assert_has(&output, &["did not start: "]);
     }
+    let github = suite.output("GITHUB_STEP_SUMMARY=job.md report --github --results history", 0);
+    assert_has(&github, &["::error", "did not start"]);
+    assert_has(&suite.read("job.md"), &["The run is incomplete (not started)"]);
     behave(&suite, "", "pass");
     suite.output("run -f run.yaml --results history", 0);
     suite.output(STRICT, 0);
@@ -93,6 +96,32 @@ fn a_missing_file_is_recorded_and_a_mistake_without_targets_is_not() {
     suite.output("run -f run.yaml --target nfs --results history", 3);
     assert_has(&suite.output(STRICT, 2), &["nfs: run ", "did not start: "]);
     suite.output(&format!("{STRICT} --target ceph"), 0);
+}
+
+#[test]
+fn without_a_run_file_a_missing_suite_stands_for_the_targets_of_the_run_before() {
+    let (suite, run) = (matrix(), "run --results history --suite");
+    suite.output(&format!("{run} ./missing.test"), 3);
+    assert!(!suite.scratch.path().join("history").exists());
+    suite.output(&format!("{run} ./s.test"), 0);
+    suite.output(&format!("{run} ./s.test --mode quick --focus mounts"), 3);
+    suite.output(STRICT, 0);
+    suite.output(&format!("{run} ./missing.test"), 3);
+    assert_has(&suite.output(STRICT, 2), &["did not start: expected a suite binary"]);
+}
+
+#[test]
+fn a_stop_in_a_suite_node_is_no_failure() {
+    let suite = Generated::new(&[node("BeforeSuite", &["pause"]), it("mounts", &["pass"])]);
+    let run = suite.start_paused("run --suite ./s.test --processes 1");
+    run.signal(Signal::SIGINT);
+    let summary = run.wait().expect(2).stdout;
+    for output in
+        [summary, suite.output("results", 0), suite.output("merge results --results merged", 2)]
+    {
+        assert_has(&output, &["\n1 suite node interrupted\n"]);
+    }
+    assert!(!suite.output("status", 0).contains("failed"));
 }
 
 #[test]
@@ -146,6 +175,19 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
 }
 
 #[test]
+fn the_cluster_table_of_a_merge_has_every_target() {
+    let suite = Generated::new(&[it("mounts", &["pass"]), it("resizes", &["pass"])]);
+    suite.run_file(|file| file.target("ceph", &["ceph"]).target("nfs", &["nfs"]));
+    for job in ["ceph", "nfs --shard 1/2", "nfs --shard 2/2"] {
+        suite.output(&format!("run -f run.yaml --results artifacts --target {job}"), 0);
+    }
+    let output = suite.output("merge artifacts", 0);
+    let rows = output.lines().filter(|line| line.ends_with(" used"));
+    let clusters = Vec::from_iter(rows.filter_map(|line| line.split(' ').next()));
+    assert_eq!(clusters, ["ceph", "nfs-shard-1", "nfs-shard-2"], "{output}");
+}
+
+#[test]
 fn a_shard_that_did_not_start_is_replaced_by_its_next_try() {
     let suite = matrix();
     let job = "run -f run.yaml --target nfs --results artifacts --shard";
@@ -196,6 +238,19 @@ fn archived_nights_give_the_verdict_of_their_directories() {
     }
     archive(&suite, "nights", "all/artifact.tar.gz");
     suite.output("grid all --gate --strict", 1);
+}
+
+#[test]
+fn an_archive_that_cannot_be_read_does_not_pass() {
+    let suite = Generated::new(&[]);
+    Night::of(&["P"]).run(&suite);
+    archive(&suite, "history", "nights/a.tar.gz");
+    for (name, content) in [("b.tar.gz", ""), ("b.zip", ""), ("night-2.tar.xz", "packed")] {
+        suite.output("grid nights --gate --strict", 0);
+        let path = suite.scratch.write(&format!("nights/{name}"), content);
+        suite.output("grid nights --gate --strict", 2);
+        fs::remove_file(path).unwrap();
+    }
 }
 
 #[test]

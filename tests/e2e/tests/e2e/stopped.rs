@@ -129,7 +129,7 @@ fn read_only_results_can_be_read() {
     let nobody = nix::unistd::geteuid().is_root().then_some(65534);
     shell("mkdir -m 777 out; chmod 755 .; chmod -R a-w,a+rX results");
     for (args, text) in [
-        (&["status"][..], "stopped unexpectedly"),
+        (&["status"][..], "the run died"),
         (&["logs"], "[t] passed"),
         (&["results"], "passed"),
         (&["results", "--to", "out/run"], "passed"),

@@ -27,7 +27,9 @@ fn a_resume_finds_what_the_stopped_process_has_hidden() {
             it("starts a watch", &[does]),
             marked("Serial", it("is slow", &["pause", "pass"])),
         ]);
-        let run = suite.start_paused("run --suite ./s.test --processes 1 --shard 1/1 --json");
+        let run = suite.start_paused(
+            "run --suite ./s.test --processes 1 --shard 1/1 --json --report-dir reports",
+        );
         wait_for("a result", || run.stdout().contains("spec-done").then_some(()));
         run.signal(signal);
         let _ = run.wait();
@@ -40,6 +42,24 @@ fn a_resume_finds_what_the_stopped_process_has_hidden() {
             );
             assert!(!printed.contains(CANNOT_TELL), "{printed}");
         }
+        // The failure is in all files, also when they are made again from the ledger.
+        let verdict = if status == 0 { "passed" } else { "failed" };
+        suite.output("results", 0);
+        suite.output("results --to copies/run", 0);
+        for results in ["results", "copies", "merged"] {
+            assert!(suite.output(&format!("runs --results {results}"), 0).contains(verdict));
+        }
+        let results = suite.results();
+        assert_eq!(results.summary()["verdict"], verdict);
+        let junit =
+            format!("{}/junit_01.xml", results.summary()["targets"][0]["dir"].as_str().unwrap());
+        for junit in [
+            results.read(&junit),
+            suite.read(&format!("copies/run/{junit}")),
+            suite.read("reports/junit_01.xml"),
+        ] {
+            assert_eq!(junit.matches("<failure ").count(), status as usize, "{junit}");
+        }
     }
 }
 
@@ -51,6 +71,7 @@ fn a_suite_behind_a_script_is_checked_too() {
     fs::set_permissions(script, Permissions::from_mode(0o755)).unwrap();
     let printed = suite.output("run --suite ./wrapper --processes 1 --notes known.txt", 1);
     assert!(printed.contains("fails without its known failures too"), "{printed}");
+    assert_eq!(printed.matches("The job fails").count(), 1, "{printed}");
 }
 
 #[test]

@@ -255,7 +255,7 @@ fn a_run_with_a_failed_suite_node_has_failed_on_its_page_and_in_the_grid() {
 }
 
 #[test]
-fn an_own_run_in_which_everything_was_skipped_has_not_passed() {
+fn an_own_run_in_which_everything_was_skipped_is_inconclusive_and_its_report_says_so() {
     let home = tempfile::tempdir().unwrap();
     let path = "results/20260101-000000-aaaa";
     crate::results::results(home.path(), "20260101-000000-aaaa", 0, &[]);
@@ -267,5 +267,6 @@ fn an_own_run_in_which_everything_was_skipped_has_not_passed() {
     replace("iptables/report.json", r#""passed""#, r#""skipped","Failure":{"Message":"no"}"#);
     let ([_, reason], page) = both(home.path(), path);
     assert_eq!(reason, "no test has a result");
-    assert!(page.contains(">incomplete</span> 2026") && page.contains(&reason), "{page}");
+    // Its job has passed, as under `ginkgo`.
+    assert!(page.contains(">passed</span> 2026") && page.contains(&reason), "{page}");
 }

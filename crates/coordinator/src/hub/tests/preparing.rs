@@ -158,8 +158,7 @@ async fn the_others_continue_without_a_worker_that_cannot_prepare() {
     // Only the one that cannot prepare the target is left.
     let now = hub.clock.now();
     hub.with_run(&RunId("r".into()), |run| run.worker_lost(&worker("a-2"), "silent", now));
-    let of_cluster = "cluster a cannot serve target t: its disk is full";
-    assert_eq!(stand(&mut hub), (true, vec![of_worker.to_owned(), of_cluster.to_owned()]));
+    assert_eq!(stand(&mut hub), (true, vec![of_worker.to_owned()]), "the cause has the rest");
 }
 
 #[tokio::test]

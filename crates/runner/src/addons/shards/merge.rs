@@ -29,10 +29,12 @@ use crate::addons::triage::stored;
 use crate::results::history::import;
 use crate::results::page;
 use crate::results::runs::paste::RunAt;
+use crate::results::runs::report_file::write_matrix;
 use crate::results::runs::summary::write as write_summary;
 use crate::results::runs::{expected, past};
 use crate::run::Outcome;
 use crate::run::conflicts::notes_in_certified_run;
+use crate::services::directory;
 use crate::setup::run_file::disk::Extent;
 use crate::setup::run_file::load::load;
 use crate::support::error::Error;
@@ -88,7 +90,7 @@ impl Merge {
             notes: notes.as_ref().ok().cloned().flatten(),
             ..expected::new(Scope::Merged, listed, file.as_ref())
         };
-        let directory = RunDirectory::new(&self.results, &multibeam_coordinator::new_run_id());
+        let directory = directory::next(&self.results);
         notes.and_then(|_| self.write(directory.clone(), record.clone(), notices)).inspect_err(
             |error| {
                 // Otherwise a gate would take the night before for the newest.
@@ -222,7 +224,7 @@ fn write_run(
         write::snapshot(&found.directories[*job], name, to, new)?;
     }
     if summary.run.matrix_junit {
-        write::matrix(&summary.run, to)?;
+        write_matrix(&summary.run, to)?;
     }
     let runs = targets.iter().flat_map(|target| &target.parts).map(|part| part.run.to_owned());
     let runs = BTreeSet::from_iter(runs).into_iter().collect();

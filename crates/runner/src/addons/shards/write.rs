@@ -4,17 +4,13 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::render::{
-    Dialect, MatrixTarget, ReportSource, console, json, junit, matrix_junit,
-};
+use multibeam_ginkgo::render::{Dialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS, COMMAND};
-use multibeam_results::RunJson;
 use multibeam_results::context::SHARD_FOLDER;
 use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{
-    JUNIT, LOG, MATRIX_JUNIT, PAGE, REPORT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
-    is_plain_name,
+    LOG, MATRIX_JUNIT, PAGE, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE, is_plain_name,
 };
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
@@ -24,9 +20,9 @@ use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 use super::find::without;
 use crate::addons::snapshot::SNAPSHOTS;
 use crate::addons::triage;
-use crate::results::runs::report_file::ReportFile;
+use crate::results::runs::report_file::{ReportFile, write_reports};
 use crate::support::error::Error;
-use crate::support::files::{unwritten, write_beside, write_with};
+use crate::support::files::{unwritten, write_beside};
 
 /// The durations of a merged run's specs.
 pub(super) const DURATIONS: &str = "durations.csv";
@@ -154,20 +150,6 @@ pub(super) fn snapshot(job: &Path, name: &str, run: &Path, new: &str) -> Result<
     }
 }
 
-/// Writes the JUnit file with all targets of a run.
-pub(super) fn matrix(summary: &RunJson, run: &Path) -> Result<(), Error> {
-    let targets = || summary.targets.iter().filter(|target| target.suite.is_some());
-    let files =
-        targets().map(|target| ReportFile::of(run, target)).collect::<Result<Vec<_>, _>>()?;
-    let all = targets().zip(&files).map(|(target, source)| MatrixTarget {
-        name: &target.name,
-        source,
-        dialect: source.dialect,
-    });
-    let all = Vec::from_iter(all);
-    write_with(&run.join(MATRIX_JUNIT), |out| matrix_junit(&all, out).map_err(io::Error::other))
-}
-
 /// Copies the wanted entries of a directory, with all below them. Hidden files and links are left out.
 fn copy(from: &Path, to: &Path, is_wanted: &dyn Fn(&str) -> bool) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
@@ -196,10 +178,7 @@ impl Source<'_> {
             self.summaries.push(summary);
         }
         fs::create_dir_all(to)?;
-        write_beside(&to.join(REPORT), |out| json::write(&self, out).map_err(io::Error::other))?;
-        write_beside(&to.join(JUNIT), |out| {
-            junit::write(&self, dialect, out).map_err(io::Error::other)
-        })?;
+        write_reports(&self, dialect, to)?;
         write_beside(&to.join(LOG), |out| {
             console::write(&self, dialect, out).map_err(io::Error::other)
         })

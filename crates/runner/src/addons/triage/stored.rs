@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use multibeam_reader::checksums::Checksums;
+use multibeam_reader::checksums::{Checksums, ERROR_MARK};
 use multibeam_reader::limits::SUMMARY;
 use multibeam_reader::read_small;
+use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::{Kind, Problem};
 use multibeam_results::triage::{Noted, TRIAGE_FORMAT, TRIAGE_JSON, Tally, Triage, UncheckedSkips};
 use multibeam_results::{Conclusion, RunJson, compat};
-use multibeam_state::Owner;
+use multibeam_state::{Activity, Owner, Phase, Step, observe};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +45,19 @@ struct Stored {
 /// # Errors
 /// When the file is damaged, or has another format.
 pub fn read(run: &Path) -> Result<Triage, Error> {
+    let mut triage = read_file(run)?;
+    // The job was killed after its reports, and before its conclusion.
+    let phase = observe(&RunDirectory::at(run));
+    if matches!(phase, Phase::Died(Activity::Finishing(step)) if step != Step::Tries)
+        && !run.join(ERROR_MARK).exists()
+        && triage.problems.iter().all(|problem| problem.kind != Kind::Unexamined)
+    {
+        triage.problems.push(Problem::new(Kind::Unexamined));
+    }
+    Ok(triage)
+}
+
+fn read_file(run: &Path) -> Result<Triage, Error> {
     let path = run.join(TRIAGE_JSON);
     if !path.is_file() {
         return Ok(Triage::default());

@@ -5,6 +5,9 @@ use std::path::Path;
 
 use multibeam_evidence::record::FOLDER;
 use multibeam_images::release_of;
+use multibeam_model::ClusterId;
+use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
+use multibeam_model::status::{Failure, RunStatus};
 use multibeam_reader::comparable;
 use multibeam_reader::plugins::{of_target, records};
 use multibeam_reader::roster::{Omissions, Roster};
@@ -15,17 +18,17 @@ use multibeam_report::omissions::omissions;
 use multibeam_report::page::render;
 use multibeam_report::reading::{Reported, read_with_roster};
 use multibeam_results::layout::REPORT;
-use multibeam_results::triage::Triage;
-use multibeam_results::{Conclusion, RunJson, TargetJson};
+use multibeam_results::summary::RunState;
+use multibeam_results::{RunJson, TargetJson};
 
 use super::certificate::certificate;
 use super::evidence::collected;
 use crate::addons::shards::is_merged;
 use crate::addons::snapshot::SNAPSHOTS;
 use crate::addons::triage::stored;
-use crate::results::runs::conclusion::conclude;
 use crate::results::runs::paste::{RunAt, command, rerun_words};
 use crate::results::runs::read::RunResults;
+use crate::results::runs::summarize::summarize_anyway;
 use crate::results::runs::timeline;
 use crate::support::error::{Error, ErrorKind};
 
@@ -72,15 +75,24 @@ pub(super) fn input(
     ))
 }
 
-/// The page of the run in a directory.
-pub(super) fn page(run: &Run, omissions: &[Omissions], directory: &Path) -> String {
+/// The page of the run in a directory. It outlasts the last steps of the run, so it shows the end that the files have.
+pub(super) fn page(
+    run: &Run,
+    omissions: &[Omissions],
+    directory: &Path,
+    is_running: bool,
+) -> String {
     let targets = run.summary.targets.iter();
     let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
     let found = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };
-    let conclusion =
-        conclude(&found).unwrap_or_else(|_| Conclusion::new(&run.summary, Triage::default()));
+    let state = match (found.state(), RunState::of_files(&run.summary)) {
+        (_, RunState::Unknown) if is_running => RunState::Running,
+        (RunState::Finishing, end) if end != RunState::Unknown => end,
+        (state, _) => state,
+    };
+    let summary = summarize_anyway(&found, state, &RunStatus::default());
     let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
-    render(run, &plugins.collect::<Vec<_>>(), &conclusion, omissions, &by_cluster)
+    render(run, &plugins.collect::<Vec<_>>(), &summary, omissions, &by_cluster)
 }
 
 /// The clusters of a merged run have not tried the skips of other jobs, so each of those counts where it was reported.
@@ -104,6 +116,23 @@ pub(super) fn reported(
     let (mut reported, roster) = of_suite(found, target)?;
     add_tests(&mut reported, of_target(&found.summary, &found.directory.join(&target.dir))?.0);
     Ok((reported, omissions(&found.summary, target, &roster)))
+}
+
+/// The suite nodes that have not passed in a target; none if its report cannot be read.
+pub(crate) fn failed_suite_nodes(found: &RunResults, target: &TargetJson) -> Vec<Failure> {
+    let reported = of_suite(found, target).unwrap_or_default().0;
+    let nodes =
+        reported.failures.into_iter().filter(|of| reported.outcomes.suite_nodes.contains(&of.name));
+    let nodes = nodes.filter(|node| !node.name.ends_with(SUITE_PROCESS)).map(|node| Failure {
+        attempt: None,
+        // Events name a node by its type.
+        spec: node.name.trim_start_matches('[').split(']').next().unwrap_or_default().to_owned(),
+        state: SpecState::from_word(&node.state).unwrap_or(SpecState::Failed),
+        cluster: ClusterId(0),
+        message: node.message,
+        lost: false,
+    });
+    nodes.collect()
 }
 
 fn of_suite(found: &RunResults, target: &TargetJson) -> Result<(Reported, Roster), Error> {

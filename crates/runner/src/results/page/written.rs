@@ -31,7 +31,7 @@ pub struct Written {
     /// What did not run, by the index of its target.
     #[doc(hidden)]
     pub omissions: Vec<Omissions>,
-    /// The targets with several clusters.
+    /// What each cluster has contributed, if a target has several.
     #[doc(hidden)]
     pub by_cluster: Vec<ByCluster>,
 }
@@ -75,14 +75,11 @@ impl Written {
 
     /// Reads the reports of the targets. A summary does not fail if one cannot be read.
     pub(super) fn read(found: &RunResults, page: Option<PathBuf>) -> Self {
-        let mut by_cluster = Vec::new();
-        let reports = found.summary.targets.iter().map(|target| {
-            let read = reported(found, target).ok();
-            by_cluster.extend(read.as_ref().and_then(|(read, _)| ByCluster::of(target, &read.ran)));
-            read.unwrap_or_default()
-        });
-        let (failures, omissions) =
-            reports.map(|(reported, omissions)| (reported.failures, omissions)).unzip();
+        let reports =
+            found.summary.targets.iter().map(|target| reported(found, target).unwrap_or_default());
+        let (reports, omissions): (Vec<_>, _) = reports.unzip();
+        let by_cluster = ByCluster::all(&found.summary, reports.iter().map(|own| &own.ran[..]));
+        let failures = reports.into_iter().map(|reported| reported.failures).collect();
         let by_cluster = with_shared_skips(by_cluster, &found.summary, &found.directory);
         let summary = read(&found.directory.join(RUN_JSON), SUMMARY as usize).unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
@@ -92,10 +89,10 @@ impl Written {
     /// The text of a `run.json` with the causes and the clusters of failures as its first keys. All else stays as it is.
     #[must_use]
     pub fn with_causes(&self, summary: &str) -> String {
-        let mut rows = self.by_cluster.iter().flat_map(|target| &target.clusters);
+        let shared = Vec::from_iter(self.by_cluster.iter().filter(|target| target.has_several()));
+        let mut rows = shared.iter().flat_map(|target| &target.clusters);
         let has_failures = rows.any(|row| !row.failures.is_empty());
-        let summary =
-            with_key(summary, "byCluster", if has_failures { &self.by_cluster } else { &[] });
+        let summary = with_key(summary, "byCluster", if has_failures { &shared[..] } else { &[] });
         with_key(&summary, "causes", &self.causes)
     }
 

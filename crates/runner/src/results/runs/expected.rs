@@ -4,6 +4,7 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_model::run::TargetSpec;
+use multibeam_reader::own;
 use multibeam_results::expected::{EXPECTED_JSON, Expected, ExpectedTarget, FORMAT, Matrix, Scope};
 use multibeam_runfile::Severity;
 use multibeam_state::Owner;
@@ -79,7 +80,21 @@ pub(crate) fn not_started(expected: Expected, error: &Error) -> Expected {
         mistake.map_or(error.message(), |one| &one.message).lines().next().unwrap_or_default(),
         MAX_REASON,
     );
+    // The lines that follow may have the suite's output, and so its secrets.
+    let why =
+        why.strip_suffix(':').and_then(|why| why.rsplit_once("; ")).map_or(why, |(why, _)| why);
     Expected { not_started: Some(why.to_owned()), ..expected }
+}
+
+/// The record of a run without a run file whose targets cannot be found out: those of the last such run, if it is the
+/// newest. `name` is the name that the user has given.
+pub(crate) fn like_last(results: &Path, name: Option<&str>) -> Option<Expected> {
+    let last =
+        own::records_in(results).iter().rev().find_map(|run| own::expected(run.path()).ok()?)?;
+    let is_like = last.run_file.is_none()
+        && last.scope == Scope::Whole
+        && name.is_none_or(|name| last.name.as_deref() == Some(name));
+    is_like.then(|| Expected { created: go_now(), pipeline: pipeline(), not_started: None, ..last })
 }
 
 /// Writes the record, if the run has one.

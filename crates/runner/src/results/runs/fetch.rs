@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
 use super::checksums::unseal;
+use super::hidden_failures;
 use super::summary::{compose, write};
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -124,6 +125,8 @@ pub(crate) async fn write_all(
     if summary.matrix_junit {
         keep(fetch(results, run, None, MATRIX_JUNIT, &directory.join(MATRIX_JUNIT)).await);
     }
+    let added = hidden_failures::add_to_reports(&summary, directory);
+    keep(added.map_err(|source| WriteError { path: directory.to_owned(), source }.into()));
     // Written last: when it is there, all other files are, too.
     let whole = compose(summary.clone(), phase, directory);
     keep(write(owner, &whole).map_err(FetchError::from));

@@ -5,15 +5,15 @@ use std::io::{self, BufReader, BufWriter, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use multibeam_ginkgo::render::{Dialect, ReportSource};
+use multibeam_ginkgo::render::{Dialect, MatrixTarget, ReportSource, json, junit, matrix_junit};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_reports};
 use multibeam_ginkgo::version::Version;
-use multibeam_results::layout::REPORT;
-use multibeam_results::run_json::TargetJson;
+use multibeam_results::layout::{JUNIT, MATRIX_JUNIT, REPORT};
+use multibeam_results::run_json::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::unread;
+use crate::support::files::{unread, write_beside, write_with};
 
 /// The merged report of a target.
 #[derive(Debug)]
@@ -37,6 +37,19 @@ impl ReportFile {
         let dialect = Dialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
         let path = run.join(&target.dir).join(REPORT);
         Self::read(&path, dialect).map_err(|error| unread(ErrorKind::Environment, &path, error))
+    }
+
+    /// Appends the report of a failure. The file stays as it is.
+    pub(super) fn add_failure(&mut self, report: &[u8]) -> io::Result<()> {
+        let offset = self.copy.metadata()?.len();
+        self.copy.write_all_at(report, offset)?;
+        self.specs.push((
+            SpecSummary::parse(report).map_err(io::Error::other)?,
+            offset,
+            report.len(),
+        ));
+        self.suite.suite_succeeded = false;
+        Ok(())
     }
 
     fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
@@ -77,4 +90,30 @@ impl ReportSource for ReportFile {
         let mut bytes = vec![0; length];
         self.copy.read_exact_at(&mut bytes, offset).map(|()| bytes)
     }
+}
+
+/// Writes the JSON and JUnit reports of a target into its directory.
+pub(crate) fn write_reports(
+    source: &impl ReportSource<Error = io::Error>,
+    dialect: Dialect,
+    to: &Path,
+) -> io::Result<()> {
+    write_beside(&to.join(REPORT), |out| json::write(source, out).map_err(io::Error::other))?;
+    write_beside(&to.join(JUNIT), |out| {
+        junit::write(source, dialect, out).map_err(io::Error::other)
+    })
+}
+
+/// Writes the JUnit file with all targets of a run.
+pub(crate) fn write_matrix(summary: &RunJson, run: &Path) -> Result<(), Error> {
+    let targets = || summary.targets.iter().filter(|target| target.suite.is_some());
+    let files =
+        targets().map(|target| ReportFile::of(run, target)).collect::<Result<Vec<_>, _>>()?;
+    let all = targets().zip(&files).map(|(target, source)| MatrixTarget {
+        name: &target.name,
+        source,
+        dialect: source.dialect,
+    });
+    let all = Vec::from_iter(all);
+    write_with(&run.join(MATRIX_JUNIT), |out| matrix_junit(&all, out).map_err(io::Error::other))
 }

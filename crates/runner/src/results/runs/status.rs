@@ -1,18 +1,25 @@
 //! Gets the current status of a run.
 
+use std::borrow::Cow;
+use std::path::Path;
+
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
-use multibeam_reader::RunResults;
-use multibeam_results::Conclusion;
+use multibeam_reader::own::{records_in, state};
+use multibeam_reader::{ReadError, RunResults};
+use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
-use multibeam_state::{Activity, Owner, Phase, has_run_here};
+use multibeam_results::summary::{RunState, Summary};
+use multibeam_state::{Activity, Owner, Phase, Step, has_run_here};
 use tonic::Code;
 
 use super::access::{RunAccess, own};
-use super::conclusion::{conclude, of_service};
+use super::conclusion::of_service;
 use super::fetch::summary;
+use super::find::find;
 use super::stored::Stored;
+use super::summarize::{of_directory, summarize};
 use crate::services::served::Served;
 use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -36,77 +43,102 @@ pub async fn current(served: &Served) -> Result<RunStatus, Error> {
     }
 }
 
-/// The state of a run at one moment.
+/// The summary of a run that a coordinator has. Only one on services has a conclusion.
+///
+/// # Errors
+/// When the coordinator does not answer.
 #[doc(hidden)]
-#[derive(Debug)]
-pub struct Snapshot {
-    /// Its status.
-    pub status: RunStatus,
-    /// Its conclusion, once it has a verdict.
-    pub conclusion: Option<Conclusion>,
-    /// Its phase in words, if the status does not show it.
-    pub remark: Option<String>,
+pub async fn of_served(served: &Served) -> Result<Summary<'static>, Error> {
+    let summary = Summary::live(Cow::Owned(current(served).await?));
+    if served.is_service() && summary.verdict.is_some() {
+        return Ok(summary.concluded(Some(of_service(served).await?)));
+    }
+    Ok(summary)
 }
 
-/// The state of a run in any phase.
+/// The summary of a run in any phase, and its step if it is finishing.
 ///
 /// # Errors
 /// When its coordinator does not answer, or its files cannot be read.
 #[doc(hidden)]
-pub async fn snapshot(access: RunAccess, notices: &Notices) -> Result<Snapshot, Error> {
+pub async fn snapshot(
+    access: RunAccess,
+    notices: &Notices,
+) -> Result<(Summary<'static>, Option<Step>), Error> {
     let read = |access| async move {
-        match access {
+        Ok(match access {
             RunAccess::Service(served) | RunAccess::Running(_, served) => {
-                let status = current(&served).await?;
-                let has_ended = served.is_service() && status.verdict.is_some();
-                let conclusion = if has_ended { Some(of_service(&served).await?) } else { None };
-                Ok(Snapshot { status, conclusion, remark: None })
+                (of_served(&served).await?, None)
             }
-            RunAccess::Starting(run) => Ok(without_results(&run, "the run is starting".to_owned())),
-            RunAccess::Finishing(run, step) => from_files(
-                RunResults::in_directory(run.path().to_owned())?,
-                Some(format!("the run is {step}")),
-            ),
-            RunAccess::Idle(run) if has_run_here(&run) => of_idle(&own(&run, notices).await?).await,
-            RunAccess::Idle(run) => {
-                from_files(RunResults::in_directory(run.path().to_owned())?, None)
+            RunAccess::Starting(run) => (starting(&run), None),
+            RunAccess::Finishing(run, step) => (from_files(&run)?, Some(step)),
+            RunAccess::Idle(run) if has_run_here(&run) => {
+                (of_idle(&own(&run, notices).await?).await?, None)
             }
-        }
+            RunAccess::Idle(run) => (from_files(&run)?, None),
+        })
     };
     access.visit(notices, read).await
 }
 
-async fn of_idle(owner: &Owner) -> Result<Snapshot, Error> {
-    let (run, directory) = (owner.directory(), owner.path().to_owned());
-    let resumable =
-        |what| format!("the run {what} (hint: `multibeam run --resume {}` resumes it)", run.name());
-    let remark = match owner.phase() {
-        Phase::Prepared => return Ok(without_results(run, resumable("has not started"))),
+/// The files and the summary of the run of a CI job, however far it has come. Without a name, that is the newest run,
+/// even if it did not start.
+///
+/// # Errors
+/// When there is no such run, or its files are damaged.
+#[doc(hidden)]
+pub async fn of_job(
+    results: &Path,
+    run: Option<&str>,
+    notices: &Notices,
+) -> Result<(RunResults, Summary<'static>), Error> {
+    let newest = records_in(results).pop().filter(|_| run.is_none()).map(|newest| newest.name());
+    let run = run.or(newest.as_deref());
+    let found = match RunResults::open(results, run) {
+        Ok(found) => found.with_plugins(),
+        Err(ReadError::NoResults { .. } | ReadError::NoSummary { .. }) => {
+            let directory = find(results, run)?;
+            let summary = RunJson::new(directory.name(), Default::default());
+            RunResults { directory: directory.path().to_owned(), summary }
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let directory = RunDirectory::at(&found.directory);
+    let summary = match state(&directory, Some(&found.summary)) {
+        // Its files may be missing, or from before a resume.
+        RunState::Running | RunState::Died => {
+            snapshot(RunAccess::at(directory, notices).await?, notices).await?.0
+        }
+        state if directory.summary().exists() => summarize(&found, state, &RunStatus::default())?,
+        _ => of_directory(&directory),
+    };
+    Ok((found, summary))
+}
+
+async fn of_idle(owner: &Owner) -> Result<Summary<'static>, Error> {
+    let run = owner.directory();
+    match owner.phase() {
+        Phase::Prepared => return Ok(of_directory(run)),
         Phase::Died(Activity::Starting) => {
             return Err(Error::input(format!("run {} did not start", run.name())));
         }
-        Phase::Active(_) | Phase::Died(_) => {
-            Some(resumable("stopped unexpectedly: its process has exited"))
-        }
-        Phase::Stopped => Some(resumable("is stopped")),
-        Phase::Cancelled { .. } | Phase::Ended => None,
-    };
-    if !run.ledger().is_dir() {
-        return from_files(RunResults::in_directory(directory)?, remark);
+        _ if !run.ledger().is_dir() => return from_files(run),
+        _ => {}
     }
     let stored = Stored::of(owner).await?;
     let summary = stored.summary().await;
     stored.close().await;
-    from_files(RunResults { directory, summary: summary.or_fail(ErrorKind::Environment)? }, remark)
+    let summary = summary.or_fail(ErrorKind::Environment)?;
+    let found = RunResults { directory: run.path().to_owned(), summary }.with_plugins();
+    summarize(&found, found.state(), &RunStatus::default())
 }
 
-fn from_files(found: RunResults, remark: Option<String>) -> Result<Snapshot, Error> {
-    let found = found.with_plugins();
-    let (status, conclusion) = (status_of(&found.summary), conclude(&found)?);
-    Ok(Snapshot { conclusion: status.verdict.map(|_| conclusion), status, remark })
+fn from_files(run: &RunDirectory) -> Result<Summary<'static>, Error> {
+    let found = RunResults::in_directory(run.path().to_owned())?.with_plugins();
+    summarize(&found, found.state(), &RunStatus::default())
 }
 
-fn without_results(run: &RunDirectory, remark: String) -> Snapshot {
+fn starting(run: &RunDirectory) -> Summary<'static> {
     let status = RunStatus { run: run.name(), started: now(), ..RunStatus::default() };
-    Snapshot { status, conclusion: None, remark: Some(remark) }
+    Summary::without_results(RunState::Starting, status)
 }

@@ -24,10 +24,11 @@ use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
 use super::access::own;
-use super::checksums::check_plugins;
+use super::checksums::{check_plugins, unseal};
 use super::fetch::{self, FetchError, write_all};
 use super::find::require_ledger;
 use super::summary::compose;
+use crate::addons::triage;
 use crate::services::roles;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
@@ -111,9 +112,11 @@ impl Stored {
         self.write(&Owner::unlocked(directory)).await
     }
 
-    pub(super) async fn write(&self, to: &Owner) -> Result<RunJson, FetchError> {
-        copy_plugins(self.owner.path(), to.path())
-            .map_err(|source| WriteError { path: to.path().to_owned(), source })?;
+    pub(crate) async fn write(&self, to: &Owner) -> Result<RunJson, FetchError> {
+        if to.path().canonicalize().ok() != self.owner.path().canonicalize().ok() {
+            copy_records(self.owner.path(), &self.summary().await?, to)
+                .map_err(|source| WriteError { path: to.path().to_owned(), source })?;
+        }
         Ok(write_all(&self.results, &self.record.run.0, &self.owner.phase(), to).await?.whole)
     }
 
@@ -145,16 +148,21 @@ pub fn is_writable(path: &Path) -> bool {
     access(path, AccessFlags::W_OK).is_ok()
 }
 
-/// Copies the plugins of each target of a run, and the records of its job, to another directory.
-fn copy_plugins(run: &Path, to: &Path) -> io::Result<()> {
-    if to.canonicalize().ok() == run.canonicalize().ok() {
-        return Ok(());
-    }
+/// Copies what the ledger of a run does not have: the plugins of each target, and the records of its job.
+fn copy_records(run: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> {
+    let to = owner.path();
+    fs::create_dir_all(to)?;
+    unseal(owner, &summary.run)?;
+    let copied = match triage::stored::read(run) {
+        Ok(own) => triage::stored::write(owner, summary, own),
+        // The reports can still be made, but nothing says that the job has passed.
+        Err(_) => triage::stored::reset(owner, true),
+    };
+    copied.map_err(io::Error::other)?;
     // The copies get new checksums.
     check_plugins(run).map_err(io::Error::other)?;
     // Without these, `merge` would not know that the job of the run has failed.
     for name in [COMMAND, ERROR_MARK].into_iter().filter(|name| run.join(name).is_file()) {
-        fs::create_dir_all(to)?;
         fs::copy(run.join(name), to.join(name))?;
     }
     for target in fs::read_dir(run)?.flatten().filter(|entry| entry.path().join(PLUGINS).is_dir()) {

@@ -10,11 +10,12 @@ use multibeam_results::RunJson;
 use multibeam_results::plugins::conclude;
 use multibeam_state::{Activity, Owner, Phase, Step};
 
+use super::hidden_failures;
 use crate::addons::plugins::records;
 use crate::results::page::Written;
 use crate::support::files::{WriteError, read, write_beside};
 
-/// The summary of a run in a phase, from that of its suite and from the plugins in its directory.
+/// The summary of a run in a phase, from that of its suite and from the other files in its directory.
 pub(crate) fn compose(mut run: RunJson, phase: &Phase, directory: &Path) -> RunJson {
     use Activity::Finishing;
     match phase {
@@ -27,6 +28,7 @@ pub(crate) fn compose(mut run: RunJson, phase: &Phase, directory: &Path) -> RunJ
         }
         Phase::Prepared | Phase::Active(_) | Phase::Died(_) | Phase::Ended => {}
     }
+    hidden_failures::add_to_summary(&mut run, directory);
     let plugins = records::all(&run, directory);
     if !plugins.is_empty() {
         conclude(&mut run, &plugins);

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use multibeam_proto::control::Empty;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::CHECKSUMS;
-use multibeam_reader::own::is_foreign;
+use multibeam_reader::own::{is_foreign, state};
 use multibeam_results::layout::{PAGE, RunDirectory};
+use multibeam_results::summary::RunState;
 use multibeam_rt::walk::files_below;
 use multibeam_state::{Activity, Owner, Phase};
 
@@ -35,8 +36,8 @@ pub struct Files {
     pub found: RunResults,
     /// The HTML report, and why specs failed.
     pub page: Written,
-    /// Whether the suite is still running.
-    pub is_running: bool,
+    /// The state of the run.
+    pub state: RunState,
 }
 
 /// Writes result files, findings, API coverage, and the HTML report.
@@ -70,13 +71,13 @@ impl Writer<'_> {
                 }
                 (RunAccess::Running(run, served), None) => {
                     if self.ask(&run).await? {
-                        read(&run, true)
+                        read(&run)
                     } else {
                         self.fetch(&served, &old_process::beside(&run)?).await
                     }
                 }
                 (RunAccess::Finishing(run, _), None) => {
-                    self.ask(&run).await.and_then(|_| read(&run, false))
+                    self.ask(&run).await.and_then(|_| read(&run))
                 }
                 (RunAccess::Finishing(run, _), Some(to)) => {
                     self.copy(&run, &own_copy(to, notices).await?).await
@@ -152,7 +153,9 @@ impl Writer<'_> {
         let written = written.await;
         stored.close().await;
         let (summary, to) = written?;
-        Ok(self.complete(RunResults { directory: to.path().to_owned(), summary }, None, &to).await)
+        let state = state(run.directory(), Some(&summary));
+        let found = RunResults { directory: to.path().to_owned(), summary };
+        Ok(Files { state, ..self.complete(found, None, &to).await })
     }
 
     /// Copies the files of a run whose process keeps the ledger. The summary is read first, so it is never ahead of them.
@@ -183,9 +186,9 @@ impl Writer<'_> {
             collect(owner.path(), notices);
         }
         Files {
+            state: if is_running { RunState::Running } else { found.state() },
             found,
             page: page::finish(owner, location.results(), RunAt::of(location), notices),
-            is_running,
         }
     }
 }
@@ -197,8 +200,8 @@ pub(crate) async fn own_copy(path: &Path, notices: &Notices) -> Result<Owner, Er
     own(&RunDirectory::at(path), notices).await
 }
 
-fn read(run: &RunDirectory, has_coordinator: bool) -> Result<Files, Error> {
+fn read(run: &RunDirectory) -> Result<Files, Error> {
     let found = RunResults::in_directory(run.path().to_owned())?;
     let page = page::written(&found.clone().with_plugins());
-    Ok(Files { is_running: has_coordinator && found.summary.ended.is_none(), found, page })
+    Ok(Files { state: found.state(), found, page })
 }

@@ -10,6 +10,12 @@ use crate::setup::run_file::written::Suite;
 use crate::support::error::Error;
 
 impl Selection {
+    /// Whether the suite binary or a kubeconfig is missing.
+    pub(crate) fn names_missing_files(&self) -> bool {
+        self.suite.as_deref().is_some_and(|text| super::suite(text).is_err())
+            || self.clusters.kubeconfig.iter().any(|path| !path.exists())
+    }
+
     /// Whether the flags say where to run, or which suite.
     pub(crate) fn names_a_place(&self) -> Result<bool, Error> {
         let (given, _) = settled(self)?;

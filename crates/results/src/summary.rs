@@ -1,0 +1,229 @@
+//! The state, the counts, and the conclusion of a run. Every output takes them from a [`Summary`].
+
+mod counts;
+mod interruption;
+mod state;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+use std::fmt;
+use std::time::Duration;
+
+use multibeam_model::Timestamp;
+use multibeam_model::outcome::{Cause, Verdict};
+use multibeam_model::status::{Failure, RunStatus, TargetStatus};
+
+pub use self::counts::Counts;
+pub use self::interruption::Interruption;
+pub use self::state::RunState;
+use crate::compat::STOPPED;
+use crate::conclusion::Conclusion;
+use crate::run_json::RunJson;
+use crate::status::end_status;
+
+/// A run at one moment.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Summary<'a> {
+    /// Where the run is in its life.
+    pub state: RunState,
+    /// Its verdict, once its process has nothing left to do. It is `passed` only if the job passes.
+    pub verdict: Option<Verdict>,
+    /// Whether its job passes, if that is known.
+    pub conclusion: Option<Conclusion>,
+    /// Its targets, in the order of the status.
+    pub targets: Vec<TargetSummary>,
+    /// The command that continues it, if there is one.
+    pub resume: Option<String>,
+    /// The details: names, messages, clusters, and running specs.
+    pub status: Cow<'a, RunStatus>,
+}
+
+/// A target at one moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetSummary {
+    /// Its specs in numbers.
+    pub counts: Counts,
+    /// Why specs were not run, if any were not.
+    pub cause: Option<Halt>,
+    /// How long it has run; `None` if it has not started, or the time of its last activity is unknown.
+    pub took: Option<Duration>,
+    interruption: Interruption,
+}
+
+/// Why a target did not run all of its specs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Halt {
+    /// The run was stopped. Events and statuses report this as [`Cause::Cancelled`].
+    Stopped,
+    /// Any other cause.
+    Other(Cause),
+}
+
+impl fmt::Display for Halt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Stopped => f.write_str(STOPPED),
+            Self::Other(cause) => cause.fmt(f),
+        }
+    }
+}
+
+impl<'a> Summary<'a> {
+    /// The summary of a run whose coordinator reports its status.
+    #[must_use]
+    pub fn live(status: Cow<'a, RunStatus>) -> Self {
+        let interruptions = status.targets.iter().map(Interruption::live).collect();
+        Self::new(RunState::of_status(&status), status, interruptions)
+    }
+
+    /// The summary of a run from its `run.json`. `watched` adds what only its events tell.
+    #[must_use]
+    pub fn stored(run: &RunJson, state: RunState, watched: &RunStatus) -> Self {
+        let mut status = end_status(run, watched);
+        if state.is_under_way() {
+            status.updated = status.updated.max(watched.updated);
+        }
+        let interruptions =
+            run.targets.iter().map(|target| Interruption::stored(run, target)).collect();
+        Self::new(state, Cow::Owned(status), interruptions)
+    }
+
+    /// The summary of a run whose results are not at hand.
+    #[must_use]
+    pub fn without_results(state: RunState, status: RunStatus) -> Self {
+        Self::new(state, Cow::Owned(status), Vec::new())
+    }
+
+    fn new(state: RunState, status: Cow<'a, RunStatus>, interruptions: Vec<Interruption>) -> Self {
+        let last = last_activity(&status);
+        let target = |(target, interruption): (&TargetStatus, Interruption)| TargetSummary {
+            counts: Counts::of(target, &interruption),
+            cause: target.cause.clone().map(|cause| match cause {
+                Cause::Cancelled if !status.cancelling && state != RunState::Ended => Halt::Stopped,
+                other => Halt::Other(other),
+            }),
+            took: (target.ended.or(last))
+                .filter(|_| target.prepared)
+                .map(|until| between(target.prepared_at, until)),
+            interruption,
+        };
+        Self {
+            state,
+            verdict: status.verdict.filter(|_| !state.is_under_way()),
+            conclusion: None,
+            targets: status.targets.iter().zip(interruptions).map(target).collect(),
+            resume: None,
+            status,
+        }
+    }
+
+    /// Adds the conclusion, if the suite has a verdict. With `None`, it cannot be read.
+    #[must_use]
+    pub fn concluded(mut self, conclusion: Option<Conclusion>) -> Self {
+        let least = match conclusion.as_ref().map(Conclusion::exit_status) {
+            Some(0) => Verdict::Passed,
+            Some(1) => Verdict::Failed,
+            _ => Verdict::Incomplete,
+        };
+        if self.verdict == Some(Verdict::Passed) && least != Verdict::Passed {
+            (self.verdict, self.status.to_mut().verdict) = (Some(least), Some(least));
+        }
+        self.conclusion = conclusion.filter(|_| self.status.verdict.is_some());
+        self
+    }
+
+    /// The specs of all targets in numbers.
+    #[must_use]
+    pub fn counts(&self) -> Counts {
+        self.targets.iter().map(|target| target.counts).sum()
+    }
+
+    /// How long the run has taken since its start or its last resume, if that is known.
+    #[must_use]
+    pub fn took(&self) -> Option<Duration> {
+        last_activity(&self.status).map(|until| between(self.status.started, until))
+    }
+
+    /// The verdict and the state together, such as `passed`, `running`, or `incomplete (stopped)`.
+    #[must_use]
+    pub fn outcome(&self) -> String {
+        match (self.verdict, self.state) {
+            (None, state) => state.to_string(),
+            (Some(verdict), RunState::Ended) => verdict.to_string(),
+            (Some(verdict), state) => format!("{verdict} ({state})"),
+        }
+    }
+
+    /// The verdict of a target, or else the state of the run.
+    #[must_use]
+    pub fn outcome_of(&self, target: usize) -> String {
+        let verdict = self.status.targets[target].verdict;
+        verdict.map_or_else(|| self.state.to_string(), |verdict| verdict.to_string())
+    }
+
+    /// What has to follow the verdict if that alone would mislead.
+    #[must_use]
+    pub fn caveat(&self) -> &'static str {
+        let conclusion = self.conclusion.as_ref().filter(|_| self.verdict.is_some());
+        if conclusion.is_some_and(Conclusion::has_only_known_failures) {
+            ", but only with known failures"
+        } else {
+            ""
+        }
+    }
+
+    /// What a state means for the user, if its word does not say that.
+    #[must_use]
+    pub fn remark(&self) -> Option<String> {
+        let (what, condition) = match self.state {
+            RunState::Stopped => (STOPPED, ""),
+            RunState::Died => ("the run died: its process has exited unexpectedly", ""),
+            RunState::Unknown => (
+                "cannot tell whether the run is alive: these files were written before it finished",
+                "if it is not, ",
+            ),
+            _ => return None,
+        };
+        let resume =
+            self.resume.as_ref().map(|resume| format!("; {condition}continue with `{resume}`"));
+        Some(format!("{what}{}", resume.unwrap_or_default()))
+    }
+
+    /// What has ended the specs that count as interrupted.
+    #[must_use]
+    pub fn interrupter(&self) -> &'static str {
+        if self.status.cancelling { "the cancellation" } else { "the stop" }
+    }
+
+    /// Whether an entry in the failures of a target was only interrupted, which says nothing about it.
+    #[must_use]
+    pub fn is_interrupted(&self, target: usize, failure: &Failure) -> bool {
+        self.targets[target].interruption.covers(&failure.spec, failure.state)
+    }
+
+    /// The specs, suite nodes, and suite processes of a target that have failed or were lost.
+    pub fn failures(&self, target: usize) -> impl Iterator<Item = &Failure> {
+        let all = self.status.targets[target].failures.iter();
+        all.filter(move |failure| !self.is_interrupted(target, failure))
+    }
+}
+
+impl TargetSummary {
+    /// Whether the cause already includes a message.
+    #[must_use]
+    pub fn is_caused_by(&self, message: &str) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.to_string().contains(message))
+    }
+}
+
+/// The files of a run that has not ended do not have this time.
+fn last_activity(status: &RunStatus) -> Option<Timestamp> {
+    Some(status.updated).filter(|time| *time != Timestamp::default())
+}
+
+/// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
+#[must_use]
+pub fn between(from: Timestamp, to: Timestamp) -> Duration {
+    Duration::from_nanos(to.0.saturating_sub(from.0).try_into().unwrap_or_default())
+}

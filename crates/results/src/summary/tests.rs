@@ -1,0 +1,97 @@
+use serde_json::{Value, json};
+
+use super::*;
+use crate::problem::{Kind, Problem};
+use crate::triage::Triage;
+
+/// A run whose target has a spec of each kind, and these keys.
+fn run(keys: &Value, verdict: &Value, cause: &Value) -> RunJson {
+    let mut run = json!({
+        "format": 1, "run": "r", "name": "n", "notCertifiable": [], "started": "2026-01-01T00:00:00Z",
+        "resumed": [], "seed": 1, "matrixJunit": false, "cleaned": [], "verdict": verdict,
+        "targets": [{
+            "name": "t", "dir": "t", "labels": {}, "clusters": ["c"], "verdict": verdict, "cause": cause,
+            "specs": {
+                "total": 9, "selected": 6, "lost": 1, "notRun": 1, "failedSuiteNodes": 0,
+                "states": {"passed": 1, "panicked": 1, "skipped": 1, "interrupted": 2},
+            },
+            "failures": [
+                {"spec": "panics", "state": "panicked"}, {"spec": "waits", "state": "interrupted"},
+                {"spec": "crashes", "state": "interrupted"},
+            ],
+            "sessions": [],
+            "lostAttempts": [{
+                "attempt": "t0g1#1", "specs": ["crashes"], "process": "s1p1", "worker": "w", "cluster": "c",
+                "cause": "its worker w was lost", "reported": [], "final": true,
+            }],
+        }],
+    });
+    run.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    serde_json::from_value(run).unwrap()
+}
+
+fn summary(run: &RunJson) -> Summary<'static> {
+    Summary::stored(run, RunState::of_files(run), &RunStatus::default())
+}
+
+#[test]
+fn an_interrupted_spec_has_failed_unless_its_run_was_cut_short() {
+    let (end, incomplete) = ("2026-01-01T00:00:09Z", json!("incomplete"));
+    let cancelled = json!({"ended": end, "cancelledBy": "me"});
+    for (keys, verdict, cause, outcome, interrupted) in [
+        (json!({"ended": end}), &incomplete, None, "incomplete", 0),
+        (json!({"resumable": true}), &incomplete, Some(STOPPED), "incomplete (stopped)", 1),
+        (
+            cancelled.clone(),
+            &incomplete,
+            Some("the run was cancelled"),
+            "incomplete (cancelled)",
+            1,
+        ),
+        (json!({}), &Value::Null, None, "unknown", 1),
+        // The target had ended before the cancel.
+        (cancelled, &json!("failed"), None, "failed (cancelled)", 0),
+        (
+            json!({"ended": end}),
+            &incomplete,
+            Some("shard 1/2: the run was stopped"),
+            "incomplete",
+            1,
+        ),
+    ] {
+        let summary = summary(&run(&keys, verdict, &json!(cause)));
+        let failed = 2 - interrupted;
+        let rest = Counts { passed: 1, lost: 1, skipped: 1, not_run: 1, ..Counts::default() };
+        assert_eq!(summary.counts(), Counts { failed, interrupted, ..rest }, "{keys}");
+        assert_eq!((summary.counts().selected(), summary.counts().finished()), (6, 3 + failed));
+        assert_eq!(summary.failures(0).count(), 1 + failed as usize);
+        assert_eq!(summary.outcome(), outcome);
+        assert_eq!(summary.targets[0].cause.as_ref().map(Halt::to_string).as_deref(), cause);
+        assert_eq!(summary.took().is_some(), keys.get("ended").is_some());
+    }
+}
+
+#[test]
+fn a_time_limit_is_a_failure_although_the_run_is_stopped_later() {
+    let mut run = run(&json!({"resumable": true}), &json!("incomplete"), &json!(STOPPED));
+    run.targets[0].failures[1].cause = Some("it ran longer than 3 s".to_owned());
+    let counts = summary(&run).counts();
+    assert_eq!((counts.failed, counts.interrupted, counts.lost), (2, 0, 1));
+}
+
+#[test]
+fn a_run_has_passed_only_if_its_job_has() {
+    let mut run = run(&json!({"ended": "2026-01-01T00:00:09Z"}), &json!("passed"), &Value::Null);
+    run.targets.clear();
+    let outcome = |kinds: &[Kind]| {
+        let problems = kinds.iter().copied().map(Problem::new).collect();
+        let conclusion = Conclusion::new(&run, Triage { problems, ..Triage::default() });
+        summary(&run).concluded(Some(conclusion)).outcome()
+    };
+    assert_eq!(outcome(&[]), "passed");
+    assert_eq!(outcome(&[Kind::MaskedByStop]), "failed");
+    for kind in [Kind::JobError, Kind::Missing, Kind::Unexamined, Kind::Inherited] {
+        assert_eq!(outcome(&[kind]), "incomplete");
+    }
+    assert_eq!(summary(&run).concluded(None).outcome(), "incomplete");
+}

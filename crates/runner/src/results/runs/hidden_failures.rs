@@ -1,0 +1,66 @@
+//! Adds a failure of `TestMain` to the files of a run, if a stop or a known failure had hidden it. It is found after the
+//! ledger has ended the run, so only `triage.json` has it.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use multibeam_ginkgo::report::FailedProcess;
+use multibeam_model::outcome::Verdict;
+use multibeam_results::layout::LOG;
+use multibeam_results::problem::Problem;
+use multibeam_results::run_json::FailedProcessJson;
+use multibeam_results::{RunJson, TargetJson};
+
+use super::report_file::{ReportFile, write_matrix, write_reports};
+use crate::addons::triage::stored;
+
+/// The reasons of these failures, each with the index of its target.
+fn read(run: &RunJson, directory: &Path) -> Vec<(usize, String)> {
+    // A damaged file fails the conclusion.
+    let problems = stored::read(directory).unwrap_or_default().problems;
+    let locate = |problem: Problem| {
+        let is_own = |target: &TargetJson| run.round(target).target == problem.target;
+        let index = run.targets.iter().position(is_own)?;
+        Some((index, Problem { target: String::new(), ..problem }.to_string()))
+    };
+    problems.into_iter().filter(Problem::is_hidden_failure).filter_map(locate).collect()
+}
+
+/// Adds them to a summary as failed processes.
+pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
+    let failed = |verdict: Option<Verdict>| verdict.map(|own| own.max(Verdict::Failed));
+    for (index, reason) in read(run, directory) {
+        let target = &mut run.targets[index];
+        if target.verdict == Some(Verdict::Passed) {
+            run.not_certifiable.push(format!("{}: {}", target.name, Verdict::Failed));
+        }
+        (target.verdict, run.verdict) = (failed(target.verdict), failed(run.verdict));
+        let (process, output) = Default::default();
+        let cluster = target.clusters.first().cloned().unwrap_or_default();
+        let failure = FailedProcessJson { process, cluster, reason, output };
+        if !target.failed_processes.contains(&failure) {
+            target.failed_processes.push(failure);
+        }
+    }
+}
+
+/// Adds them to reports that were just made from the ledger.
+pub(super) fn add_to_reports(run: &RunJson, directory: &Path) -> io::Result<()> {
+    let failures = read(run, directory);
+    for (index, reason) in &failures {
+        let target = &run.targets[*index];
+        let (to, ended) = (directory.join(&target.dir), target.ended.unwrap_or(run.started));
+        let failure =
+            FailedProcess { reason: reason.clone(), output: String::new(), process: 1, ended };
+        let mut report = ReportFile::of(directory, target).map_err(io::Error::other)?;
+        report.add_failure(&failure.report())?;
+        write_reports(&report, report.dialect, &to)?;
+        // As under `go test`, this follows Ginkgo's final summary.
+        writeln!(OpenOptions::new().append(true).open(to.join(LOG))?, "FAIL: {reason}")?;
+    }
+    if run.matrix_junit && !failures.is_empty() {
+        write_matrix(run, directory).map_err(io::Error::other)?;
+    }
+    Ok(())
+}
