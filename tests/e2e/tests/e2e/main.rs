@@ -18,6 +18,7 @@ mod concurrency;
 mod coverage;
 mod deploy;
 mod ended_runs;
+mod endings;
 mod evidence;
 mod faults;
 mod flags;

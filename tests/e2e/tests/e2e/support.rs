@@ -11,6 +11,7 @@ pub(crate) mod plain;
 pub(crate) mod processes;
 pub(crate) mod quarter;
 pub(crate) mod relay;
+pub(crate) mod storage;
 pub(crate) mod stored;
 pub(crate) mod system;
 pub(crate) mod told;

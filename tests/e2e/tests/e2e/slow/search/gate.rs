@@ -8,6 +8,7 @@ use multibeam_e2e::search;
 
 use crate::support::generated::Generated;
 use crate::support::matrix::{Night, ORDERED, SPECS};
+use crate::support::storage::Storage;
 
 const CELLS: [&str; 3] = ["ebpf", "iptables", "ipvs"];
 
@@ -38,6 +39,8 @@ struct Case {
     nights: std::ops::Range<usize>,
     events: Vec<(std::ops::Range<usize>, Event)>,
     has_notes_flag: bool,
+    /// How the runs are stored, in turn.
+    storages: [Storage; 2],
 }
 
 #[test]
@@ -89,7 +92,9 @@ impl Case {
             (from..[from + 1, from + 3, count, count][rng.usize(..4)], event)
         }));
         let first = if rng.u8(..4) == 0 { rng.usize(..count) } else { 0 };
-        Self { nights: first..count, events, has_notes_flag: rng.bool() }
+        let has_notes_flag = rng.bool();
+        let storages = [(); 2].map(|()| rng.choice(Storage::ALL).unwrap());
+        Self { nights: first..count, events, has_notes_flag, storages }
     }
 
     fn night(&self, number: usize) -> Night {
@@ -148,8 +153,18 @@ impl Case {
         }
         fs::write(suite.scratch.path().join("notes"), nights.last()?.notes()).unwrap();
         let notes = if self.has_notes_flag { "--notes notes" } else { "" };
+        let root = suite.scratch.path();
+        let runs = fs::read_dir(root.join("history")).unwrap().map(|entry| entry.unwrap().path());
+        let runs = BTreeSet::from_iter(runs.filter(|path| path.is_dir()));
+        for (run, storage) in runs.iter().zip(self.storages.iter().cycle()) {
+            storage.store(run, &root.join("stored"));
+        }
+        let reader = self.storages.into_iter().find(|of| *of == Storage::OfAnotherUser);
         ["", "--strict"].into_iter().find_map(|flag| {
-            let ended = suite.start(&format!("grid history --gate {flag} {notes}")).wait();
+            let ended = reader
+                .unwrap_or(Storage::AsItIs)
+                .start(&suite, &format!("grid stored --gate {flag} {notes}"))
+                .wait();
             let expected = model(&nights, !flag.is_empty());
             (ended.code() != expected).then(|| {
                 format!(

@@ -1,0 +1,351 @@
+//! However a run ends and however it is stored, all outputs give the same state, counts, and conclusion, or say that
+//! they cannot tell.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use multibeam_e2e::{Ended, wait_for};
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+
+use crate::nights::assert_has;
+use crate::support::generated::{Generated, it, marked};
+use crate::support::processes::wait_until_gone;
+use crate::support::storage::Storage;
+
+const RUN: &str = "run -f run.yaml --notes known.txt";
+
+/// What all outputs have to say about a run.
+#[derive(Clone, Copy, Debug)]
+struct Story {
+    state: &'static str,
+    verdict: Option<&'static str>,
+    /// How many specs have passed, failed, were interrupted, and were not run.
+    counts: [u32; 4],
+    passes: bool,
+}
+
+impl Story {
+    fn outcome(self) -> String {
+        match (self.verdict, self.state) {
+            (None, state) => state.to_owned(),
+            (Some(verdict), "ended") => verdict.to_owned(),
+            (Some(verdict), state) => format!("{verdict} ({state})"),
+        }
+    }
+
+    fn caveat(self) -> &'static str {
+        let is_known = self.passes && self.verdict == Some("failed");
+        if is_known { ", but only with known failures" } else { "" }
+    }
+
+    fn exit_status(self) -> i32 {
+        if self.passes { 0 } else { 2 - i32::from(self.verdict == Some("failed")) }
+    }
+
+    fn finished(self) -> u32 {
+        self.counts[0] + self.counts[1]
+    }
+
+    /// The numbers in the row of a table, which has only the columns that it needs.
+    fn row(self) -> Vec<u32> {
+        let (always, others) = self.counts.split_at(2);
+        always.iter().chain(others.iter().filter(|number| **number > 0)).copied().collect()
+    }
+
+    /// Checks a summary with the table of targets.
+    #[track_caller]
+    fn check_table(self, text: &str) {
+        let row = text.lines().skip_while(|line| !line.starts_with("target ")).nth(1).expect(text);
+        let numbers = row.split_whitespace().filter_map(|word| word.parse::<u32>().ok());
+        assert_eq!(Vec::from_iter(numbers), self.row(), "{text}");
+    }
+
+    #[track_caller]
+    fn check_summary(self, text: &str) {
+        self.check_table(text);
+        assert_has(text, &[&format!(": {}, 1 target", self.outcome()), self.caveat()]);
+        assert_eq!(text.contains(" failed\n"), self.counts[1] > 0, "{text}");
+    }
+}
+
+/// A suite of a spec that passes, and a later one that does this.
+fn suite(does: &str, notes: &str) -> Generated {
+    let suite =
+        Generated::new(&[it("is first", &["pass"]), marked("Serial", it("is last", &[does]))]);
+    suite.run_file(|file| file.target("t", &["c"]));
+    suite.scratch.write("known.txt", notes);
+    suite
+}
+
+/// The pages of the web UI at some paths.
+fn web_pages(suite: &Generated, storage: Storage, results: &str, paths: &[&str]) -> Vec<String> {
+    let server = storage.start(suite, &format!("web --listen 127.0.0.1:0 --results {results}"));
+    let url = wait_for("the address", || {
+        Some(server.stderr().split_once("http://")?.1.split_once('\n')?.0.to_owned())
+    });
+    let (address, token) = url.split_once('/').unwrap();
+    let get = |path: &&str| {
+        let mut stream = TcpStream::connect(address).unwrap();
+        write!(
+            stream,
+            "GET /{token}{path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n"
+        )
+        .unwrap();
+        let mut page = String::new();
+        stream.read_to_string(&mut page).unwrap();
+        page
+    };
+    paths.iter().map(get).collect()
+}
+
+/// One run in one kind of storage.
+struct Reader<'a> {
+    suite: &'a Generated,
+    storage: Storage,
+    results: String,
+    run: String,
+    story: Story,
+}
+
+impl Reader<'_> {
+    fn has_ledger(&self) -> bool {
+        !matches!(self.storage, Storage::WithoutHiddenFiles | Storage::OfAnotherUser)
+    }
+
+    fn ask(&self, line: &str) -> Ended {
+        self.storage.start(self.suite, line).wait()
+    }
+
+    /// All that a command about the run prints, and its exit status.
+    fn about_run(&self, command: &str) -> (String, i32) {
+        let ended = self.ask(&format!("{command} {} --results {}", self.run, self.results));
+        (format!("{}{}", ended.stdout, ended.stderr), ended.code())
+    }
+
+    /// The commands that decide whether a night passes. They also read archives.
+    fn check_judges(&self) {
+        let (story, results) = (self.story, &self.results);
+        let gate = self.ask(&format!("grid {results} --gate --strict"));
+        // A single failure is not yet consistent.
+        let expected = if story.exit_status() == 2 { 2 } else { 0 };
+        assert_eq!(gate.code(), expected, "{gate:?}");
+        let merge = self
+            .ask(&format!("merge {results} --notes known.txt --results out/{:?}", self.storage));
+        assert_eq!(merge.code(), story.exit_status(), "{merge:?}");
+        if story.verdict.is_some() && story.state != "not started" {
+            story.check_table(&merge.stdout);
+        }
+        if story.state == "unknown" {
+            assert_has(&gate.stdout, &["killed, or is still running"]);
+        }
+    }
+
+    fn check_lists(&self) {
+        let story = self.story;
+        let listed = self.ask(&format!("runs --results {}", self.results)).expect(0).stdout;
+        let verdict = format!("{}{}", story.verdict.unwrap_or("-"), story.caveat());
+        let words = Vec::from_iter(listed.split_whitespace()).join(" ");
+        assert_has(&words, &[&format!("{} {} {verdict} ", self.run, story.state)]);
+        let json = self.ask(&format!("runs --json --results {}", self.results)).expect(0).stdout;
+        let row = &serde_json::from_str::<Value>(&json).unwrap()[0];
+        let state = match story.state {
+            "stopped" | "died" => "left",
+            "unknown" if self.has_ledger() => "left",
+            "cancelled" | "not started" => "ended",
+            other => other,
+        };
+        assert_eq!((&row["state"], &row["verdict"]), (&json!(state), &json!(story.verdict)));
+
+        let path = format!("runs/{}", self.run);
+        let pages = web_pages(self.suite, self.storage, &self.results, &["", &path]);
+        assert_has(&pages[0], &[&format!(">{}</span>{}<", story.outcome(), story.caveat())]);
+        let (outcome, page) = (format!("\">{}", story.outcome()), pages[1].to_lowercase());
+        assert_has(
+            page.split_once("class=\"verdict ").expect(&page).1,
+            &[&outcome, story.caveat()],
+        );
+        if story.counts != [0; 4] && !page.contains("have not been written yet") {
+            assert_has(&page, &[&format!("{} of 2 specs", story.finished())]);
+            assert_eq!(page.contains("nothing has failed"), story.counts[1] == 0, "{page}");
+            for (number, word) in story.counts.iter().zip(["passed", "failed", "interrupted"]) {
+                assert_eq!(page.contains(&format!(">{number} {word}<")), *number > 0, "{page}");
+            }
+        }
+    }
+
+    fn check_status(&self) {
+        let story = self.story;
+        let (text, _) = self.about_run("status");
+        let progress = format!("{}/2", story.finished());
+        let outcome = if story.state == "running" { "elapsed".to_owned() } else { story.outcome() };
+        assert_has(&text, &[&outcome, &progress, story.caveat()]);
+        assert_eq!(text.matches(" left").count(), usize::from(story.state == "running"), "{text}");
+        let json =
+            self.ask(&format!("status {} --json --results {}", self.run, self.results)).expect(0);
+        let status: Value = serde_json::from_str(&json.stdout).unwrap();
+        let counts =
+            ["passed", "failed", "interrupted", "notRun"].map(|key| &status["counts"][key]);
+        assert_eq!(json!([status["state"], counts]), json!([story.state, story.counts]));
+        assert_eq!(status["conclusion"]["passed"] == true, story.passes);
+        let cause = (story.counts[2] > 0).then_some("cancelled");
+        assert_eq!(status["targets"][0]["cause"], json!(cause));
+    }
+
+    fn check_reports(&self) {
+        let story = self.story;
+        // This also writes the files of a run that has none yet.
+        story.check_summary(&self.about_run("results").0);
+        let (html, markdown) =
+            (format!("out/{:?}.html", self.storage), format!("out/{:?}.md", self.storage));
+        assert_eq!(self.about_run(&format!("report --output {html}")).1, 0);
+        let page = self.suite.read(&html);
+        assert_has(&page, &[&format!(">{}</span>{} ", story.outcome(), story.caveat())]);
+        assert_eq!(page.contains(">1 failure<"), story.counts[1] > 0, "{page}");
+        assert_eq!(page.contains("by the cancellation"), story.state == "cancelled", "{page}");
+        let row = page.split_once("Results by target").unwrap().1.split_once("</table>").unwrap().0;
+        let cells = row.split("<td class=\"number\">").skip(1);
+        let numbers = cells.map(|cell| cell.split_once('<').unwrap().0.parse::<u32>().unwrap());
+        assert_eq!(Vec::from_iter(numbers), story.row());
+        let is_resumable = ["stopped", "died", "unknown"].contains(&story.state);
+        assert_eq!(page.contains("--resume"), self.has_ledger() && is_resumable);
+
+        let (annotations, _) =
+            self.about_run(&format!("GITHUB_STEP_SUMMARY={markdown} report --github"));
+        assert_eq!(annotations.contains("::error"), !story.passes, "{annotations}");
+        let markdown = self.suite.read(&markdown);
+        story.check_table(&markdown);
+        assert_has(&markdown, &[&format!(" {}{}\n", story.outcome(), story.caveat())]);
+        if story.state != "running" {
+            let (text, status) = self.about_run("attach");
+            story.check_summary(&text);
+            assert_eq!(status, story.exit_status(), "{text}");
+        }
+    }
+
+    fn check(&self) {
+        self.check_lists();
+        let (text, status) = self.about_run("status");
+        if status == 0 {
+            self.check_status();
+            return self.check_reports();
+        }
+        let why = match self.story.state {
+            "not started" => "did not start",
+            "unknown" => "killed, or is still running",
+            _ => panic!("{text}"),
+        };
+        for command in ["status", "results", "report"] {
+            let (text, status) = self.about_run(command);
+            assert!(status > 1 && text.contains(why), "{command}: {text}");
+        }
+    }
+}
+
+/// Asks all commands about the only run of a suite, in each kind of storage.
+fn check_everywhere(suite: &Generated, story: Story) {
+    let root = suite.scratch.path();
+    let run = fs::read_dir(root.join("results"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .find(|path| path.is_dir());
+    let run = run.unwrap();
+    // The original comes last, because commands write files into it.
+    for storage in Storage::ALL.into_iter().rev() {
+        eprintln!("{storage:?}");
+        let is_original = storage == Storage::AsItIs;
+        let results = if is_original { "results".to_owned() } else { format!("{storage:?}") };
+        let stored =
+            if is_original { run.clone() } else { storage.store(&run, &root.join(&results)) };
+        // Only the original shows whether a run is alive.
+        let state = if is_original || story.verdict.is_some() { story.state } else { "unknown" };
+        let run = run.file_name().unwrap().to_string_lossy().into_owned();
+        let reader = Reader { suite, storage, results, run, story: Story { state, ..story } };
+        reader.check_judges();
+        storage.unpack(&stored);
+        reader.check();
+    }
+}
+
+fn check_end(suite: &Generated, ended: Ended, story: Story) {
+    story.check_summary(&ended.expect(story.exit_status()).stdout);
+    check_everywhere(suite, story);
+}
+
+const PASSED: Story =
+    Story { state: "ended", verdict: Some("passed"), counts: [2, 0, 0, 0], passes: true };
+const FAILED: Story =
+    Story { verdict: Some("failed"), counts: [1, 1, 0, 0], passes: false, ..PASSED };
+const STOPPED: Story =
+    Story { state: "stopped", verdict: Some("incomplete"), counts: [1, 0, 1, 0], passes: false };
+const RUNNING: Story =
+    Story { state: "running", verdict: None, counts: [1, 0, 0, 1], passes: false };
+
+#[test]
+fn passed() {
+    let suite = suite("pass", "");
+    check_end(&suite, suite.start(RUN).wait(), PASSED);
+}
+
+#[test]
+fn failed() {
+    let suite = suite("fail", "");
+    check_end(&suite, suite.start(RUN).wait(), FAILED);
+}
+
+#[test]
+fn known_failures() {
+    let suite = suite("fail", "known is last\n");
+    check_end(&suite, suite.start(RUN).wait(), Story { passes: true, ..FAILED });
+}
+
+#[test]
+fn could_not_start() {
+    let suite = suite("pass", "");
+    suite.scratch.write("suite.json", &json!({"main": {"before": "exit=2"}}).to_string());
+    suite.output(RUN, 3);
+    check_everywhere(&suite, Story { state: "not started", counts: [0; 4], ..STOPPED });
+}
+
+#[test]
+fn stopped() {
+    let suite = suite("pause", "");
+    let run = suite.start_paused(RUN);
+    run.signal(Signal::SIGINT);
+    check_end(&suite, run.wait(), STOPPED);
+}
+
+#[test]
+fn cancelled() {
+    let suite = suite("pause", "");
+    let run = suite.start_paused(RUN);
+    suite.output("cancel", 0);
+    check_end(&suite, run.wait(), Story { state: "cancelled", ..STOPPED });
+}
+
+#[test]
+fn killed() {
+    let suite = suite("pause", "");
+    let run = suite.start_paused(RUN);
+    wait_for_the_first_result(&suite);
+    run.signal(Signal::SIGKILL);
+    let _ = run.wait();
+    wait_until_gone(suite.scratch.path());
+    check_everywhere(&suite, Story { state: "died", ..RUNNING });
+}
+
+#[test]
+fn still_running() {
+    let suite = suite("pause", "");
+    let run = suite.start_paused(RUN);
+    wait_for_the_first_result(&suite);
+    check_everywhere(&suite, RUNNING);
+    suite.go_on();
+    PASSED.check_summary(&run.wait().expect(0).stdout);
+}
+
+/// The ledger stores a result a moment after the spec has ended.
+fn wait_for_the_first_result(suite: &Generated) {
+    wait_for("a result", || suite.output("logs", 0).contains("passed").then_some(()));
+}
