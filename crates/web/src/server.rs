@@ -39,21 +39,28 @@ impl Server {
     ) -> Result<Self, Error> {
         // The notes are read again for each page. A mistake should show now.
         past::notes(notes.as_deref())?;
-        let (security, access) = match security {
-            _ if address.ip().to_canonical().is_loopback() => {
-                (Security::Plaintext, Access::by_token()?)
-            }
-            Security::MutualTls(_) => (security.clone(), Access::Certificate),
-            Security::Plaintext => {
-                let what =
-                    format!("{address} is not a loopback address, so the web UI would need TLS");
-                return Err(Error::input(what).hint(
-                    "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
-                ));
-            }
+        let (security, access) = match (Self::require_loopback(address), security) {
+            (Ok(()), _) => (Security::Plaintext, Access::by_token()?),
+            (Err(_), Security::MutualTls(_)) => (security.clone(), Access::Certificate),
+            (Err(error), Security::Plaintext) => return Err(error),
         };
         let (incoming, address) = listen(address, &security).await?;
         Ok(Self { incoming, address, security, access, notes })
+    }
+
+    /// Checks that an address needs no certificates.
+    ///
+    /// # Errors
+    /// When other hosts can reach it.
+    #[doc(hidden)]
+    pub fn require_loopback(address: SocketAddr) -> Result<(), Error> {
+        if address.ip().to_canonical().is_loopback() {
+            return Ok(());
+        }
+        let what = format!("{address} is not a loopback address, so the web UI would need TLS");
+        Err(Error::input(what).hint(
+            "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
+        ))
     }
 
     /// Tells the address of the pages, and serves them until the tasks of `spawner` end.

@@ -5,7 +5,7 @@ use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_named;
 use multibeam_runner::{Control, Detached, InCluster, ProbeMode, Run};
 use multibeam_state::{Phase, observe};
-use multibeam_web::{Source, serve_during};
+use multibeam_web::{Server, Source, serve_during};
 
 use crate::args::added::Added;
 use crate::args::{ColorChoice, RunArgs};
@@ -25,6 +25,7 @@ pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Resu
         return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
+    args.web.map(Server::require_loopback).transpose()?;
     let look = Look { json: args.json, plain: args.plain, color };
     // Nothing would notice a signal while a terminal or a pipe is read.
     let inputs = [&args.file, &added.notes, &args.shards.durations];

@@ -1,6 +1,7 @@
 //! A run that did not start or did not finish is seen by all commands, however its files are stored.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use nix::sys::signal::Signal;
@@ -10,6 +11,7 @@ use crate::nights::assert_has;
 use crate::support::generated::{Generated, it, node};
 use crate::support::matrix::Night;
 use crate::support::processes::wait_until_gone;
+use crate::support::storage::Storage;
 
 const STRICT: &str = "grid history --gate --strict";
 
@@ -108,6 +110,21 @@ fn without_a_run_file_a_missing_suite_stands_for_the_targets_of_the_run_before()
     suite.output(STRICT, 0);
     suite.output(&format!("{run} ./missing.test"), 3);
     assert_has(&suite.output(STRICT, 2), &["did not start: expected a suite binary"]);
+}
+
+#[test]
+fn a_run_that_cannot_be_read_is_not_passed_over() {
+    let suite = matrix();
+    for _ in 0..2 {
+        suite.output("run -f run.yaml", 0);
+    }
+    let newest = runs_in(&suite, "results").pop().unwrap();
+    fs::set_permissions(&newest, Permissions::from_mode(0o000)).unwrap();
+    let [runs, status] =
+        ["runs", "status"].map(|line| Storage::OfAnotherUser.start(&suite, line).wait());
+    fs::set_permissions(&newest, Permissions::from_mode(0o755)).unwrap();
+    assert_has(runs.stdout.lines().last().unwrap(), &[" unknown "]);
+    assert_has(&status.expect(3).stderr, &["Permission denied"]);
 }
 
 #[test]

@@ -44,11 +44,7 @@ pub async fn current(served: &Served) -> Result<RunStatus, Error> {
 }
 
 /// The summary of a run that a coordinator has. Only one on services has a conclusion.
-///
-/// # Errors
-/// When the coordinator does not answer.
-#[doc(hidden)]
-pub async fn of_served(served: &Served) -> Result<Summary<'static>, Error> {
+async fn of_served(served: &Served) -> Result<Summary<'static>, Error> {
     let summary = Summary::live(Cow::Owned(current(served).await?));
     if served.is_service() && summary.verdict.is_some() {
         return Ok(summary.concluded(Some(of_service(served).await?)));
