@@ -7,12 +7,14 @@ use std::path::Path;
 
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::error::ImageError;
 use crate::files::{Files, Piece, open_archive};
 use crate::limits::{ALL_JSON, ARCHIVE, IMAGES, JSON, LAYERS};
 use crate::manifest::{Content, Descriptor, Digest, IMAGE, Manifest};
+use crate::names;
+use crate::release::{choose_tag, of_tag};
 use crate::unpack::{Budget, too_much};
 
 /// The file that lists the images of an OCI layout.
@@ -22,6 +24,12 @@ pub(crate) const INDEX_FILE: &str = "index.json";
 /// only a tag.
 pub(crate) const WHOLE_NAME: &str = "io.containerd.image.name";
 pub(crate) const NAME: &str = "org.opencontainers.image.ref.name";
+
+/// The registry in the name of a conformance image for which a layout has only a tag, or no name at all.
+const UNNAMED: &str = "localhost";
+
+/// How many images are named instead of one that is missing.
+const NAMED: usize = 3;
 
 /// Images in a folder or an archive.
 #[derive(Debug)]
@@ -41,6 +49,26 @@ pub(crate) struct Layout {
 pub(crate) struct Listed {
     pub(crate) names: Vec<String>,
     pub(crate) digest: Digest,
+}
+
+impl Listed {
+    /// Its names that have a registry or a path. A conformance image gets one if it has none.
+    pub(crate) fn whole_names(&self) -> Vec<String> {
+        let is_whole = |name: &&String| name.contains('/') && names::image(name).is_ok();
+        let whole = Vec::from_iter(self.names.iter().filter(is_whole).cloned());
+        if !whole.is_empty() {
+            return whole;
+        }
+        let tags = self.names.iter().filter_map(|name| suite_tag(name));
+        tags.map(|tag| names::suite_name(UNNAMED, tag)).collect()
+    }
+}
+
+/// The tag in a name that may be that of a conformance image, such as `conformance-amd64:v1.36.2` or `v1.36.2`.
+fn suite_tag(name: &str) -> Option<&str> {
+    let last = name.rsplit('/').next()?;
+    let (repository, tag) = last.split_once(':').unwrap_or(("conformance", last));
+    (repository.starts_with("conformance") && of_tag(tag).is_some()).then_some(tag)
 }
 
 impl Layout {
@@ -72,6 +100,53 @@ impl Layout {
 
     pub(crate) fn images(&self) -> &[Listed] {
         &self.images
+    }
+
+    /// The conformance image with a tag, and a name for it that ends with `/conformance:TAG`. A single image without a
+    /// release in its name is taken for it.
+    pub(crate) fn suite(&self, wanted: &str) -> Result<(String, &Digest), ImageError> {
+        let tagged = self.images.iter().flat_map(|image| {
+            image.names.iter().filter_map(move |name| Some((suite_tag(name)?, image)))
+        });
+        let has_release = |name: &String| name.rsplit([':', '/']).next().and_then(of_tag).is_some();
+        let (tag, image) = match (choose_tag(wanted, tagged), self.images.as_slice()) {
+            (Some(found), _) => found,
+            (None, [only]) if !only.names.iter().any(has_release) => (wanted, only),
+            (None, _) => return Err(self.lacks(wanted)),
+        };
+        let own = image.whole_names().into_iter().find(|name| names::suite_tag(name) == Some(tag));
+        Ok((own.unwrap_or_else(|| names::suite_name(UNNAMED, tag)), &image.digest))
+    }
+
+    fn lacks(&self, tag: &str) -> ImageError {
+        let mut names = Vec::from_iter(self.images.iter().filter_map(|image| image.names.first()));
+        if names.iter().any(|name| suite_tag(name).is_some()) {
+            names.retain(|name| suite_tag(name).is_some());
+        }
+        let others = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
+            [] => " (hint: its images have no names)".to_owned(),
+            names if names.len() > NAMED => {
+                format!(" (hint: it has {} other images)", self.images.len())
+            }
+            names => format!(" (hint: it has {})", names.join(", ")),
+        };
+        ImageError::Missing { image: format!("conformance:{tag} in {}", self.name), others }
+    }
+
+    /// The entries of `index.json`, and all blobs. The old format of `docker save` has neither.
+    pub(crate) fn contents(&self) -> Result<(Vec<Value>, Vec<Digest>), ImageError> {
+        #[derive(Deserialize)]
+        struct Index {
+            manifests: Vec<Value>,
+        }
+        let (Ok(index), Files::Archive { members, .. }) =
+            (self.files.open(INDEX_FILE), &self.files)
+        else {
+            return Err(ImageError::malformed(&self.name, "expected an OCI archive"));
+        };
+        let blobs = members.keys().filter_map(|name| name.strip_prefix("blobs/sha256/"));
+        let blobs = blobs.filter_map(|hex| Digest::try_from(format!("sha256:{hex}")).ok());
+        Ok((self.json::<Index>(&index)?.manifests, blobs.collect()))
     }
 
     /// Reads a manifest.

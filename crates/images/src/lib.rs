@@ -46,6 +46,9 @@ pub use suite::{suite, suite_with};
 /// For the other crates of Multibeam. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::mirror::mirror_release;
+    pub use crate::names::{OFFICIAL, suite_name, suite_tag};
     pub use crate::registry::web::download;
     pub use crate::scratch::Scratch;
+    pub use crate::suite::suite_image;
 }

@@ -3,21 +3,21 @@
 mod copy;
 mod folder;
 mod remote;
+mod sources;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use oci_spec::distribution::Reference;
-
 use crate::error::ImageError;
-use crate::layout::Layout;
-use crate::manifest::{Digest, Manifest, Platform};
+use crate::layout::{Layout, Listed};
+use crate::manifest::Platform;
 use crate::names;
-use crate::registry::{Registry, RegistryAccess};
+use crate::registry::RegistryAccess;
 use crate::scratch::Scratch;
-use crate::store::Image;
+use crate::source::SuiteSource;
 use copy::copy;
+use sources::Sources;
 pub use target::MirrorTarget;
 use target::Target;
 
@@ -125,7 +125,21 @@ pub async fn mirror_with(
     what: &Mirroring<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<Mirrored>, ImageError> {
-    copy_all(access, what, plan(what.images, what.to)?, false, &on_event).await
+    copy_all(access, what, plan(what.images, what.to)?, None, &on_event).await
+}
+
+/// Like [`mirror`], for the images of the suite with this tag. They are also looked for in the suite's `source`.
+///
+/// # Errors
+/// As for [`mirror`].
+pub async fn mirror_release(
+    what: &Mirroring<'_>,
+    source: &SuiteSource,
+    tag: &str,
+    on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
+) -> Result<Vec<Mirrored>, ImageError> {
+    let (access, planned) = (RegistryAccess::from_environment(), plan(what.images, what.to)?);
+    copy_all(&access, what, planned, Some((source, tag)), &on_event).await
 }
 
 /// Copies images to the names that the caller has chosen, which may be in several registries. `from`, `platforms`,
@@ -155,17 +169,16 @@ pub async fn mirror_as(
     for (registry, planned) in by_registry {
         let to = MirrorTarget::Registry(registry);
         let what = Mirroring { images: &[], from, to: &to, platforms, cache };
-        all.extend(copy_all(&access, &what, planned, true, &on_event).await?);
+        all.extend(copy_all(&access, &what, planned, None, &on_event).await?);
     }
     Ok(all)
 }
 
-/// With `renames`, an image gets the path and the tag of its planned name, and else it keeps its own.
 async fn copy_all(
     access: &RegistryAccess,
     what: &Mirroring<'_>,
     planned: Vec<PlannedCopy>,
-    renames: bool,
+    suite: Option<(&SuiteSource, &str)>,
     on_event: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
 ) -> Result<Vec<Mirrored>, ImageError> {
     let platforms = what
@@ -174,34 +187,23 @@ async fn copy_all(
         .map(|text| Platform::parse(text).ok_or_else(|| ImageError::NoPlatform(text.clone())));
     let platforms: Vec<Platform> = platforms.collect::<Result<_, _>>()?;
     let scratch = Scratch::new(&what.cache.join("mirror"))?;
-    let mut source = match what.from {
-        Some(path) => Source::from_layout(Layout::open(path, scratch.path())?),
-        None => Source::Registries(BTreeMap::new()),
-    };
+    let mut sources = Sources::open(access, what.from, suite, scratch.path())?;
     let mut target = Target::open(access, what.to)?;
     let mut all = Vec::new();
-    let mut unreachable: BTreeMap<String, String> = BTreeMap::new();
     for PlannedCopy { image, to } in planned {
         let reference = names::image(&image)?;
         on_event(MirrorEvent::Begun { image: &image });
         let progress = |done, total| on_event(MirrorEvent::Copying { image: &image, done, total });
         let one = async {
-            if let Some(why) = unreachable.get(reference.registry()).filter(|_| what.from.is_none())
-            {
-                let (registry, why) = (reference.registry().to_owned(), why.clone());
-                return Err(ImageError::Unreachable { registry, why });
-            }
-            let (found, manifest) = source.find(access, &reference).await?;
-            let name = names::image(if renames { &to } else { &image })?;
+            let (found, manifest) = sources.find(&reference).await?;
+            let name = names::image(&to)?;
             copy(&found, &name, manifest, &platforms, &mut target, scratch.path(), &progress).await
         };
         let result = one.await;
-        if let Err(ImageError::Unreachable { registry, why }) = &result {
-            // Nobody wants to wait for it once more for each image.
-            if what.to.is_at(registry) {
-                return result.map(|_| all);
-            }
-            unreachable.insert(registry.clone(), why.clone());
+        // Nobody wants to wait for it once more for each image.
+        if matches!(&result, Err(ImageError::Unreachable { registry, .. }) if what.to.is_at(registry))
+        {
+            return result.map(|_| all);
         }
         let mirrored = Mirrored { result, image: image.clone(), to };
         on_event(MirrorEvent::Ended { mirrored: &mirrored });
@@ -218,53 +220,8 @@ async fn copy_all(
 pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
     let scratch = Scratch::new(&cache.join("mirror"))?;
     let layout = Layout::open(path, scratch.path())?;
-    let names = layout.images().iter().flat_map(|image| &image.names);
-    let whole = names.filter(|name| name.contains('/') && names::image(name).is_ok());
-    let mut seen = BTreeSet::new();
-    Ok(whole.filter(|name| seen.insert(*name)).cloned().collect())
-}
-
-/// Where images come from.
-enum Source {
-    /// An OCI layout, with the manifests of its images, by their whole names.
-    Layout(Layout, BTreeMap<String, Digest>),
-    /// The registries that were asked before, by host.
-    Registries(BTreeMap<String, Registry>),
-}
-
-impl Source {
-    fn from_layout(layout: Layout) -> Self {
-        // Of two images with one name, the first counts.
-        let named = layout.images().iter().rev().flat_map(|image| {
-            let names = image.names.iter().filter_map(|name| names::image(name).ok());
-            names.map(|name| (name.whole(), image.digest.clone()))
-        });
-        let named = named.collect();
-        Self::Layout(layout, named)
-    }
-
-    async fn find(
-        &mut self,
-        access: &RegistryAccess,
-        image: &Reference,
-    ) -> Result<(Image<'_>, Manifest), ImageError> {
-        let missing = || ImageError::Missing { image: image.whole(), others: String::new() };
-        match self {
-            Self::Layout(layout, named) => {
-                let digest = named.get(&image.whole()).ok_or_else(missing)?;
-                Ok((Image::Local(layout), layout.manifest(digest)?))
-            }
-            Self::Registries(known) => {
-                let host = image.registry();
-                if !known.contains_key(host) {
-                    known.insert(host.to_owned(), Registry::open(access, image).await?);
-                }
-                let registry = &known[host];
-                let manifest = registry.manifest(image).await?.ok_or_else(missing)?;
-                Ok((Image::Remote(registry, image.clone()), manifest))
-            }
-        }
-    }
+    let (names, mut seen) = (layout.images().iter().flat_map(Listed::whole_names), BTreeSet::new());
+    Ok(names.filter(|name| seen.insert(name.clone())).collect())
 }
 
 /// The folder in which an archive grows.

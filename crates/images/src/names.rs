@@ -6,6 +6,27 @@ use std::fmt::Write as _;
 use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
+use crate::release::of_tag;
+
+/// The registry of Kubernetes' own images.
+pub const OFFICIAL: &str = "registry.k8s.io";
+
+/// The first minor release with a conformance image. Other projects have images of that name with lower versions.
+const FIRST_SUITE: u16 = 13;
+
+/// The name of the conformance image with this tag in a registry.
+#[must_use]
+pub fn suite_name(registry: &str, tag: &str) -> String {
+    format!("{registry}/conformance:{tag}")
+}
+
+/// The tag of an image, if that is the conformance image of a release.
+#[must_use]
+pub fn suite_tag(name: &str) -> Option<&str> {
+    let tagged = name.split('@').next()?.rsplit('/').next()?;
+    let tag = tagged.strip_prefix("conformance:")?;
+    of_tag(tag).filter(|tag| tag.release.minor.minor >= FIRST_SUITE).map(|_| tag)
+}
 
 /// Reads the name of an image.
 pub(crate) fn image(text: &str) -> Result<Reference, ImageError> {
@@ -41,15 +62,16 @@ pub(crate) fn registry(text: &str) -> Result<String, ImageError> {
             "a registry has a full name, such as {host}.example.com, and a directory starts with ./, as in ./{trimmed}"
         )));
     }
-    match image(&format!("{trimmed}/conformance:v1.0.0")) {
+    match image(&suite_name(trimmed, "v1.0.0")) {
         Ok(_) if is_host => Ok(trimmed.to_owned()),
         _ => Err(wrong("for example registry.k8s.io or localhost:5000/k8s".to_owned())),
     }
 }
 
-/// The name of an image in a mirror.
+/// The name of an image in a mirror. A conformance image goes to the top, where suites are looked for.
 pub(crate) fn in_mirror(image: &Reference, mirror: &str) -> Reference {
-    let place = mirrored(&format!("{}/{}", image.registry(), image.repository()), mirror);
+    let path = if suite_tag(&image.whole()).is_some() { "conformance" } else { image.repository() };
+    let place = format!("{mirror}/{path}");
     let (host, repository) = place.split_once('/').unwrap_or((&place, ""));
     let (host, repository) = (host.to_owned(), repository.to_owned());
     match (image.tag(), image.digest()) {
@@ -71,8 +93,7 @@ pub fn stays(image: &str) -> bool {
         .any(|registry| image.strip_prefix(registry).is_some_and(|rest| rest.starts_with('/')))
 }
 
-/// The place of an image in a mirror, without its tag: the host is replaced, and the path stays. So a mirror
-/// also has the conformance image where the official registry has it.
+/// The place of an image in a mirror, without its tag: the host is replaced, and the path stays.
 fn mirrored(original: &str, mirror: &str) -> String {
     match original.split_once('/') {
         Some((_, path)) => format!("{mirror}/{path}"),

@@ -5,10 +5,31 @@ use std::cmp::Reverse;
 pub(crate) use multibeam_text::release::Tag as Release;
 pub use multibeam_text::release::release_of;
 
+/// The release that the tag of an image stands for. Vendors add suffixes, as in `v1.36.2-acme.1` and `v1.36.2_acme.1`.
+pub(crate) fn of_tag(tag: &str) -> Option<Release> {
+    let is_tag = tag.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    Release::exact(&release_of(&tag.replace('_', "+")).filter(|_| is_tag)?)
+}
+
+/// The candidate with the wanted tag. Without one, a vendor's build stands in for its release: the one with the
+/// highest numbers. Of equal tags, the last one counts.
+pub(crate) fn choose_tag<'a, T>(
+    wanted: &str,
+    candidates: impl Iterator<Item = (&'a str, T)>,
+) -> Option<(&'a str, T)> {
+    let is_build = |tag: &str| of_tag(tag).is_some_and(|release| release.to_string() == wanted);
+    let numbers = |tag: &str| {
+        let parts = tag.split(|c: char| !c.is_ascii_digit());
+        Vec::from_iter(parts.filter_map(|part| part.parse::<u64>().ok()))
+    };
+    let fitting = candidates.filter(|(tag, _)| *tag == wanted || is_build(tag));
+    fitting.max_by_key(|(tag, _)| (*tag == wanted, numbers(tag)))
+}
+
 /// The tags that come nearest to a release, the best first: those of its minor release, then those of its
 /// neighbours.
 pub(crate) fn nearest(wanted: Release, tags: &[String], most: usize) -> Vec<Release> {
-    let mut found: Vec<Release> = tags.iter().filter_map(|tag| Release::exact(tag)).collect();
+    let mut found: Vec<Release> = tags.iter().filter_map(|tag| of_tag(tag)).collect();
     found.sort_by_key(|found| {
         let [has, wants] = [*found, wanted].map(|tag| tag.release);
         let is_sibling = has.minor == wants.minor;
@@ -28,6 +49,23 @@ pub(crate) fn nearest(wanted: Release, tags: &[String], most: usize) -> Vec<Rele
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_vendor_build_stands_in_for_its_release() {
+        let tags = ["v1.36.2-acme.9", "v1.36.2-acme.10", "v1.37.1_b.1", "v1.37.0-rc.1", "latest"];
+        let choose = |wanted, more: &[&'static str]| {
+            let candidates = more.iter().chain(&tags).map(|tag| (*tag, ()));
+            choose_tag(wanted, candidates).map(|(tag, ())| tag)
+        };
+        assert_eq!(choose("v1.36.2", &[]), Some("v1.36.2-acme.10"));
+        assert_eq!(choose("v1.36.2", &["v1.36.2"]), Some("v1.36.2"));
+        assert_eq!(choose("v1.36.2-acme.9", &["v1.36.2"]), Some("v1.36.2-acme.9"));
+        assert_eq!(choose("v1.37.1", &[]), Some("v1.37.1_b.1"));
+        for other in ["v1.36.1", "v1.37.0", "v1.36.2-acme.1"] {
+            assert_eq!(choose(other, &[]), None, "{other}");
+        }
+        assert_eq!(of_tag("v1.36.2-a/../b"), None);
+    }
 
     #[test]
     fn the_nearest_releases_come_first() {

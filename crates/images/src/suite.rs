@@ -10,20 +10,22 @@ use crate::cache::{Cache, programs};
 use crate::error::ImageError;
 use crate::extract::Progress;
 use crate::extract::take;
-use crate::layout::{INDEX_FILE, Layout, Listed};
+use crate::layout::{INDEX_FILE, Layout};
 use crate::manifest::{Content, Manifest, Platform, choose};
 use crate::names;
 use crate::registry::{Registry, RegistryAccess};
-use crate::release::{Release, nearest};
+use crate::release::{Release, choose_tag, nearest, of_tag};
+use crate::scratch::Scratch;
 use crate::source::SuiteSource;
 use crate::store::Image;
 
 /// How many releases are named instead of one that does not exist.
 const NEAREST: usize = 3;
 
-/// Gets the suite of a release, such as v1.36.2, for this machine.
+/// Gets the suite of a release, such as v1.36.2, for this machine. If no image has that tag, a vendor's build of the
+/// release is taken, such as v1.36.2-acme.1.
 ///
-/// It is kept below `cache`. Once it is there, no network is used.
+/// It is kept below `cache`. Once the image with the given tag is there, no network is used.
 ///
 /// # Errors
 /// When there is no such image, it cannot be read, or the disk fails. Then nothing is left behind.
@@ -47,14 +49,12 @@ pub async fn suite_with(
     cache: &Path,
     progress: impl Fn(Progress) + Send + Sync,
 ) -> Result<SuiteFiles, ImageError> {
-    let wanted = Release::exact(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
-    if let SuiteSource::Directory(folder) = source
-        && folder.join(E2E_TEST).is_file()
-    {
+    let wanted = of_tag(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
+    if let Some(folder) = binaries(source) {
         return in_place(folder);
     }
     let cache = Cache::new(cache, wanted);
-    let (name, key) = identify(source, wanted)?;
+    let (mut name, mut key) = identify(source, release)?;
     if let Some(folder) = cache.by_name(&key) {
         return Ok(programs(&folder, name, true));
     }
@@ -63,29 +63,62 @@ pub async fn suite_with(
     let (registry, layout);
     let (image, manifest) = match source {
         SuiteSource::Registry(_) => {
-            let reference = names::image(&name)?;
+            let mut reference = names::image(&name)?;
             registry = Registry::open(access, &reference).await?;
-            let manifest = match registry.manifest(&reference).await? {
-                Some(manifest) => manifest,
-                None => return Err(missing(&registry, &name, wanted).await?),
-            };
+            let (mut manifest, mut tags) = (registry.manifest(&reference).await?, Vec::new());
+            if manifest.is_none() {
+                tags = registry.tags(&reference).await?;
+            }
+            if let Some((tag, ())) = choose_tag(release, tags.iter().map(|tag| (&**tag, ()))) {
+                (name, key) = identify(source, tag)?;
+                reference = names::image(&name)?;
+                manifest = registry.manifest(&reference).await?;
+            }
+            let manifest = manifest.ok_or_else(|| missing(&name, wanted, &tags))?;
             (Image::Remote(&registry, reference), manifest)
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
             layout = Layout::open(path, scratch.path())?;
-            let found = conformance(&layout, &name, wanted)?;
-            let manifest = layout.manifest(&found.digest)?;
-            (Image::Local(&layout), manifest)
+            let (own, digest) = layout.suite(release)?;
+            if let Some(tag) = names::suite_tag(&own).filter(|tag| *tag != release) {
+                (_, key) = identify(source, tag)?;
+                name.clone_from(&own);
+            }
+            (Image::Local(&layout), layout.manifest(digest)?)
         }
     };
     let manifest = for_here(&image, &name, manifest).await?;
-    if let Some(folder) = cache.by_digest(&manifest.digest, &key) {
+    if let Some(folder) = cache.by_name(&key).or_else(|| cache.by_digest(&manifest.digest, &key)) {
         return Ok(programs(&folder, name, true));
     }
     let whole = scratch.path().join("suite");
     take(&image, &name, &manifest, scratch.path(), &whole, &progress).await?;
     let folder = cache.keep(&whole, &manifest.digest, &key)?;
     Ok(programs(&folder, name, false))
+}
+
+/// The name of the conformance image with a tag in a source. A folder with binaries has none, so the official image
+/// stands in.
+///
+/// # Errors
+/// When an archive or a folder cannot be read, or lacks the image.
+pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<String, ImageError> {
+    match source {
+        SuiteSource::Registry(registry) => Ok(names::suite_name(registry, tag)),
+        _ if binaries(source).is_some() => Ok(names::suite_name(names::OFFICIAL, tag)),
+        SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
+            let scratch = Scratch::new(&cache.join("mirror"))?;
+            Ok(Layout::open(path, scratch.path())?.suite(tag)?.0)
+        }
+    }
+}
+
+/// The source's folder, if that has the binaries themselves.
+pub(crate) fn binaries(source: &SuiteSource) -> Option<&Path> {
+    match source {
+        SuiteSource::Directory(folder) if folder.join(E2E_TEST).is_file() => Some(folder),
+        _ => None,
+    }
 }
 
 /// The programs that a user put into a folder. They are used where they are.
@@ -101,10 +134,10 @@ fn in_place(folder: &Path) -> Result<SuiteFiles, ImageError> {
 }
 
 /// The name of the image, and what it is known by in the cache. A file that changes is another one.
-fn identify(source: &SuiteSource, release: Release) -> Result<(String, String), ImageError> {
+fn identify(source: &SuiteSource, tag: &str) -> Result<(String, String), ImageError> {
     let path = match source {
         SuiteSource::Registry(registry) => {
-            let name = format!("{}/conformance:{release}", names::registry(registry)?);
+            let name = names::suite_name(&names::registry(registry)?, tag);
             return Ok((name.clone(), name));
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => path,
@@ -118,61 +151,19 @@ fn identify(source: &SuiteSource, release: Release) -> Result<(String, String), 
         // What is wrong with the folder is told when it is opened.
         Err(_) => index.display().to_string(),
     };
-    Ok((path.display().to_string(), key))
+    Ok((path.display().to_string(), format!("{key} {tag}")))
 }
 
 /// Why a registry does not have the image of a release.
-async fn missing(
-    registry: &Registry,
-    name: &str,
-    wanted: Release,
-) -> Result<ImageError, ImageError> {
-    let tags = registry.tags(&names::image(name)?).await?;
+fn missing(name: &str, wanted: Release, tags: &[String]) -> ImageError {
     let nearest: Vec<String> =
-        nearest(wanted, &tags, NEAREST).iter().map(ToString::to_string).collect();
+        nearest(wanted, tags, NEAREST).iter().map(ToString::to_string).collect();
     let others = match nearest.as_slice() {
         [] => " (hint: the registry has no conformance image at all)".to_owned(),
         [only] => format!(" (hint: it only has {only})"),
         nearest => format!(" (hint: the nearest releases are {})", nearest.join(", ")),
     };
-    Ok(ImageError::Missing { image: name.to_owned(), others })
-}
-
-/// The conformance image of a release among those of a layout. A single image without a release in its name is
-/// taken for it.
-fn conformance<'a>(
-    layout: &'a Layout,
-    path: &str,
-    release: Release,
-) -> Result<&'a Listed, ImageError> {
-    let release = release.to_string();
-    let is_wanted = |name: &String| {
-        let tag = name.rsplit([':', '/']).next().unwrap_or_default();
-        let last = name.rsplit('/').next().unwrap_or_default();
-        tag == release && (last.starts_with("conformance") || last == release)
-    };
-    let images = layout.images();
-    if let Some(found) = images.iter().find(|image| image.names.iter().any(is_wanted)) {
-        return Ok(found);
-    }
-    let has_release = |name: &String| {
-        name.rsplit([':', '/']).next().is_some_and(|tag| Release::exact(tag).is_some())
-    };
-    match images {
-        [only] if !only.names.iter().any(has_release) => Ok(only),
-        _ => {
-            let names: Vec<&str> =
-                images.iter().flat_map(|image| &image.names).map(String::as_str).collect();
-            let others = match names.as_slice() {
-                [] => " (hint: its images have no names)".to_owned(),
-                [.., _] if names.len() > NEAREST => {
-                    format!(" (hint: it has {} other images)", names.len())
-                }
-                names => format!(" (hint: it has {})", names.join(", ")),
-            };
-            Err(ImageError::Missing { image: format!("conformance:{release} in {path}"), others })
-        }
-    }
+    ImageError::Missing { image: name.to_owned(), others }
 }
 
 /// The manifest of an image for this machine.

@@ -1,6 +1,6 @@
 //! Writing an OCI layout.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::error::ImageError;
 use crate::files::read_small;
-use crate::layout::{INDEX_FILE, NAME, WHOLE_NAME, blob_path};
+use crate::layout::{INDEX_FILE, Layout, NAME, WHOLE_NAME, blob_path};
+use crate::limits::ARCHIVE;
 use crate::manifest::{Digest, INDEX, Manifest};
 use crate::scratch::Scratch;
 
@@ -20,16 +21,56 @@ pub(super) struct Folder {
     path: PathBuf,
     scratch: Scratch,
     next: AtomicU64,
+    /// Keeps other commands out of the folder of an archive.
+    lock: Option<File>,
 }
 
 impl Folder {
     pub(super) fn new(path: &Path) -> Result<Self, ImageError> {
         let blobs = path.join("blobs/sha256");
         fs::create_dir_all(&blobs).map_err(ImageError::write(&blobs))?;
-        let folder =
-            Self { path: path.to_owned(), scratch: Scratch::new(path)?, next: AtomicU64::new(0) };
+        let (scratch, next) = (Scratch::new(path)?, AtomicU64::new(0));
+        let folder = Self { path: path.to_owned(), scratch, next, lock: None };
         folder.write("oci-layout", &mut &br#"{"imageLayoutVersion":"1.0.0"}"#[..])?;
         Ok(folder)
+    }
+
+    /// The folder in which an archive grows. It starts with the images that the archive has.
+    pub(super) fn for_archive(archive: &Path, path: &Path) -> Result<Self, ImageError> {
+        let is_new = !path.exists();
+        let mut folder = Self::new(path)?;
+        let lock = File::open(path).map_err(ImageError::write(path))?;
+        // Some network drives have no locks for folders.
+        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+            let busy = io::Error::other("another command is writing it");
+            return Err(ImageError::write(archive)(busy));
+        }
+        folder.lock = Some(lock);
+        if fs::metadata(archive).is_ok_and(|file| file.len() > 0)
+            && let Err(error) = folder.unpack(archive)
+        {
+            if is_new {
+                folder.remove()?;
+            }
+            let hint = format!(
+                "images cannot be added to it: {error} (hint: choose another name, or delete it)"
+            );
+            return Err(ImageError::malformed(archive.display(), hint));
+        }
+        Ok(folder)
+    }
+
+    fn unpack(&self, archive: &Path) -> Result<(), ImageError> {
+        let layout = Layout::open(archive, self.scratch.path())?;
+        let (mut images, blobs) = layout.contents()?;
+        for digest in blobs.iter().filter(|digest| !self.has(digest)) {
+            self.put(digest, &mut layout.blob(digest, ARCHIVE)?.reader())?;
+        }
+        // What an earlier try has left is newer.
+        self.edit_index(|newer| {
+            images.retain(|old| !newer.iter().any(|new| is_same(old, new)));
+            newer.splice(..0, images);
+        })
     }
 
     pub(super) fn has(&self, digest: &Digest) -> bool {
@@ -42,6 +83,22 @@ impl Folder {
 
     /// Adds an image to the list, in place of an older one with its name.
     pub(super) fn list(&self, image: &Reference, manifest: &Manifest) -> Result<(), ImageError> {
+        let name = image.whole();
+        let entry = json!({
+            "mediaType": manifest.media_type,
+            "digest": manifest.digest,
+            "size": manifest.bytes.len(),
+            "annotations": {NAME: name, WHOLE_NAME: name},
+        });
+        self.edit_index(|images| {
+            images.retain(|known| !is_same(known, &entry));
+            images.push(entry);
+        })
+    }
+
+    fn edit_index(&self, edit: impl FnOnce(&mut Vec<Value>)) -> Result<(), ImageError> {
+        // Another command may be copying another release to this folder.
+        let _turn = File::open(self.path.join("blobs")).inspect(|blobs| drop(blobs.lock()));
         let path = self.path.join(INDEX_FILE);
         let mut images: Vec<Value> = match read_small(&path) {
             Ok(bytes) => {
@@ -55,21 +112,14 @@ impl Folder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(ImageError::read(&path)(error)),
         };
-        let name = image.whole();
-        images.retain(|known| known["annotations"][NAME] != name.as_str());
-        images.push(json!({
-            "mediaType": manifest.media_type,
-            "digest": manifest.digest,
-            "size": manifest.bytes.len(),
-            "annotations": {NAME: name, WHOLE_NAME: name},
-        }));
+        edit(&mut images);
         let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": images});
         self.write(INDEX_FILE, &mut index.to_string().as_bytes())
     }
 
     /// Writes the layout to an archive, which replaces an older one when it is whole.
     pub(super) fn pack(&self, archive: &Path) -> Result<(), ImageError> {
-        let new = self.scratch.path().join("archive.tar");
+        let new = self.scratch.path().join("new.tar");
         let pack = |file: &mut File| -> io::Result<()> {
             let mut builder = tar::Builder::new(BufWriter::new(file));
             builder.mode(tar::HeaderMode::Deterministic);
@@ -88,9 +138,10 @@ impl Folder {
         AtomicFile::new(archive, new).synced().write_with(pack).map_err(ImageError::write(archive))
     }
 
-    /// Removes the temporary files, and returns the path of the layout.
-    pub(super) fn close(self) -> PathBuf {
-        self.path
+    /// Removes the folder.
+    pub(super) fn remove(self) -> Result<(), ImageError> {
+        drop(self.scratch);
+        fs::remove_dir_all(&self.path).map_err(ImageError::write(&self.path))
     }
 
     /// Writes a file that is either there as a whole or not at all.
@@ -100,4 +151,14 @@ impl Folder {
         let copy = |file: &mut File| io::copy(content, file).map(drop);
         AtomicFile::new(&path, new).synced().write_with(copy).map_err(ImageError::write(&path))
     }
+}
+
+/// Whether two entries of an index have the same name, or are equal.
+fn is_same(a: &Value, b: &Value) -> bool {
+    let name = |entry: &Value| {
+        [WHOLE_NAME, NAME]
+            .iter()
+            .find_map(|key| Some(entry["annotations"][key].as_str()?.to_owned()))
+    };
+    a == b || name(a).is_some_and(|own| name(b) == Some(own))
 }

@@ -9,7 +9,6 @@ use tokio::sync::OnceCell;
 use crate::error::ImageError;
 use crate::files::Piece;
 use crate::manifest::{Descriptor, Digest, Manifest};
-use crate::names;
 use crate::registry::{Registry, RegistryAccess};
 
 /// A registry that gets images.
@@ -17,27 +16,21 @@ pub(super) struct Remote {
     access: RegistryAccess,
     /// Opened for the first image.
     registry: OnceCell<Registry>,
-    mirror: String,
     /// An image there that has a blob. Others can take it from there.
     holders: Mutex<BTreeMap<Digest, Reference>>,
 }
 
 impl Remote {
-    pub(super) fn new(access: &RegistryAccess, mirror: &str) -> Self {
-        let (access, mirror) = (access.clone(), mirror.to_owned());
-        Self { access, registry: OnceCell::new(), mirror, holders: Mutex::default() }
+    pub(super) fn new(access: &RegistryAccess) -> Self {
+        Self { access: access.clone(), registry: OnceCell::new(), holders: Mutex::default() }
     }
 
-    /// The registry, and the name that an image has there.
-    async fn place(&self, image: &Reference) -> Result<(&Registry, Reference), ImageError> {
-        let image = names::in_mirror(image, &self.mirror);
-        let registry =
-            self.registry.get_or_try_init(|| Registry::open(&self.access, &image)).await?;
-        Ok((registry, image))
+    async fn registry(&self, image: &Reference) -> Result<&Registry, ImageError> {
+        self.registry.get_or_try_init(|| Registry::open(&self.access, image)).await
     }
 
     pub(super) async fn enter(&self, image: &Reference) -> Result<(), ImageError> {
-        self.place(image).await.map(drop)
+        self.registry(image).await.map(drop)
     }
 
     pub(super) async fn has(
@@ -46,16 +39,16 @@ impl Remote {
         blob: &Descriptor,
         from: Option<&Reference>,
     ) -> Result<bool, ImageError> {
-        let (registry, image) = self.place(image).await?;
-        let mut is_there = registry.has(&image, &blob.digest).await?;
+        let registry = self.registry(image).await?;
+        let mut is_there = registry.has(image, &blob.digest).await?;
         let near = from.filter(|from| from.registry() == image.registry()).cloned();
         for holder in [self.holder(&blob.digest), near].into_iter().flatten() {
             if !is_there && holder.repository() != image.repository() {
-                is_there = registry.mount(&image, &holder, &blob.digest).await;
+                is_there = registry.mount(image, &holder, &blob.digest).await;
             }
         }
         if is_there {
-            self.hold(&blob.digest, &image);
+            self.hold(&blob.digest, image);
         }
         Ok(is_there)
     }
@@ -67,9 +60,9 @@ impl Remote {
         piece: &Piece,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
-        let (registry, image) = self.place(image).await?;
-        registry.upload(&image, &blob.digest, piece, on_bytes).await?;
-        self.hold(&blob.digest, &image);
+        let registry = self.registry(image).await?;
+        registry.upload(image, &blob.digest, piece, on_bytes).await?;
+        self.hold(&blob.digest, image);
         Ok(())
     }
 
@@ -79,10 +72,13 @@ impl Remote {
         manifest: &Manifest,
         is_top: bool,
     ) -> Result<(), ImageError> {
-        let (registry, image) = self.place(image).await?;
+        let registry = self.registry(image).await?;
         let by_name = is_top && image.tag().is_some();
-        let image =
-            if by_name { image } else { image.clone_with_digest(manifest.digest.to_string()) };
+        let image = if by_name {
+            image.clone()
+        } else {
+            image.clone_with_digest(manifest.digest.to_string())
+        };
         registry.put_manifest(&image, manifest).await
     }
 

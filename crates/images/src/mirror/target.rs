@@ -1,6 +1,5 @@
 //! Where images are copied to.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use oci_spec::distribution::Reference;
@@ -77,10 +76,10 @@ pub(super) enum Target {
 impl Target {
     pub(super) fn open(access: &RegistryAccess, target: &MirrorTarget) -> Result<Self, ImageError> {
         Ok(match target {
-            MirrorTarget::Registry(mirror) => Self::Registry(Remote::new(access, mirror)),
+            MirrorTarget::Registry(_) => Self::Registry(Remote::new(access)),
             MirrorTarget::Directory(path) => Self::Folder(Folder::new(path)?),
             MirrorTarget::Archive(path) => {
-                Self::Archive(Folder::new(&partial(path))?, path.clone())
+                Self::Archive(Folder::for_archive(path, &partial(path))?, path.clone())
             }
         })
     }
@@ -147,16 +146,11 @@ impl Target {
     /// Writes the archive, if this is one. Its folder stays if images failed, so that the next try is shorter.
     pub(super) fn finish(self, is_whole: bool) -> Result<(), ImageError> {
         let Self::Archive(folder, archive) = self else { return Ok(()) };
+        // An image that failed may be one of a release, which would then seem to be there.
         if !is_whole && archive.exists() {
-            // It may have more than this one. What was copied is there for the next try.
-            folder.close();
             return Ok(());
         }
         folder.pack(&archive)?;
-        let path = folder.close();
-        if is_whole {
-            fs::remove_dir_all(&path).map_err(ImageError::write(&path))?;
-        }
-        Ok(())
+        if is_whole { folder.remove() } else { Ok(()) }
     }
 }

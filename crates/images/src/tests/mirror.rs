@@ -72,13 +72,13 @@ async fn images_travel_from_a_folder_through_registries_to_an_archive() {
     let names: Vec<String> = copied.into_iter().map(|one| one.to).collect();
     let second = format!("{}/second", registry.address());
     let copied = copy(&names, None, &second, &[]).await;
-    assert_eq!(copied[0].to, format!("{second}/first/conformance:v1.36.2"));
+    assert_eq!(copied[0].to, format!("{second}/conformance:v1.36.2"));
     assert_eq!(sent(&copied), [0, 0], "a registry copies within itself");
 
     let archive = at("images.tar");
     sent(&copy(&names, None, archive.to_str().unwrap(), &[]).await);
     assert!(!at("images.tar.partial").exists());
-    for source in [archive.to_str().unwrap(), &format!("{second}/first"), &first] {
+    for source in [archive.to_str().unwrap(), &second, &first] {
         let source = SuiteSource::parse(source).unwrap();
         let cache = tempdir().unwrap();
         let files = suite(&source, "v1.36.2", cache.path(), |_| ()).await.unwrap();
